@@ -19,4 +19,4 @@ services:
 
   # This scenario has no packet loss of its own.
   orchestrator:
-    command: [orchestrate, scenarios/live10.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --all-agents, --token-file, /etc/priomon/orchestrator.token]
+    command: [orchestrate, scenarios/live10.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --all-agents, --strict, --token-file, /etc/priomon/orchestrator.token]

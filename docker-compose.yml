@@ -54,7 +54,7 @@ services:
       - -c
       - exec setpriv --reuid "$$(stat -c %u results)" --regid "$$(stat -c %g results)" --clear-groups python -m priomon_lab "$$@"
       - orchestrator
-    command: [orchestrate, scenarios/live-alarms.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --all-agents, --token-file, /etc/priomon/orchestrator.token]
+    command: [orchestrate, scenarios/live-alarms.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --all-agents, --strict, --token-file, /etc/priomon/orchestrator.token]
     user: root
     depends_on:
       node: {condition: service_started}  # it waits for the agents itself, and reports those that are missing

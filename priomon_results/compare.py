@@ -78,7 +78,7 @@ _COMPARABLE_HINT = "only runs with the same size and duration can be compared"
 class CompareError(PriomonError):
     """The runs do not form two groups that can be compared.
 
-    If the groups only differ too much for a verdict, `trade` still has the effect of their settings.
+    If two groups are too different for a verdict, `trade` still has the effect of their settings.
     """
 
     def __init__(self, message: str, trade: Trade | None = None) -> None:

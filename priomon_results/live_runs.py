@@ -7,6 +7,8 @@ from priomon_results.store import Store
 
 FOR_LIVE_RUN = "for_live_run"
 """The summary key that marks a simulation that was made only for comparison with a live run."""
+STRICT = "strict"
+"""The summary key that marks a live run whose report has the verdict of `--strict`."""
 
 
 def default_runs(store: Store) -> list[int]:

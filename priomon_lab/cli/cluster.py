@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 import click
 
 from priomon_core.errors import PriomonError
+from priomon_sim.cli.options import STRICT_OPTION
 
 if TYPE_CHECKING:
     from priomon_sim.runner.experiment import Progress
@@ -26,7 +27,7 @@ SMALLEST_BURST = "network.burst=1500B"  # one packet
 @click.command(
     epilog="""\b
 Examples:
-  python -m priomon_lab cluster scenarios/live-alarms.yaml
+  python -m priomon_lab cluster scenarios/live-alarms.yaml --strict
   python -m priomon_lab cluster scenarios/live-priorities.yaml --network kernel
   python -m priomon_lab cluster scenarios/live10.yaml --seeds 1..5 --set network.loss=20%"""
 )
@@ -48,7 +49,8 @@ Examples:
     show_default=True,
     help="What limits and drops packets: the agents, or Linux with tc and nftables.",
 )
-@click.option("--details", is_flag=True, help="Also print the measures that have no tolerance.")
+@click.option("--details", is_flag=True, help="Print all measures.")
+@STRICT_OPTION
 @click.option(
     "-o",
     "--output",
@@ -70,6 +72,7 @@ def cluster(
     output: Path | None,
     as_json: bool,
     quiet: bool,
+    strict: bool = False,
 ) -> None:
     """Compare SCENARIO on real agents with its simulation.
 
@@ -111,7 +114,7 @@ def cluster(
         from priomon_lab.orchestrator.validation import expand_seeds
 
         scenarios = scenarios if seeds else expand_seeds(scenarios[0])
-        exit_code = _run(scenarios, kernel, output, details, as_json, quiet)
+        exit_code = _run(scenarios, kernel, output, details, as_json, quiet, strict)
     except PriomonError as error:
         click.echo(f"error: {error}" if "\n" not in str(error) else str(error), err=True)
         context.exit(EXIT_CODES.get(type(error).__name__, EXIT_FAILED))
@@ -172,6 +175,7 @@ def _run(
     details: bool,
     as_json: bool,
     quiet: bool,
+    strict: bool,
 ) -> int:
     """Run the scenarios live and simulated, print how they compare, and return the exit code."""
     from priomon_lab.orchestrator.fleet import check_size, start_agents, start_kernel_agents
@@ -199,7 +203,14 @@ def _run(
         agents = start_kernel_agents if kernel else start_agents
         with _noting_interrupts() as stop:
             pairs, comparison = validate(
-                scenarios, agents, folder, show_progress, stop, command, kernel=kernel
+                scenarios,
+                agents,
+                folder,
+                show_progress,
+                stop,
+                command,
+                kernel=kernel,
+                strict=strict,
             )
     else:
         pairs, comparison = sockets.validate_protocol(scenarios, folder, show_progress, command)

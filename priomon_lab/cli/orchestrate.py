@@ -14,6 +14,7 @@ import click
 
 from priomon_core.errors import PriomonError, SettingError
 from priomon_node.settings.values import HTTP_PORT, is_loopback, parse_address
+from priomon_sim.cli.options import STRICT_OPTION
 from priomon_sim.shipped import find_scenario_folder, locate_scenario
 
 if TYPE_CHECKING:
@@ -94,6 +95,7 @@ Examples:
     show_default=True,
     help="Directory for results.",
 )
+@STRICT_OPTION
 def orchestrate(
     scenario: Path | None,
     agents: tuple[str, ...],
@@ -105,6 +107,7 @@ def orchestrate(
     scenarios: Path | None,
     results: Path,
     all_agents: bool = False,
+    strict: bool = False,
 ) -> None:
     """Serve a web UI for runs on real agents.
 
@@ -159,7 +162,9 @@ def orchestrate(
         check_writable(results)
         certificate = Certificate(tls_certificate, tls_key) if tls_certificate and tls_key else None
         tokens = Tokens(commanding=token_file)
-        runs = RunManager(results, provide_agents, lambda line: click.echo(line, err=True), pool)
+        runs = RunManager(
+            results, provide_agents, lambda line: click.echo(line, err=True), pool, strict
+        )
         if scenario is not None:
             runs.start(scenario)
         stop, events = asyncio.Event(), EventSource()

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from priomon_core.errors import PriomonError
+from priomon_lab.orchestrator.records import Record, RecordError, find_records, read_record
 from priomon_results.compare import (
     CompareError,
     Comparison,
@@ -15,8 +16,11 @@ from priomon_results.compare import (
     label_groups,
     select_groups,
 )
+from priomon_results.live_runs import STRICT
+from priomon_results.measure.headlines import Figure, Headline, read_figures
 from priomon_results.schema import Run
 from priomon_results.store import Store
+from priomon_results.trade import Trade, weigh_change
 
 # Only files of these types are served.
 MEDIA_TYPES = {
@@ -32,6 +36,24 @@ class NotFoundError(PriomonError):
 
 
 @dataclass(frozen=True, slots=True)
+class LiveRunRow:
+    """A live run with all of its seeds, and its `trade` against the previous complete one.
+
+    A run that did not finish, or that an earlier release stored, has no `record`.
+    """
+
+    runs: Sequence[Run]
+    record: Record | None
+    figures: Mapping[Headline, Figure]
+    trade: Trade | None
+
+    def effect_on(self, headline: Headline) -> str:
+        """Return how a headline has changed since the previous run, or "" if unknown."""
+        rows = self.trade.rows if self.trade else ()
+        return next((row.effect for row in rows if row.headline == headline), "")
+
+
+@dataclass(frozen=True, slots=True)
 class Results:
     """The runs (newest first) and files in one directory.
 
@@ -42,6 +64,27 @@ class Results:
     runs: Sequence[Run]
     files: frozenset[str]
     problem: str | None = None
+    records: Sequence[Record] = ()
+
+    def live_runs(self) -> list[LiveRunRow]:
+        """Return one row for each live run, newest first."""
+        recorded = {(run.id, run.started) for record in self.records for run in record.runs}
+        groups: list[tuple[Sequence[Run], Record | None]] = [
+            ([run], None)
+            for run in reversed(self.runs)
+            if run.mode == "live" and (run.id, run.started) not in recorded
+        ]
+        groups += [(record.runs, record) for record in self.records]
+        rows = []
+        previous: Sequence[Run] = ()
+        for runs, record in sorted(groups, key=lambda group: group[0][0].started):
+            figures, trade = {}, None
+            if runs[0].status == "complete":
+                figures = read_figures([run.summary for run in runs])
+                trade = weigh_change(previous, runs) if previous else None
+                previous = runs
+            rows.append(LiveRunRow(runs, record, figures, trade))
+        return rows[::-1]
 
     def comparison(self) -> Comparison | str:
         """Compare the live and simulated runs, or return a message that says why this failed."""
@@ -51,8 +94,9 @@ class Results:
             check_comparable(a, b)
         except CompareError as error:
             return str(error)
-        rows = compare_groups(a, b)
-        return Comparison(label_groups(a, b, (source, source)), (Path(), Path()), (a, b), rows, ())
+        strict = bool(b[-1].summary.get(STRICT))
+        names, rows = label_groups(a, b, (source, source)), compare_groups(a, b, strict)
+        return Comparison(names, (Path(), Path()), (a, b), rows, (), strict)
 
 
 class Archive:
@@ -85,12 +129,18 @@ class Archive:
                     runs += reversed(store.runs())
             except PriomonError as error:
                 problems.append(str(error))
+        records = []
+        for path in filter(self._is_inside, find_records(folder)):
+            try:
+                records.append(read_record(path))
+            except RecordError as error:
+                problems.append(str(error))
         files = {
             str(path.relative_to(folder))
             for path in folder.glob("**/*")
             if path.suffix in MEDIA_TYPES and self._is_inside(path)
         }
-        return Results(name, runs, frozenset(files), "; ".join(problems) or None)
+        return Results(name, runs, frozenset(files), "; ".join(problems) or None, records)
 
     def file(self, name: str, path: str) -> tuple[Path, str]:
         """Return the path and media type of a file in the directory `name`.

@@ -22,7 +22,13 @@ def describe_form(
     choices = list_scenarios(folder, capacity)
     runnable = {choice["name"]: choice for choice in choices if choice["problem"] is None}
     chosen = next((each for each in (name, DEFAULT_SCENARIO, *runnable) if each in runnable), None)
-    content = {"choices": choices, "folder": folder, "agents": capacity.agents, "chosen": None}
+    content = {
+        "choices": sorted(runnable),
+        "invalid": [choice for choice in choices if not choice["nodes"]],
+        "folder": folder,
+        "agents": capacity.agents,
+        "chosen": None,
+    }
     if chosen is None:
         return content
     path = find_scenario(folder, chosen)
@@ -33,6 +39,16 @@ def describe_form(
         "metrics": scenario.enabled_metrics(),
         "priorities": [priority.name.lower() for priority in Priority],
         "values": {"seed": "", "set": "", **values, **(entered if chosen == name else {})},
+    }
+
+
+def remember_fields(path: Path, fields: Mapping[str, str], capacity: Capacity) -> dict[str, str]:
+    """Return the fields that the user changed. The others follow the file and the agents."""
+    defaults = _read_settings(load(path, capacity.fit(path)))
+    return {
+        name: text
+        for name, text in fields.items()
+        if text != defaults.get(name.removeprefix(PREFIX))
     }
 
 

@@ -33,7 +33,8 @@ class Progress:
     The field names are the keys of the JSON document. The field `number` is 0 before the first run.
     `t_seconds` is the run time that the current phase has reached, and `since` is when the phase
     began, in monotonic seconds. `nodes`, `priorities`, `alarms`, `stops` and `picture` (the
-    topology layout) come from `LiveRun`.
+    topology layout) come from `LiveRun`, as does `truth`. `result` describes the stored run, once
+    it is complete.
     """
 
     number: int = 0
@@ -59,6 +60,9 @@ class Progress:
     priorities: Json | None = None
     alarms: Sequence[Json] = ()
     stops: Sequence[Json] = ()
+    truth: Json | None = None
+    workload: str | None = None
+    result: Json | None = None
 
     @property
     def running(self) -> bool:
@@ -83,6 +87,7 @@ class Progress:
                 | {"priority": metric.priority.name.lower()}
                 for metric in scenario.enabled_metrics()
             ],
+            workload=scenario.workload.kind if scenario.workload else None,
             detector=scenario.detection.detector,
             loss=loss.share if loss.kind == "bernoulli" else None,
         )

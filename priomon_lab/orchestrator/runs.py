@@ -20,6 +20,7 @@ from priomon_lab.orchestrator.agents import LogLine, Member
 from priomon_lab.orchestrator.live import LiveRun, check_live_scenario
 from priomon_lab.orchestrator.pool import AgentPool, Overrides
 from priomon_lab.orchestrator.progress import Phase, Progress
+from priomon_lab.orchestrator.records import describe_latest
 from priomon_lab.orchestrator.validation import expand_seeds, validate
 from priomon_results.files import OutputError
 from priomon_sim.runner.experiment import InterruptedRunError
@@ -36,7 +37,8 @@ class ConflictError(PriomonError):
 class RunManager:
     """Starts and stops runs. Results are written below `results`, and log lines to `echo`.
 
-    If `agents` takes them from a `pool`, each scenario is fitted to that pool first.
+    If `agents` takes them from a `pool`, each scenario is fitted to that pool first. `strict`
+    adds reaction time, accuracy and detection time to each verdict.
     """
 
     def __init__(
@@ -45,11 +47,14 @@ class RunManager:
         agents: AgentProvider,
         echo: LogLine = lambda line: None,
         pool: AgentPool | None = None,
+        strict: bool = False,
     ) -> None:
         self.progress = Progress()
         self.url = ""
         """The URL of the web UI, once the server has started."""
         self.pool = pool
+        self._strict = strict
+        self._request: tuple[Path, Overrides] | None = None  # of the latest run
         self._results = results
         self._agents = agents
         self._echo = echo
@@ -80,12 +85,22 @@ class RunManager:
             check_live_scenario(scenario)
             check_writable(self._results / scenario.name)
             self._stop = Event()
+            self._request = path, overrides
             self.progress = Progress(number=self.progress.number + 1).with_scenario(scenario)
             count = self.pool.wanted(scenario, overrides) if self.pool else scenario.nodes
             self._enter_phase("gathering", f"waiting for {count or 'all'} agents")
             self._thread = Thread(target=self._run, args=(scenario, path, overrides), name="run")
             self._thread.start()
             return self.progress
+
+    def repeat(self) -> Progress:
+        """Start the latest run again, without the user's actions. The errors are as in `start`."""
+        if self._request is None:
+            raise ConflictError("there is no run to repeat; start one at /start")
+        path, overrides = self._request
+        if self.pool is not None and "nodes" in dict(overrides):
+            self.pool.survey().check(load(path, overrides, trusted=False))
+        return self.start(path, overrides)
 
     def stop(self) -> None:
         """Ask the run to stop and keep its results. Raises `ConflictError` if idle."""
@@ -119,6 +134,7 @@ class RunManager:
             scenarios = [scenario] if "seed" in dict(overrides) else expand_seeds(scenario)
             settings = [word for setting in overrides for word in ("--set", "=".join(setting))]
             command = ["python", "-m", "priomon_lab", "cluster", str(path), *settings]
+            command += ["--strict"] if self._strict else []
             pairs, comparison = validate(
                 scenarios,
                 self._provide_agents,
@@ -127,7 +143,9 @@ class RunManager:
                 self._stop,
                 command,
                 self._on_live_start,
+                strict=self._strict,
             )
+            result = describe_latest(folder)
         except InterruptedRunError as error:
             self._enter_phase("interrupted", str(error))
         except Exception as error:
@@ -140,6 +158,8 @@ class RunManager:
         else:
             violation = None
             for live, _ in pairs:
+                final = {key: live.get(key) for key in ("priorities", "truth")}
+                self.progress = replace(self.progress, **final)
                 check_result = live["examination"]
                 self._log(f"checkers: {check_result['verdict']}")
                 if check_result["finding"] is not None:
@@ -149,6 +169,7 @@ class RunManager:
                 inside=comparison.inside,
                 inconclusive=comparison.inconclusive,
                 problem=violation,
+                result=result,
             )
             self._enter_phase("complete", f"comparison finished; {comparison.verdict}")
             if self.url:
@@ -195,7 +216,7 @@ class RunManager:
             if stop["seconds"] is not None and stop not in previous_stops:
                 self._log(stop["text"])
         if coverage == 1.0 and previous_coverage != 1.0:
-            self._log(f"all nodes know each other at {seconds:g} s")
+            self._log("all nodes know each other")
         unresponsive = {number for number, node in enumerate(nodes) if node["lost"]}
         for node in (nodes[number] for number in sorted(unresponsive ^ self._unresponsive)):
             silence = node["unheard_seconds"]

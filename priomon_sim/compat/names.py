@@ -43,3 +43,15 @@ class Exchange(Receiver, metaclass=_IncludesStrategies):
 STREAM = -1  # `priomon_sim.links` exported this marker of TCP messages
 NO_MESSAGE = Message(0, 0)  # `priomon_sim.driver` exported this placeholder
 START_SECONDS = 60  # `priomon_sim.sweeps.cluster` waited this long for the first worker
+
+
+# The measures that sweeps showed by default.
+SWEEP_MEASURES = (
+    "bytes per node",
+    "lag p99",
+    "error p99",
+    "convergence",
+    "alarms in time",
+    "99 % hold it dead",
+    "saving",
+)

@@ -3,6 +3,7 @@
 import { byId, setText } from "./dom.js";
 import { MembershipMatrix } from "./membership.js";
 import { showLatencies, showSamples } from "./priorities.js";
+import { showResult } from "./result.js";
 import { showStatus } from "./status.js";
 import { NodeTable } from "./table.js";
 import { TrafficChart } from "./traffic.js";
@@ -10,6 +11,10 @@ import { TreeView } from "./tree.js";
 
 const RECONNECT_DELAY_MS = 3000;
 const ANSWER_MS = 5000; // how long the answer to an action is shown
+const WORKLOADS = {
+  synthetic: "These values are synthetic, and not those of the machines.",
+  trace: "These values replay a recording, and are not those of the machines.",
+};
 
 for (const [priority, colour] of Object.entries(JSON.parse(byId("run").dataset.colours)))
   document.documentElement.style.setProperty(`--${priority}`, colour);
@@ -39,18 +44,18 @@ function showFullState(state) {
 
 function showUpdate(state) {
   showStatus(state);
+  showResult(state);
   showLatencies(state);
   showSamples(state);
   membership.show(state.nodes);
   setText("stops", describeStops(state));
   tree.show(state);
   table.show(state);
-  setText(
-    "hint",
+  const hint =
     state.phase === "live"
       ? "Raise an alarm or crash a node. The simulation then gets the same events."
-      : "The buttons work while the agents are running.",
-  );
+      : "The nodes exist only during a run; run again to use the buttons.";
+  setText("hint", `${WORKLOADS[state.workload] ?? "The agents measure their machines."} ${hint}`);
 }
 
 function describeStops({ detector, stops }) {

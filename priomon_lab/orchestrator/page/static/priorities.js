@@ -1,10 +1,11 @@
-// Draws the bar charts of what each priority gets and costs: its latency and its samples.
+// Draws the bar charts of what each priority gets and costs: its reaction time and its samples.
 
 import { byId, create, setText } from "./dom.js";
 import { formatLatency } from "./format.js";
 import { formatCount } from "./replay.js";
 
 const MIN_UPDATES = 10; // as in reports, a median of fewer is too uncertain to compare
+const MAX_BARS_PER_PRIORITY = 4; // the summary has all metrics
 
 const formatNumber = (count) => count.toLocaleString("en");
 
@@ -27,22 +28,36 @@ function createBar({ priority, subjects, share, value, detail }) {
   return row;
 }
 
-export function showLatencies({ priorities, metrics }) {
-  const entries = Object.entries(priorities ?? {});
-  const hasAlarms = metrics.some(({ alarm }) => alarm != null);
+// Return the results of alarms and of each metric, the most urgent first.
+function listReactions(truth, priorities) {
+  const results = Object.entries(truth?.metrics ?? {});
+  if (truth?.alarms) {
+    const { alarms } = truth;
+    results.unshift(["alarms", { ...alarms, priority: "critical", changes: alarms.count }]);
+  }
+  return Object.keys(priorities ?? {}).flatMap((priority) =>
+    results
+      .filter(([, result]) => result.priority === priority)
+      .slice(0, MAX_BARS_PER_PRIORITY)
+      .map(([name, result]) => [name, { ...result, updates: result.changes - result.missed }]),
+  );
+}
+
+export function showLatencies({ truth, priorities }) {
+  const entries = listReactions(truth, priorities);
   // Without a median, most updates are still on their way, and the longest wait is a lower limit.
   const seconds = ({ reaction_seconds: { p50, longest } }) => p50 ?? longest;
   const slowest = Math.max(...entries.map(([, result]) => seconds(result)));
-  const bars = entries.map(([priority, result]) => {
+  const bars = entries.map(([name, result]) => {
     const time = seconds(result);
     const prefix = result.reaction_seconds.p50 == null ? "over " : "";
     const isUncertain = result.updates < MIN_UPDATES;
     const bar = createBar({
-      priority,
-      subjects: [...(priority === "critical" && hasAlarms ? ["alarms"] : []), ...result.metrics],
+      priority: result.priority,
+      subjects: [name],
       share: time ? time / slowest : 0,
       value: time == null ? "-" : prefix + formatLatency(time),
-      detail: formatCount(result.updates, "update"),
+      detail: formatCount(result.updates, "change"),
     });
     bar.classList.toggle("uncertain", isUncertain);
     return bar;
@@ -54,11 +69,11 @@ export function showLatencies({ priorities, metrics }) {
 function compareLatencies(entries) {
   const medians = entries
     .filter(([, { updates }]) => updates >= MIN_UPDATES)
-    .map(([priority, result]) => [priority, result.reaction_seconds.p50])
+    .map(([, result]) => [result.priority, result.reaction_seconds.p50])
     .filter(([, median]) => median != null);
-  if (medians.length < 2) return "Too few updates to compare";
+  if (new Map(medians).size < 2) return "Too few changes to compare";
   const [[first, firstMedian], [last, lastMedian]] = [medians[0], medians.at(-1)];
-  return `A ${first} update takes ${formatLatency(firstMedian)}, a ${last} one ${formatLatency(lastMedian)}`;
+  return `A ${first} change takes ${formatLatency(firstMedian)}, a ${last} one ${formatLatency(lastMedian)}`;
 }
 
 export function showSamples({ priorities }) {

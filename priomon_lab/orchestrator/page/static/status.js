@@ -23,19 +23,26 @@ function describePhase({ phase, problem, inconclusive, inside }) {
 }
 
 export function showStatus(state) {
-  const { nodes, loss } = state;
+  const { nodes, loss, result } = state;
   const [headline, tone] = describePhase(state);
   document.title = `${state.scenario} · PrioMon`;
   byId("status").dataset.tone = tone;
   setText("phase", headline);
-  setText("reason", state.problem ?? state.inconclusive ?? "");
+  const difference = state.inside === false ? result?.verdict : null;
+  setText("reason", state.problem ?? state.inconclusive ?? difference ?? "");
   setText("title", state.scenario);
   const losses = loss ? [`${Number((loss * 100).toPrecision(3))}% packet loss`] : [];
-  setText("details", [`${state.node_count} nodes`, ...losses, `seed ${state.seed}`].join(" · "));
+  const workload = state.workload ? [`${state.workload} workload`] : [];
+  const details = [`${state.node_count} nodes`, ...losses, ...workload, `seed ${state.seed}`];
+  setText("details", details.join(" · "));
   const running = nodes.filter(({ stopped }) => !stopped).length;
   setText("answering", nodes.length ? `${running} of ${nodes.length}` : "-");
   setText("coverage", state.coverage == null ? "-" : formatPercent(state.coverage));
-  setText("rate", state.point ? `${formatBytes(state.point[2])}/s` : "-");
+  const isLive = state.phase === "live";
+  setText("rate-name", isLive ? "Traffic now" : "Traffic");
+  const current = isLive && state.point ? `${formatBytes(state.point[2])}/s` : "-";
+  setText("rate", result?.traffic ?? current);
+  byId("repeat").hidden = state.running;
   byId("stop").hidden = !state.running;
   showBar(state);
   showLinks(state);
@@ -56,8 +63,8 @@ function showLinks(state) {
   const links = byId("links");
   const folder = `/runs/${encodeURIComponent(state.folder)}`;
   const targets = [];
-  if (state.phase === "complete") targets.push([`${folder}/report.html`, "Report", "button"]);
-  if (!state.running) targets.push(["/start", "Start another run", "button plain"]);
+  if (state.result) targets.push([`${folder}/${state.result.report}`, "Report", "button"]);
+  if (!state.running) targets.push(["/start", "Change settings", "button plain"]);
   const key = `${state.number} ${targets.length}`;
   if (links.dataset.shown === key) return;
   links.dataset.shown = key;

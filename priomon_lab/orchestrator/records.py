@@ -1,0 +1,112 @@
+"""Keeps the report and the results of every finished live run, in `runs/NUMBER` of its folder.
+
+The database does not suffice, because there a repeated run replaces the earlier one.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any, Literal
+
+from pydantic import TypeAdapter, ValidationError
+
+from priomon_core.errors import PriomonError
+from priomon_results.compare import Comparison
+from priomon_results.files import replace_file
+from priomon_results.measure.headlines import TRAFFIC, read_figures
+from priomon_results.overview import describe_scope
+from priomon_results.overview_tables import metric_section, overview_rows
+from priomon_results.schema import Run
+from priomon_results.trade import weigh_change
+
+RECORD_FILE = "run.json"
+KEPT_FILES = ("report.html", "play.html")
+
+
+class RecordError(PriomonError):
+    """The record of a live run cannot be read."""
+
+
+@dataclass(frozen=True, slots=True)
+class Record:
+    """A finished live run and its verdict. `runs` has one entry for each of its seeds."""
+
+    number: int
+    runs: Sequence[Run]
+    outcome: Literal["agrees", "differs", "inconclusive", "failed"]
+    verdict: str
+    format: Literal[1] = 1
+
+    @property
+    def report(self) -> str:
+        """The path of the report, relative to the scenario's folder."""
+        return f"runs/{self.number}/report.html"
+
+
+def find_records(folder: Path) -> list[Path]:
+    """Return the record files in a scenario's folder, oldest first."""
+    paths = [path for path in folder.glob(f"runs/*/{RECORD_FILE}") if path.parent.name.isdecimal()]
+    return sorted(paths, key=lambda path: int(path.parent.name))
+
+
+def create_record_folder(folder: Path) -> Path:
+    """Create and return the folder for the next record."""
+    numbers = [int(path.name) for path in folder.glob("runs/*") if path.name.isdecimal()]
+    created = folder / "runs" / str(max(numbers, default=0) + 1)
+    created.mkdir(parents=True)
+    return created
+
+
+def write_record(folder: Path, target: Path, runs: Sequence[Run], comparison: Comparison) -> None:
+    """Copy the latest report from `folder` to `target`, and add the results of the live `runs`."""
+    for name in KEPT_FILES:
+        if (folder / name).exists():
+            replace_file(target / name, (folder / name).read_bytes())
+    checks = [run.summary.get("examination", {}) for run in runs]
+    violations = [check["verdict"] for check in checks if check.get("finding")]
+    number, verdict = int(target.name), comparison.verdict
+    if violations:
+        record = Record(number, runs, "failed", violations[0])
+    elif comparison.inconclusive:
+        record = Record(number, runs, "inconclusive", verdict)
+    else:
+        record = Record(number, runs, "agrees" if comparison.inside else "differs", verdict)
+    replace_file(target / RECORD_FILE, json.dumps(asdict(record)).encode())
+
+
+def read_record(path: Path) -> Record:
+    """Read a record file. Raises `RecordError`."""
+    try:
+        return TypeAdapter(Record).validate_json(path.read_bytes())
+    except OSError as error:
+        raise RecordError(f"{path}: cannot read the file ({error.strerror})") from None
+    except ValidationError:
+        raise RecordError(f"{path}: the file is damaged, or is from a later release") from None
+
+
+def describe_latest(folder: Path) -> dict[str, Any]:
+    """Return the latest run's summary for the live page, and its trade against the previous run."""
+    *earlier, latest = find_records(folder)
+    record = read_record(latest)
+    run, trade, effects = record.runs[-1], None, []
+    if earlier:
+        try:
+            found = weigh_change(read_record(earlier[-1]).runs, record.runs)
+            trade, effects = found.section()._asdict(), found.sentences()
+        except RecordError as error:
+            effects = [str(error)]
+    figures = {each.kind: str(figure) for each, figure in read_figures([run.summary]).items()}
+    return {
+        "number": record.number,
+        "report": record.report,
+        "verdict": record.verdict,
+        "traffic": figures.get(TRAFFIC),
+        "overview": overview_rows(run),
+        "metrics": metric_section(run)._asdict(),
+        "notes": [*describe_scope(run), *run.notes],
+        "trade": trade,
+        "effects": effects,
+    }
