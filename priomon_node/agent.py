@@ -249,13 +249,13 @@ class Agent(asyncio.DatagramProtocol):
 
     @property
     def key_usage(self) -> dict[str, int | None]:
-        """The time at which each cluster key last decrypted a datagram, by key ID.
+        """The nanoseconds since each cluster key last decrypted a datagram, by key ID.
 
         The first key is the one used for encryption. The result is empty if the agent has no key.
         """
         if self._seal is None:
             return {}
-        return {key_id.hex(): last_used for key_id, last_used in self._seal.opened.items()}
+        return {key_id.hex(): idle for key_id, idle in self._seal.idle_times().items()}
 
     @property
     def publisher(self) -> Publisher:

@@ -63,7 +63,7 @@ def overview_rows(run: Run) -> list[OverviewRow]:
     if not summary:
         return []
     rows = [
-        OverviewRow(figure.label.capitalize(), str(figure), _explain(headline.kind, summary))
+        OverviewRow(headline.label.capitalize(), str(figure), _explain(headline.kind, summary))
         for headline, figure in read_figures([summary]).items()
         if not headline.metric and not headline.is_alarm
     ]
@@ -88,7 +88,7 @@ def metric_section(run: Run, limit: int | None = None) -> Section:
         for name, each in metrics.items()
         if name in shown
     ]
-    notes = [_describe_accuracy(truth)]
+    notes = ["Reaction time is the median until another node knows.", _describe_accuracy(truth)]
     if (alarms := truth["alarms"]) and alarms["count"]:
         cells = _format_results(alarms, alarms["count"], alarms["in_time"])
         rows.append(["alarms", "critical", *cells])

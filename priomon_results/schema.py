@@ -271,6 +271,39 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
             measure TEXT NOT NULL, metric TEXT NOT NULL, low REAL NOT NULL, high REAL NOT NULL, count INTEGER NOT NULL,
             PRIMARY KEY (run, measure, metric, low, high)) WITHOUT ROWID""",
+        # The list in measure/headlines.py, with the same names and units.
+        """CREATE VIEW headlines AS
+            WITH of_run (position, measure, unit, factor, path) AS (
+                VALUES (1, 'convergence time', 's', 1, '$.convergence_seconds'),
+                    (2, 'delivery rate', '%', 100, '$.delivery.rate'),
+                    (4, 'alarm reaction time', 's', 1, '$.truth.alarms.reaction_seconds.p50'),
+                    (5, 'alarm accuracy', '%', 100, '$.truth.alarms.in_time'),
+                    (6, 'traffic', 'B/s', 1, '$.bytes_per_node_per_second'),
+                    (8, 'detection time', 's', 1, '$.detection.seconds.t99.p50')),
+            of_metric (measure, unit, factor, path) AS (
+                VALUES ('reaction time', 's', 1, '$.reaction_seconds.p50'), ('accuracy', '%', 100, '$.accuracy')),
+            figure (run, position, measure, priority, value, unit) AS (
+                SELECT id, position, measure, NULL, factor * json_extract(summary, path), unit
+                FROM run, of_run WHERE json_type(summary, path) IS NOT NULL
+                    AND NOT (measure = 'convergence time' AND json_extract(summary, '$.start') IS 'known')
+                UNION ALL
+                SELECT run.id, 3, m.key || ': ' || measure, json_extract(m.value, '$.priority'),
+                    factor * json_extract(m.value, of_metric.path), unit
+                FROM run, json_each(summary, '$.truth.metrics') AS m, of_metric
+                UNION ALL
+                SELECT id, 7, 'bandwidth saving', NULL,
+                    1.0 * json_extract(summary, '$.prototype_bytes_per_node_per_second') / json_extract(summary, '$.bytes_per_node_per_second'), 'times'
+                FROM run WHERE json_extract(summary, '$.prototype_bytes_per_node_per_second')
+                    AND json_extract(summary, '$.bottleneck.saturated') IS NOT 1)
+            SELECT figure.run, measure, priority, value, unit FROM figure JOIN run ON id = figure.run
+            WHERE measure = 'traffic' OR json_extract(summary, '$.spreads_metrics') IS NOT 0
+            ORDER BY figure.run, position, measure""",
+        """CREATE VIEW changed_settings AS
+            WITH leaf AS (
+                SELECT run.id AS run, replace(substr(fullkey, 3), '"', '') AS setting, atom AS value
+                FROM run, json_tree(parameters) WHERE atom IS NOT NULL)
+            SELECT * FROM leaf WHERE setting IN (
+                SELECT setting FROM leaf GROUP BY setting, value HAVING count(*) < (SELECT count(*) FROM run))""",
     ),
 )
 
@@ -313,6 +346,8 @@ TABLES = {
 """Maps each table that holds a run's data to a description of what one row represents."""
 
 VIEWS = {
+    "headlines": "a run and headline measure: its value, as the summary shows it",
+    "changed_settings": "a run and setting, for the settings that differ between the runs",
     "runs": "a run: its scenario, seed and main results",
     "node_timeline": (
         "a probe and node: the node's name, how many nodes it knows, its mean lag, "

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_factor, format_number
+from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.measure.headlines import (
     ACCURACY,
     CONVERGENCE,
@@ -25,6 +26,7 @@ from priomon_results.run_settings import SettingChange, find_changes
 from priomon_results.schema import Run
 from priomon_results.stats.quantiles import finite_or_none, median
 from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, welch_p_value
+from priomon_results.workload_speed import note_different_speeds
 
 Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
 
@@ -32,6 +34,8 @@ Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
 # by more than these factors, or by more than these percentage points.
 CHANCE_FACTORS = {CONVERGENCE: 3.0, REACTION: 2.0, TRAFFIC: 1.25, SAVING: 1.25, DETECTION: 1.75}
 CHANCE_POINTS = {DELIVERY: 2.0, ACCURACY: 10.0}
+# A reaction time leaves out missed changes, so a larger difference in their share outweighs it.
+CHANCE_MISSED_SHARE = 0.4
 SINGLE_RUN_NOTE = "With a single run, only a large change counts; several seeds can tell more."
 
 
@@ -48,7 +52,7 @@ class TradeRow(NamedTuple):
         sides = (self.before, self.after)
         priority = " to ".join(dict.fromkeys(side.priority for side in sides if side))
         label = self.headline.label + (f" ({priority})" if priority else "")
-        values = [str(side or PLACEHOLDER) for side in sides]
+        values = map(_format_side, sides)
         return [label, *values, self._format_change(), self.effect]
 
     def _format_change(self) -> str:
@@ -56,11 +60,11 @@ class TradeRow(NamedTuple):
             return ""
         before, after = self.before.median, self.after.median
         if self.headline.kind in CHANCE_POINTS:
-            return f"{after - before:+.1f} points"
+            return f"{after - before:+z.1f} points"
         if not before or math.isinf(before + after):
             return ""
         ratio = after / before
-        return format_factor(ratio) if ratio >= 2 else f"{ratio - 1:+.0%}"
+        return format_factor(ratio) if ratio >= 2 else f"{ratio - 1:+z.0%}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,10 +114,10 @@ def weigh_change(before: Sequence[Run], after: Sequence[Run]) -> Trade:
     paths = {change.path for change in changes}
     has_truth = all(run.summary.get("truth") for run in (*before, *after))
     old, new = (
-        read_figures([run.summary if has_truth else {**run.summary, "truth": None} for run in runs])
+        read_figures([run.summary if has_truth else {**run.summary, "truth": {}} for run in runs])
         for runs in (before, after)
     )
-    rows, notes = [], []
+    rows, notes = [], note_different_speeds(before[0].parameters, after[0].parameters)
     for headline in max(old, new, key=len) | old | new:
         a, b = old.get(headline), new.get(headline)
         is_redefined = _is_redefined(headline, paths)
@@ -121,7 +125,8 @@ def weigh_change(before: Sequence[Run], after: Sequence[Run]) -> Trade:
         rows.append(TradeRow(headline, a, b, effect))
         if a and b and is_redefined and headline.metric and headline.kind == ACCURACY:
             notes.append(_compare_errors(headline.metric, before, after))
-    if not has_truth and any(headline.kind == ACCURACY for headline in new):
+    uses_samples = describe_yardstick(run.summary for run in (*before, *after))
+    if uses_samples and any(headline.kind == ACCURACY for headline in new):
         notes.append("Reaction time and accuracy are measured against the samples.")
     if min(len(before), len(after)) == 1:
         notes.append(SINGLE_RUN_NOTE)
@@ -155,7 +160,16 @@ def _compare_errors(metric: str, *groups: Sequence[Run]) -> str:
     )
 
 
+def _format_side(figure: Figure | None) -> str:
+    if figure is None:
+        return PLACEHOLDER
+    return f"{figure}, {figure.missed:.0%} missed" if figure.missed >= 0.01 else str(figure)
+
+
 def _judge(before: Figure, after: Figure) -> Effect:
+    more_missed = after.missed - before.missed
+    if abs(more_missed) > CHANCE_MISSED_SHARE and not (before.is_scarce and after.is_scarce):
+        return "worse" if more_missed > 0 else "better"
     if str(before) == str(after):
         return "same"
     if _may_be_chance(before, after):

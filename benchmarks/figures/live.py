@@ -18,7 +18,9 @@ def compare(name: str, options: str, folder: Path) -> str:
     """Run a scenario live and simulated, and return the command, its table and its verdict."""
     command = f"-m priomon_lab cluster scenarios/{name}.yaml {options}".strip()
     output = json.loads(run_python(f"{command} --json -o .", folder, VERDICTS))
-    comparison = compare_stores(folder / f"{name}.db", None, (), folder / "compare")
+    comparison = compare_stores(
+        folder / f"{name}.db", None, (), folder / "compare", "--strict" in options
+    )
     verdict = f"Result: {comparison.verdict}."
     for run in output["runs"]:
         examination = run["live"].get("examination")
@@ -30,7 +32,7 @@ def compare(name: str, options: str, folder: Path) -> str:
 
 def alarms(folder: Path) -> str:
     """Compare the scenario of docker-compose.yml."""
-    text = compare("live-alarms", "", folder)
+    text = compare("live-alarms", "--strict", folder)
     publish_picture(folder / "compare/reaction.png", "simulated-against-live")
     return text
 

@@ -29,7 +29,7 @@ A trace is a list of entries. The first element of an entry is its type:
     ["over", ns, {...}]
         The final snapshot of a generation that ended before the run did.
     ["ending", ns, {...}]
-        The final snapshot of the run, or null.
+        The final snapshot of the run with the agent's "hop_delay" in seconds, or null.
 
 Times are nanoseconds since the start of the run. A probe that is late by a whole interval or more
 is skipped. It gets a "skipped" entry unless the node counts as down at that time: a fault had
@@ -53,6 +53,7 @@ from priomon_core.config import SECOND, UDP_IPV4_HEADERS
 from priomon_core.state.identity import Address
 from priomon_lab.experiment.amendments import NewActions, NewSpike
 from priomon_lab.experiment.assignment import Assignment, check_assignment
+from priomon_lab.experiment.processing import ProcessingTimes
 from priomon_lab.experiment.traced_agent import Trace, TracedAgent
 from priomon_node.agent import Agent
 from priomon_node.runtime.concurrency import now_ns
@@ -143,6 +144,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         self._links = assignment.new_links()
         self._node_indexes = {address: number for number, address in enumerate(assignment.nodes)}
         self._closed = False
+        self._processing = ProcessingTimes()
         self._resumed_at = 0  # the end of the last pause fault
         self._suspended_until = 0  # the end of the last stall that exceeded MAX_STALL_NS
         self._last_probe_at = max(0, self._assigned_at)
@@ -204,13 +206,14 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         for arrival in self._links.arrivals(
             self.assignment.node, target, len(data) + UDP_IPV4_HEADERS, now
         ):
-            loop.call_later((arrival - now) / SECOND, self._transmit, data, addr)
+            loop.call_later((arrival - now) / SECOND, self._transmit, data, addr, arrival)
 
-    def _transmit(self, data: Any, addr: Any) -> None:
+    def _transmit(self, data: Any, addr: Any, due: int) -> None:
         if not self._closed:
             # To the node, a failed send is ordinary packet loss.
             with suppress(OSError):
                 self._program.transport.sendto(data, addr)
+            self._processing.sending.append(self.now() - due)
 
     def datagram_received(self, data: bytes, addr: tuple[Any, ...]) -> None:
         """Pass a datagram to the agent, after any delay on the node's access link."""
@@ -232,7 +235,9 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
 
     def _pass_to_agent(self, data: bytes, addr: tuple[Any, ...]) -> None:
         if not self._closed and self.current is not None:
+            began = self.now()
             self.current.receive(data, addr, self._node_indexes.get(Address(*addr[:2])))
+            self._processing.handling.append(self.now() - began)
 
     def error_received(self, exc: Exception) -> None:
         """Pass a socket error to the agent."""
@@ -326,7 +331,8 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         agent = self.current if self._is_running else None
         if due > assignment.duration:
             self.close()
-            self.trace.append(["ending", due, None if agent is None else agent.snapshot()])
+            timing = {"hop_delay": self._processing.per_hop()}
+            self.trace.append(["ending", due, None if agent is None else agent.snapshot() | timing])
             return
         delay = self.now() - due
         if delay > LATE_NS and due > self._resumed_at:

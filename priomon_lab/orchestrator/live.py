@@ -16,6 +16,7 @@ from priomon_core.errors import PriomonError, SettingError
 from priomon_core.strategy import needs_streams
 from priomon_lab.experiment.assignment import MAX_DURATION_NS, MAX_TIMEOUT_NS, Assignment
 from priomon_lab.experiment.json_fields import to_json
+from priomon_lab.experiment.processing import estimate_update_delay
 from priomon_lab.kernel.schedule import Schedule
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.assignments import create_assignment
@@ -30,6 +31,7 @@ from priomon_node.runtime.types import Json
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.priorities import summarise_priorities
 from priomon_results.measure.summary import Summary, summarise
+from priomon_results.measure.truth import summarise_truth
 from priomon_results.measure.warmup import Traffic
 from priomon_results.overview import stop_sentence
 from priomon_results.store import RunWriter
@@ -123,6 +125,7 @@ class _LatestProbe(Observer):
     last: tuple[ClusterSnapshot, Traffic] | None = None
     is_watched = False
     priorities: Json | None = None  # only if `is_watched`
+    steady_since = 0  # likewise
 
     def probe(
         self, snapshot: ClusterSnapshot, truth: NDArray[np.float64], traffic: Traffic
@@ -130,7 +133,9 @@ class _LatestProbe(Observer):
         super().probe(snapshot, truth, traffic)
         self.last = snapshot, traffic
         if self.is_watched:  # between probes, `split` would put deliveries into the wrong window
-            self.priorities = summarise_priorities(self, self.split(), traffic.samples)
+            split = self.split()
+            self.priorities = summarise_priorities(self, split, traffic.samples)
+            self.steady_since = split.steady_since
 
 
 class LiveRun:
@@ -279,8 +284,10 @@ class LiveRun:
         return snapshot.now / SECOND, self.observer.coverage, nodes
 
     def latest_findings(self) -> Json:
-        """Return the current `priorities`, `alarms` and `stops` of `Progress`."""
+        """Return the current `truth`, `priorities`, `alarms` and `stops` of `Progress`."""
+        deadline = self._scenario.measure.alarm_within
         return {
+            "truth": summarise_truth(self.observer, self.observer.steady_since, deadline),
             "priorities": self.observer.priorities,
             "alarms": self._view.describe_alarms(),
             "stops": [stop | {"text": stop_sentence(stop)} for stop in self._describe_stops()],
@@ -312,7 +319,13 @@ class LiveRun:
             self.observer,
             make_ending(self._scenario, now=self.now, traffic=self.traces.traffic(), **details),
         )
-        summary |= self._link_summary | {"stops": self._describe_stops()}
+        endings = [ending for _, ending in self.traces.endings.values() if ending]
+        hop_delays = [ending["hop_delay"] for ending in endings if "hop_delay" in ending]
+        summary |= self._link_summary | {
+            "stops": self._describe_stops(),
+            "killed": [self._generations.names[node] for node in sorted(self.script.lost)],
+            "processing_seconds": estimate_update_delay(hop_delays, len(self._members)),
+        }
         return summary if self._network is None else summary | {"network": "kernel"}
 
     def write_final_tables(self) -> None:

@@ -49,6 +49,7 @@ class Capacity:
         if self.agents is None:
             check_size(scenario)
         elif scenario.nodes > len(self.agents):
+            check_size(scenario)  # do not advise more containers than a machine can run
             raise SettingError(
                 f"nodes: found {scenario.nodes}, but only {len(self.agents)} agents respond; "
                 "start more with "

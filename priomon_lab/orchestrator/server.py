@@ -3,6 +3,7 @@
     GET  /                    the live view of the current run
     GET  /start               the form to start a run
     POST /start               start a run; the fields are scenario, seed and set (form or JSON)
+    POST /repeat              start the latest run again
     POST /stop                stop the run
     POST /act                 act on a node of the run; the fields are action and node
     GET  /login               the login form
@@ -121,6 +122,7 @@ class Site:
         self._archive = Archive(results)
         self._events = events
         self._tokens = tokens
+        self._entered: dict[str, dict[str, str]] = {}  # the form's changed fields, by scenario
 
     async def healthz(self, request: Request) -> Response:
         return JSONResponse({"healthy": True})
@@ -142,7 +144,8 @@ class Site:
             capacity = None if self._runs.pool else Capacity()  # a program's run waits for agents
             return JSONResponse({"scenarios": list_scenarios(self._scenarios, capacity)})
         name = request.query_params.get("scenario", self._runs.progress.scenario)
-        return self._render_form(self._survey(), {"scenario": name})
+        entered = {} if "defaults" in request.query_params else self._entered.get(name, {})
+        return self._render_form(self._survey(), entered | {"scenario": name})
 
     async def start(self, request: Request) -> Response:
         fields = await _read_fields(request)
@@ -164,6 +167,7 @@ class Site:
             overrides = capacity.fit(path, [*form.read_form(path, fields), *typed])
             capacity.check(load(path, overrides, trusted=False))
             self._runs.start(path, overrides)
+            self._entered[name] = form.remember_fields(path, fields, capacity)
         except ConflictError as error:
             return self._render_form(capacity, fields, 409, str(error))
         except (ScenarioError, SettingError) as error:
@@ -186,6 +190,12 @@ class Site:
         action, node = (str(fields.get(name, "")) for name in ("action", "node"))
         return JSONResponse({"message": await run_in_threadpool(self._runs.act, action, node)}, 202)
 
+    def repeat(self, request: Request) -> Response:
+        progress = self._runs.repeat()
+        if accepts_html(request):
+            return RedirectResponse("/", 303)
+        return JSONResponse(progress.document(), 202)
+
     async def stop(self, request: Request) -> Response:
         self._runs.stop()
         return (
@@ -203,6 +213,7 @@ class Site:
                         {
                             "name": results.name,
                             "runs": len(results.runs),
+                            "live_runs": len(results.live_runs()),
                             "problem": results.problem,
                         }
                         for results in all_results
@@ -282,6 +293,7 @@ def create_app(
         Route("/", site.live),
         Route("/start", site.start_form),
         Route("/start", site.start, methods=["POST"]),
+        Route("/repeat", site.repeat, methods=["POST"]),
         Route("/stop", site.stop, methods=["POST"]),
         Route("/runs", site.runs),
         Route("/runs/{name}", site.results),

@@ -11,9 +11,10 @@ from threading import Event
 from priomon_core.config import SECOND
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.live import LiveRun, check_live_scenario
+from priomon_lab.orchestrator.records import create_record_folder, write_record
 from priomon_lab.seeds import with_fixed_faults, with_following_seeds
 from priomon_results.compare import Comparison
-from priomon_results.live_runs import compared_runs
+from priomon_results.live_runs import STRICT, compared_runs
 from priomon_results.measure.summary import Summary
 from priomon_results.schema import Status
 from priomon_results.store import Store
@@ -31,6 +32,10 @@ from priomon_sim.scenario.document import Scenario
 
 RANGE_SEEDS = 20  # the number of simulations with which a single live run is compared
 CHANGED_NOTE = "The faults include actions during the run, and agents that stopped responding."
+KILLED_NOTE = (
+    "An agent stopped responding, so the detection time is not judged. The closed port of a killed "
+    "process can reveal it at once, whereas a simulated crash is silent, like a power failure."
+)
 KERNEL_NOTE = (
     "The Linux kernel limited, queued and dropped the packets. The agents added the delay, before "
     "the queues, because not every kernel has netem."
@@ -61,12 +66,14 @@ def validate(
     command: Sequence[str],
     on_start: Callable[[LiveRun], None] = lambda run: None,
     kernel: bool = False,
+    strict: bool = False,
 ) -> tuple[list[tuple[Summary, Summary]], Comparison]:
     """Run each scenario live and simulated. Return the pairs of summaries and the comparison.
 
     All runs go into one store in `folder`. The report of the last live run and the comparison
     plots are written there at the end. `on_start` is called with each live run before it starts.
-    `kernel` says whether `agents` provides them on a kernel network.
+    `kernel` says whether `agents` provides them on a kernel network. `strict` adds reaction time,
+    accuracy and detection time to the verdict. A copy of the report is kept; see records.py.
 
     Raises `PriomonError`, or `InterruptedRunError` on Ctrl-C or when `stop` is set.
     """
@@ -77,18 +84,17 @@ def validate(
     if needs_range:
         scenarios = [with_fixed_faults(scenarios[0])]
     database = folder / f"{scenarios[0].name}.db"
-    pairs = []
+    pairs, live_runs, as_played = [], [], scenarios[0]
     with Store(database) as store:
         write_scenario(scenarios[0], folder / "scenario.yaml")
         for scenario in scenarios:
             with agents(scenario) as members, report_progress(scenario, "live") as progress:
                 live_id, live, series, played = _play(
-                    scenario, members, store, progress, stop, on_start, len(scenarios) > 1
+                    scenario, members, store, progress, stop, on_start, len(scenarios) > 1, strict
                 )
             if len(scenarios) == 1 and played is not scenario:
-                scenario = played
+                scenario = as_played = played
                 write_scenario(played, folder / "scenario.yaml")
-                command = _command_to_repeat(folder / "scenario.yaml", kernel)
             with report_progress(scenario, "simulated") as progress:
                 simulated = _with_same_warmup(played, live)
                 simulated_id, simulated_summary = execute(
@@ -103,13 +109,21 @@ def validate(
                 if needs_range:
                     _simulate_more_seeds(scenario, live, series, store, progress)
             pairs.append((live, simulated_summary))
+            live_runs.append(store.run(live_id))
+        kept = create_record_folder(folder)
+        write_scenario(as_played, kept / "scenario.yaml")
+        if as_played is not scenarios[0]:
+            command = _command_to_repeat(kept / "scenario.yaml", kernel, strict)
         shown, compared = [simulated_id, live_id], compared_runs(store, live_id)
-        return pairs, write_compared_outputs(store, shown, compared, folder, command)
+        comparison = write_compared_outputs(store, shown, compared, folder, command)
+        write_record(folder, kept, live_runs, comparison)
+        return pairs, comparison
 
 
-def _command_to_repeat(path: Path, kernel: bool) -> list[str]:
-    network = ["--network", "kernel"] if kernel else []
-    return ["python", "-m", "priomon_lab", "cluster", str(path), *network]
+def _command_to_repeat(path: Path, kernel: bool, strict: bool) -> list[str]:
+    options = ["--network", "kernel"] if kernel else []
+    options += ["--strict"] if strict else []
+    return ["python", "-m", "priomon_lab", "cluster", str(path), *options]
 
 
 def _depends_on_timing(scenario: Scenario) -> bool:
@@ -162,6 +176,7 @@ def _play(
     stop: Event,
     on_start: Callable[[LiveRun], None],
     is_one_of_several: bool,
+    strict: bool = False,
 ) -> tuple[int, Summary, Series | None, Scenario]:
     """Do the work of `execute_live`, and also return the scenario with the faults that happened.
 
@@ -183,7 +198,9 @@ def _play(
             writer.set_scenario((scenario if is_one_of_several else played).hash, played.dump())
             writer.add_note(CHANGED_NOTE)
         run.write_final_tables()
-        summary = run.summary()
+        summary = run.summary() | {STRICT: strict}
+        if summary["killed"]:
+            writer.add_note(KILLED_NOTE)
         seconds = summary["wall_seconds"] = time.monotonic() - started_at
         writer.finish(
             status,

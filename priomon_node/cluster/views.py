@@ -130,8 +130,8 @@ def describe_agent(agent: Agent) -> Json:
         "unready": unready_reason(agent),
         "problems": [problem._asdict() for problem in find_problems(agent)],
         "keys": [
-            {"id": key, "opened_seconds": None if used_at is None else (now - used_at) / SECOND}
-            for key, used_at in agent.key_usage.items()
+            {"id": key, "opened_seconds": None if idle is None else idle / SECOND}
+            for key, idle in agent.key_usage.items()
         ],
         "counters": dict(agent.counters),
     }

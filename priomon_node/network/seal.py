@@ -114,6 +114,11 @@ class Seal:
         self._primary_key_id = keyring.keys[0].id
         self.opened = {key: self.opened.get(key) for key in self._ciphers}
 
+    def idle_times(self) -> dict[bytes, int | None]:
+        """Return the nanoseconds since each key last decrypted a datagram, or None for never."""
+        now = self._clock()
+        return {key: None if at is None else now - at for key, at in self.opened.items()}
+
     def renew(self) -> None:
         """Choose a new sender ID. Call this if the process may have been cloned."""
         self._sender, self._counter = self._draw(SENDER_LENGTH), 0

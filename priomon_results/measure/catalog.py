@@ -314,13 +314,17 @@ LABELS = {
     "lag in the start p50": "warm-up lag p50",
     "lag in the start p99": "warm-up lag p99",
     "first holds it dead": "crash first detected",
-    "99 % hold it dead": "crash detected by 99%",
+    "99 % hold it dead": "detection time",
+    "bytes per node": "traffic",
+    "saving over the prototype": "bandwidth saving",
+    "within bound": "accuracy against the samples",
     "all hold it dead": "crash detected by all",
     "dissemination to 50 %": "dissemination to 50%",
     "dissemination to 99 %": "dissemination to 99%",
     "dissemination to 100 %": "dissemination to 100%",
 }
 """Maps the stored names that read badly to the labels that tables and plots show."""
+FORMER_LABELS = {"crash_detected_by_99": "99 % hold it dead"}
 
 COLD_START_ENTRIES = (
     CatalogEntry(
@@ -1004,6 +1008,8 @@ class Goal:
 
 def measure_label(name: str) -> str:
     """Return the label that tables and plots show for a measure."""
+    if name.endswith((": reaction time p50", "alarm reaction time p50")):
+        return name.removesuffix(" p50")  # the median is the headline
     return LABELS.get(name, name)
 
 
@@ -1044,8 +1050,9 @@ def _match_identifier(text: str, names: Sequence[str]) -> list[str]:
     names = [name for name in names if relations <= set(name + measure_label(name))]
     return (
         [name for name in names if measure_identifier(name) == wanted]
-        or [name for name in names if measure_identifier(measure_label(name)) == wanted]
         or [name for name in names if measure_identifier(name) == f"{wanted}_last"]
+        or [name for name in names if measure_identifier(measure_label(name)) == wanted]
+        or [name for name in names if name == FORMER_LABELS.get(wanted)]
     )
 
 

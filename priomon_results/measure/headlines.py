@@ -69,18 +69,15 @@ class Headline(NamedTuple):
 class Figure(NamedTuple):
     """The values of a headline in runs that differ only in their seed. Infinity means never.
 
-    `is_scarce` says that a value rests on too few changes or alarms to be compared.
+    `is_scarce` says that a typical run had too few changes or alarms for a comparison. `missed` is
+    the share of the changes that a reaction time leaves out, because they were never published.
     """
 
     headline: Headline
     values: Sequence[float]
     priority: str = ""
     is_scarce: bool = False
-
-    @property
-    def label(self) -> str:
-        """The name of the measure, with the priority of its metric."""
-        return self.headline.label + (f" ({self.priority})" if self.priority else "")
+    missed: float = 0.0
 
     @property
     def median(self) -> float:
@@ -131,9 +128,8 @@ def read_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]:
             or _was_awaited(headline, summary)
         ]
         if values:
-            priority = _results_of(headline, summaries[0]).get("priority", "")
-            is_scarce = any(_is_scarce(headline, summary) for summary in summaries)
-            figures[headline] = Figure(headline, values, priority, is_scarce)
+            results = [_results_of(headline, summary) for summary in summaries]
+            figures[headline] = _create_figure(headline, values, results)
     return figures
 
 
@@ -154,11 +150,11 @@ def _was_awaited(headline: Headline, summary: Summary) -> bool:
     return headline.kind == CONVERGENCE
 
 
-def _is_scarce(headline: Headline, summary: Summary) -> bool:
-    results = _results_of(headline, summary)
-    if not results or (headline.kind == ACCURACY and not headline.is_alarm):
-        return False
-    events = results["count" if headline.is_alarm else "changes"]
-    if headline.kind == REACTION:
-        events -= results["missed"]
-    return bool(events < MIN_UPDATES_PER_PRIORITY)
+def _create_figure(headline: Headline, values: list[float], results: Sequence[Summary]) -> Figure:
+    priority = results[0].get("priority", "")
+    if not results[0] or (headline.kind == ACCURACY and not headline.is_alarm):
+        return Figure(headline, values, priority)
+    events = sum(each["count" if headline.is_alarm else "changes"] for each in results)
+    missed = sum(each["missed"] for each in results) if headline.kind == REACTION else 0
+    is_scarce = events - missed < MIN_UPDATES_PER_PRIORITY * len(results)
+    return Figure(headline, values, priority, is_scarce, missed / max(events, 1))

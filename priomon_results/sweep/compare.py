@@ -26,6 +26,7 @@ from priomon_results.formatting import Findings, Section
 from priomon_results.measure.catalog import (
     Summary,
     custom_entries,
+    measure_label,
     measures_in,
     truth_entries,
     warmup_mismatch_warning,
@@ -33,6 +34,7 @@ from priomon_results.measure.catalog import (
 from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, holm_correction, t_test_p_value
 from priomon_results.store import Store
 from priomon_results.sweep.store import Sweep, find_sweep, parse_axes
+from priomon_results.workload_speed import note_different_speeds
 
 # Tuned on sweeps that differed only in their seeds: a higher weight flags noisy points too often.
 POOLED_WEIGHT = 3
@@ -81,7 +83,14 @@ class Difference:
             p_value = "< 0.01%"
         else:
             p_value = f"{self.chance * 100:.2g}%"
-        return [self.measure, self.point, f"{self.a:.4g}", f"{self.b:.4g}", relative, p_value]
+        return [
+            measure_label(self.measure),
+            self.point,
+            f"{self.a:.4g}",
+            f"{self.b:.4g}",
+            relative,
+            p_value,
+        ]
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,6 +121,7 @@ class SweepComparison:
             f"B: {self.b.scenario}, PrioMon {self.b.code_version}",
             f"the sweeps share {self.points:,} points and {self.runs:,} runs",
         ]
+        sentences += note_different_speeds(self.a.parameters, self.b.parameters)
         if self.warning:
             sentences.append(self.warning)
         shown = self.significant + [each for each in self.true_differences if each.is_significant]

@@ -14,7 +14,6 @@ import numpy as np
 
 from priomon_results.formatting import format_count, format_number, with_unit
 from priomon_results.measure.catalog import (
-    COMPUTED_SAVING_ENTRY,
     measure_identifier,
     measure_label,
     resolve_measure_name,
@@ -30,7 +29,6 @@ from priomon_results.sweep.table import (
     group_estimates,
     is_number,
     main_measures,
-    varying_measures,
 )
 
 FINISHED_NOTE = "k/n: only k of n runs have a value, and a median needs more than half"
@@ -46,8 +44,7 @@ MEASURE_LOG_FACTOR = 20
 
 def plot_overview(table: SweepTable) -> Chart:
     """Plot the main measures against the settings that vary."""
-    saving = [] if table.rows_of("saving") else [COMPUTED_SAVING_ENTRY.name]
-    measures = main_measures(table) + varying_measures(table, ["delivery rate", *saving])
+    measures = main_measures(table)
     paths = table.dimensions()
     if not measures or not paths:
         return sweep_chart(table, [], reason="No measure varies between complete points.")

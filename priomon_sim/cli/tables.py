@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Sequence
 from textwrap import wrap
 from typing import Any
@@ -29,6 +30,8 @@ from priomon_results.store import Store
 DEFAULT_WIDTH = 120  # in characters, if the output is not a terminal
 SUMMARY_WIDTH = 80
 MAX_SUMMARY_METRICS = 5
+UNBROKEN = re.compile(r"`[^`]*`|\d m?s\b")  # a line to copy, or a time with its unit
+NO_BREAK = "\N{NO-BREAK SPACE}"
 COLUMN_GAP = 3  # a border, and a space on either side
 
 
@@ -62,8 +65,9 @@ def _read_last_run(summaries: Sequence[dict[str, Any]]) -> Run:
 def _print_paragraph(sentences: Sequence[str]) -> None:
     width = min(_make_console().width, SUMMARY_WIDTH)
     text = " ".join(filter(None, sentences))
+    text = UNBROKEN.sub(lambda match: match[0].replace(" ", NO_BREAK), text)
     for line in wrap(text, width, break_on_hyphens=False, break_long_words=False):
-        click.echo(line)
+        click.echo(line.replace(NO_BREAK, " "))
 
 
 def _print_grid(rows: Sequence[Sequence[str]], numbers: Sequence[int]) -> None:

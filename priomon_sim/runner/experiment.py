@@ -30,7 +30,7 @@ from priomon_core import IS_COMPILED, __version__
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.formatting import YAML_NUMBER
 from priomon_results.files import replace_file
-from priomon_results.live_runs import FOR_LIVE_RUN
+from priomon_results.live_runs import FOR_LIVE_RUN, STRICT
 from priomon_results.measure.summary import Summary, compare_with_baseline
 from priomon_results.schema import RunHeader, Status
 from priomon_results.store import RunWriter, Store
@@ -429,8 +429,9 @@ def write_compared_outputs(
     """
     from priomon_results.compare import CompareError, compare_stores
 
+    strict = bool(store.run(runs[-1]).summary.get(STRICT))
     try:
-        comparison = compare_stores(store.path, None, compared, folder / "compare")
+        comparison = compare_stores(store.path, None, compared, folder / "compare", strict)
     except CompareError:
         write_outputs(store, runs, folder, command)
         raise

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from priomon_results.overview import overview_rows, sentences
+from priomon_results.overview import sentences
+from priomon_results.overview_tables import overview_rows
 
 
 @pytest.fixture

@@ -13,7 +13,8 @@ import pytest
 
 from priomon_results.files import OutputError
 from priomon_results.measure.catalog import common_entries
-from priomon_results.overview import overview_footnotes, overview_rows
+from priomon_results.overview import list_details
+from priomon_results.overview_tables import overview_rows
 from priomon_results.plots.run import PLOTS
 from priomon_results.report import sentences, write_report
 from priomon_results.schema import RunRows
@@ -317,16 +318,16 @@ def test_overview_gives_no_reaction_time_for_too_few_updates(make_run: MakeRun) 
 
 def test_footnotes_say_which_priorities_shared_datagrams(make_run: MakeRun) -> None:
     run = make_run(strategy="tree").run
-    notes = " ".join(overview_footnotes(run))
+    notes = " ".join(list_details(run))
     assert "high and low updates leave with the same round; 40% of the low updates" in notes
     run.summary["priorities"]["low"]["shared"] = 0
     run.summary["bottleneck"] = {"saturated": True}
-    assert "shared" not in " ".join(overview_footnotes(run))
+    assert "shared" not in " ".join(list_details(run))
 
 
 @pytest.mark.parametrize(("traffic", "is_explained"), [(2_900, False), (3_100, True)])
 def test_footnotes_explain_a_saving_below_one(make_run: MakeRun, traffic, is_explained) -> None:
-    notes = " ".join(overview_footnotes(make_run(bytes_per_second=traffic).run))
+    notes = " ".join(list_details(make_run(bytes_per_second=traffic).run))
     assert ("protocol's factor is below 1" in notes) is is_explained
 
 

@@ -62,6 +62,7 @@ def test_sql_view_has_the_same_headlines(result):
         (ACCURACY, [0.9], [0.85], "cpu: accuracy", "may be chance"),
         (REACTION, [0.3], [5], "cpu: reaction time", "worse"),
         (REACTION, [0.3], [None], "cpu: reaction time", "worse"),
+        ("truth.metrics.cpu.missed", [0], [40], "cpu: reaction time", "worse"),
         (DETECTION, [None], [5], "detection time", "better"),
     ],
 )
@@ -81,7 +82,7 @@ def test_wider_bound_is_not_called_more_accurate(vary):
 
 
 def test_run_of_an_earlier_release_is_compared_against_the_samples(vary):
-    trade = weigh_change([vary({"truth": None})], [vary({})])
+    trade = weigh_change([vary({"truth": {}})], [vary({})])
     assert set(effects(trade).values()) == {"same"}
     assert "against the samples" in trade.notes[0]
 
@@ -106,7 +107,9 @@ def test_detection_of_a_killed_agent_is_not_judged(vary):
     assert judge(vary, {DETECTION: 5.7}, {DETECTION: 1.9, "killed": ["node1"]}, True).inside
 
 
-@pytest.mark.parametrize(("latency", "delay", "passes"), [(0.04, 0.025, True), (0.03, 0.002, False)])
+@pytest.mark.parametrize(
+    ("latency", "delay", "passes"), [(0.04, 0.025, True), (0.03, 0.002, False)]
+)
 def test_strict_verdict_allows_the_measured_processing_delay(vary, latency, delay, passes):
     path = "delivery.by_priority.critical.p50"
     runs = {path: 0.018}, {path: latency, "processing_seconds": delay}

@@ -1,0 +1,69 @@
+"""Counts how often the strict verdict accepts live runs of Compose's scenario.
+
+Each live run is judged against simulations of that scenario, which should pass, and against
+simulations of three wrong models, which should not. Run it on an idle machine:
+
+    python benchmarks/live_verdict.py --runs 10
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from threading import Event
+
+import click
+
+from priomon_lab.orchestrator.fleet import start_agents
+from priomon_lab.orchestrator.validation import RANGE_SEEDS, execute_live
+from priomon_results.compare import compare_groups
+from priomon_results.measure.overload import is_overloaded
+from priomon_results.schema import Run
+from priomon_results.store import Store
+from priomon_sim.runner.experiment import execute
+from priomon_sim.scenario.document import load
+
+SCENARIO = Path(__file__).parents[1] / "scenarios/live-alarms.yaml"
+MODELS = {
+    "the same scenario": {},
+    "twice the latency": {"network.latency.low": "10 ms", "network.latency.high": "100 ms"},
+    "no filter": {"filter": "none"},
+    "twice the detection time": {"detection.suspicion": "10"},
+}
+
+
+def simulate(settings: dict[str, str], store: Store) -> list[Run]:
+    """Simulate the range of seeds with which a live run is compared."""
+    seeds = range(1, RANGE_SEEDS + 1)
+    scenarios = [load(SCENARIO, [*settings.items(), ("seed", str(seed))]) for seed in seeds]
+    return [store.run(execute(each, store, lambda now: None)[0]) for each in scenarios]
+
+
+def run_live(store: Store) -> Run:
+    """Run the scenario once on local agents."""
+    scenario = load(SCENARIO)
+    with start_agents(scenario) as agents:
+        return store.run(execute_live(scenario, agents, store, lambda now: None, Event())[0])
+
+
+@click.command(help=__doc__)
+@click.option("--runs", default=10, show_default=True, help="Number of live runs.")
+def main(runs: int) -> None:
+    """Print the number of passes, and the measures that failed, for each model."""
+    with TemporaryDirectory() as folder, Store(Path(folder, "runs.db")) as store:
+        live = [run_live(store) for _ in range(runs)]
+        overloaded = sum(is_overloaded(run.summary["timers"]) for run in live)
+        click.echo(f"the host was overloaded in {overloaded} of {runs} runs")
+        for name, settings in MODELS.items():
+            model = simulate(settings, store)
+            verdicts = [compare_groups(model, [run], strict=True) for run in live]
+            outside = [
+                [row.measure.label for row in rows if row.inside is False] for rows in verdicts
+            ]
+            causes = Counter(label for labels in outside for label in labels)
+            click.echo(f"{name}: {outside.count([])} of {runs} pass; outside: {dict(causes)}")
+
+
+if __name__ == "__main__":
+    main()
