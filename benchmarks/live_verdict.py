@@ -29,7 +29,7 @@ MODELS = {
     "the same scenario": {},
     "twice the latency": {"network.latency.low": "10 ms", "network.latency.high": "100 ms"},
     "no filter": {"filter": "none"},
-    "twice the detection time": {"detection.suspicion": "10"},
+    "twice the detection time": {"detection.suspicion": "12"},
 }
 
 

@@ -32,7 +32,7 @@ Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
 
 # A single run does not show its own variation. Two seeds of a small, short scenario rarely differ
 # by more than these factors, or by more than these percentage points.
-CHANCE_FACTORS = {CONVERGENCE: 3.0, REACTION: 2.0, TRAFFIC: 1.25, SAVING: 1.25, DETECTION: 1.75}
+CHANCE_FACTORS = {CONVERGENCE: 3.0, REACTION: 2.0, TRAFFIC: 1.3, SAVING: 1.3, DETECTION: 1.75}
 CHANCE_POINTS = {DELIVERY: 2.0, ACCURACY: 10.0}
 # A reaction time leaves out missed changes, so a larger difference in their share outweighs it.
 CHANCE_MISSED_SHARE = 0.4

@@ -65,7 +65,7 @@ def write_record(folder: Path, target: Path, runs: Sequence[Run], comparison: Co
     for name in KEPT_FILES:
         if (folder / name).exists():
             replace_file(target / name, (folder / name).read_bytes())
-    checks = [run.summary.get("examination", {}) for run in runs]
+    checks = [run.summary.get("examination") or {} for run in runs]
     violations = [check["verdict"] for check in checks if check.get("finding")]
     number, verdict = int(target.name), comparison.verdict
     if violations:

@@ -40,6 +40,7 @@ Value = float | str | bool
 Key = tuple[Value, ...]
 
 MAX_MAIN_METRICS = 4  # the reaction time and accuracy of further metrics are not shown by default
+MAX_POINT_COLUMNS = 4
 MAX_LEVELS = 8  # for sensitivities, a setting with more values is grouped into this many by rank
 
 
@@ -306,11 +307,9 @@ def headline_measures(table: SweepTable) -> list[str]:
     for path in table.paths:
         if path.startswith("metrics.") and path.endswith(".bound"):
             metric = path.split(".")[1]
-            errors = {
-                f"{metric}: accuracy": f"{metric}: mean error",
-                "within bound": f"{metric}: error p99",  # in sweeps from before 0.7.0
-            }
-            names = [errors.get(name, name) for name in names]
+            errors = (f"{metric}: mean error", f"{metric}: error p99")  # the first is from 0.7.0
+            names = [name for name in names if name not in (f"{metric}: accuracy", "within bound")]
+            names += [name for name in errors if name in measured][:1]
     return names
 
 
@@ -377,6 +376,17 @@ def point_section(table: SweepTable, limit: int | None = None) -> Section:
     return Section(
         title_with_seeds("Points", table), headings, rows, note, text_columns=len(table.paths)
     )
+
+
+def transpose_if_narrower(section: Section) -> Section:
+    """Turn the table of a few points so that each measure has a row, which suits a terminal."""
+    settings = section.text_columns
+    measures = len(section.headings) - settings
+    if not settings or not 0 < len(section.rows) <= MAX_POINT_COLUMNS < measures:
+        return section
+    lines = [*zip(section.headings, *section.rows, strict=True)]
+    headings = ["\n".join(cells) for cells in zip(*lines[:settings], strict=True)]
+    return section._replace(headings=headings, rows=lines[settings:], text_columns=1)
 
 
 def group_estimates(rows: Iterable[SweepRow], paths: Sequence[str]) -> dict[Key, Estimate]:

@@ -168,7 +168,12 @@ def _run_and_report(
     from priomon_results.store import Store
     from priomon_results.sweep.notes import read_notes
     from priomon_results.sweep.store import planned_points
-    from priomon_results.sweep.table import congestion_notes, point_section, read_table
+    from priomon_results.sweep.table import (
+        congestion_notes,
+        point_section,
+        read_table,
+        transpose_if_narrower,
+    )
     from priomon_sim.sweeps.inputs import save_inputs
     from priomon_sim.sweeps.run import describe_counts, describe_failures, run_plan
 
@@ -214,7 +219,9 @@ def _run_and_report(
         sentences = [*findings.sentences, describe_counts(counts)]
         sentences += [f"plot: {file}" for file in pictures if file.suffix != ".svg"]
         sentences.append(f"report: {report}")
-        sections = findings.sections or [point_section(table, MAX_LISTED_POINTS)]
+        sections = findings.sections or [
+            transpose_if_narrower(point_section(table, MAX_LISTED_POINTS))
+        ]
         print_findings(Findings(sentences, sections, document | findings.document), as_json)
     if failures:
         click.echo(
@@ -324,7 +331,12 @@ def points(database: Path, sweep_id: int | None, file_format: Any, output: str) 
     """
     from priomon_results.files import write_columns
     from priomon_results.store import Store
-    from priomon_results.sweep.table import point_section, read_table, table_columns
+    from priomon_results.sweep.table import (
+        point_section,
+        read_table,
+        table_columns,
+        transpose_if_narrower,
+    )
     from priomon_sim.cli.tables import print_section
 
     if file_format == "table" and output != "-":
@@ -332,7 +344,7 @@ def points(database: Path, sweep_id: int | None, file_format: Any, output: str) 
     with Store(database, readonly=True) as store:
         table = read_table(store, sweep_id)
     if file_format == "table":
-        print_section(point_section(table))
+        print_section(transpose_if_narrower(point_section(table)))
     else:
         write_columns(table_columns(table), file_format, output)
 

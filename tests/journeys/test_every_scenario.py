@@ -37,7 +37,7 @@ ANSWERS = {
     "sim tune": r"chosen: .* wrote \S+-tuned\.yaml",
     "sim validate": r"ok: \d+ nodes",
     "sim why": r"node\d+ .* protocol: ",
-    "lab cluster": r"bytes per node .* (checkers, seed \d+: ok|sockets, seed).* report: ",
+    "lab cluster": r"traffic .* (checkers, seed \d+: ok|sockets, seed).* report: ",
     "lab orchestrate": AGENTS_REQUESTED,
     KERNEL: AGENTS_REQUESTED,
 }

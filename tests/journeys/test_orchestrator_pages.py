@@ -10,7 +10,6 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.support.select import Select
 
 from priomon_core import ROOT
-from tests.journeys.small_scenarios import SHIPPED
 from tests.support.orchestrator_process import orchestrate
 from tests.support.start_form import fill_in
 from tests.support.waiting import until
@@ -31,7 +30,7 @@ def test_every_page_and_form(empty_folder, visitor):
     visitor.driver.execute_cdp_cmd(
         "Page.addScriptToEvaluateOnNewDocument", {"source": RECORD_FORMS_SCRIPT}
     )
-    with orchestrate(empty_folder, "--token-file", "http.token") as process:
+    with orchestrate(empty_folder, "--token-file", "http.token", "--strict") as process:
         visitor.site = f"http://localhost:{process.port}"
         log_in(visitor)
         read_the_choices(visitor)
@@ -57,13 +56,9 @@ def read_the_choices(visitor):
     visitor.open("/start")
     assert visitor.read("h1") == "Start a run"
     visitor.keep("start")
-    visitor.click(".problems summary")
     offered = read_all(visitor, "#scenario option")
-    refused = ", ".join(read_all(visitor, ".problems dt")).split(", ")
-    assert sorted(offered + refused) == sorted(file.stem for file in SHIPPED.glob("*.yaml"))
-    for reason in read_all(visitor, ".problems dd"):
-        assert re.fullmatch(r"[\w.]+: .+(;|, expected) .+", reason)  # setting, cause and advice
-    assert "loss20" in refused  # it needs too many agents
+    assert "live-alarms" in offered and "loss20" not in offered  # it needs too many agents
+    assert not read_all(visitor, ".problems")
     Select(visitor.driver.find_element(By.ID, "scenario")).select_by_value("live20")
     until(lambda: visitor.evaluate("return document.getElementById('nodes')?.value") == "20")
 
@@ -81,6 +76,11 @@ def start_and_stop(visitor):
     visitor.keep("live")
     visitor.press("Stop")
     visitor.until("#phase", "Stopped")
+    visitor.press("Run again")
+    visitor.until("#phase", "Running")
+    visitor.until("#answering", "2 of 2")
+    visitor.press("Stop")
+    visitor.until("#phase", "Stopped")
 
 
 def watch_a_whole_run(visitor):
@@ -92,19 +92,25 @@ def watch_a_whole_run(visitor):
     assert [row.split()[0] for row in rows] == ["node0", "node1", "node2"]
     assert visitor.read("#coverage") == "100%"
     assert "all nodes know each other" in visitor.read("#log")
+    assert "synthetic" in visitor.read("#hint")
     visitor.keep("complete")
 
 
 def read_the_results(visitor):
+    traffic, metrics = visitor.read("#rate"), visitor.read("#by-metric tbody")
     visitor.press("Report")
     until(lambda: visitor.driver.current_url.endswith("report.html"))
     assert visitor.pictures() > 5
+    report = " ".join(visitor.read("body").split())
+    assert f"Traffic {traffic}" in report and " ".join(metrics.split()) in report
     visitor.keep("report")
     visitor.open("/runs")
-    visitor.press("Runs and comparison")
-    until(lambda: "bytes per node" in visitor.read("table"))
+    visitor.press("Comparison with the simulation")
+    until(lambda: "traffic" in visitor.read("[aria-label=Comparison]"))
     assert visitor.pictures() > 3
-    assert "interrupted" in visitor.read("[aria-label=Runs]")
+    assert "interrupted" in visitor.read(".live-runs")
+    assert len(read_all(visitor, ".live-runs tbody tr")) == 3
+    assert traffic in visitor.read(".live-runs")
     visitor.keep("comparison")
 
 

@@ -32,16 +32,18 @@ def test_tutorial(empty_folder):
         assert "temperature" in read_report(summary)
 
         lowered = run(commands.take("priority=low"))
-        times = dict(re.findall(r"(critical|high|low) ([\d.]+) s", lowered))
-        assert float(times["critical"]) < float(times["high"]) < 2 < float(times["low"])
+        times = dict(re.findall(r"(alarms|temperature) (?:critical|low) ([\d.]+) s", lowered))
+        assert float(times["alarms"]) < float(times["temperature"])
+        trade = run(commands.take("site.db"), exit_codes=[0, 1])
+        assert re.search(r"Worse: [^.]*temperature: reaction time, temperature: accuracy", trade)
         before, after = (
             int(read_traffic(each).removesuffix(" B/s")) for each in (summary, lowered)
         )
         assert after < before
 
         summary = run(commands.take("bad-day.yaml"))
-        assert "Crashes 1 " in summary
-        assert "No running, reachable node was declared dead" in summary
+        assert "Detection time" in summary
+        assert "declared dead" not in summary
         explanation = run(commands.take("why"))
         assert re.search(r"node07 has been down .* could not reach it.* dead", explanation)
 
@@ -49,7 +51,7 @@ def test_tutorial(empty_folder):
         run(commands.take("gossip.period=2s"))
         comparison = run(commands.take("compare"), exit_codes=[1])
         assert "gossip.period" in comparison
-        assert "outside" in comparison
+        assert re.search(r"Better: [^.]*traffic.* Worse: [^.]*reaction time", comparison)
         assert Path("results/both/compare/lag.svg").is_file()
 
         Path("results/quick/play.html").unlink()

@@ -42,8 +42,9 @@ def test_verdict_rejects_a_world_that_differs_from_the_model():
         (with_latency(2), "critical latency p50"),
         (with_latency(0.5), "critical latency p50"),
         ({"filter": "none"}, "bytes per node"),
+        ({"detection": {"detector": "swim", "suspicion": 12}}, "99 % hold it dead"),
     ]:
-        rows = compare_groups(model, [replace(simulate(**world), mode="live")])
+        rows = compare_groups(model, [replace(simulate(**world), mode="live")], strict=True)
         assert measure in [row.measure.name for row in rows if row.inside is False], world
 
 

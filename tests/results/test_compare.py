@@ -450,12 +450,15 @@ def test_runs_on_emulated_and_kernel_networks_are_not_pooled(base_run):
     assert select_groups(runs, "")[1] == [kernel]
 
 
-def test_table_has_only_measures_with_a_tolerance_unless_details_are_requested(base_run):
+def test_table_leads_with_the_headlines_and_has_all_judged_measures(base_run):
     groups = [base_run], [base_run]
     comparison = Comparison(STORES, STORES, groups, compare_groups(*groups), ())
     (short,), (long,) = (comparison.findings(details).sections for details in (False, True))
-    assert short.rows == [cells for cells in long.rows if cells[4]] != long.rows
-    assert comparison.verdict.startswith(f"{len(short.rows)} of ")
+    judged = [cells for cells in long.rows if cells[-1]]
+    assert [cells[0] for cells in short.rows[:2]] == ["convergence time (s)", "delivery rate (%)"]
+    assert [cells for cells in short.rows if cells[-1]] == judged
+    assert len(short.rows) < len(long.rows)
+    assert comparison.verdict.startswith(f"{len(judged)} of ")
     assert row(comparison.rows, "lag p50").inside is None
 
 

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from priomon_results.overview import sentences
-from priomon_results.overview_tables import overview_rows
+from priomon_results.overview import describe_scope, list_warnings, sentences
+from priomon_results.overview_tables import error_section, metric_section, overview_rows
 
 
 @pytest.fixture
@@ -57,18 +57,17 @@ DROPS = "full queues dropped 5% of the datagrams"
 
 
 @pytest.mark.parametrize(
-    ("bottleneck", "signs", "has_row"),
+    ("bottleneck", "signs"),
     [
-        (link(saturated=False), "", True),
-        (link(), BUSY, True),
-        (link(queue_loss=0.05), f"{BUSY}, and {DROPS}", True),
-        (link(node=None, queue_loss=0.05), DROPS, False),
+        (link(saturated=False), ""),
+        (link(), BUSY),
+        (link(queue_loss=0.05), f"{BUSY}, and {DROPS}"),
+        (link(node=None, queue_loss=0.05), DROPS),
     ],
 )
-def test_saturated_link_is_named_with_its_signs(run, bottleneck, signs, has_row):
+def test_saturated_link_is_named_with_its_signs(run, bottleneck, signs):
     run = changed(run, bottleneck=bottleneck, delivery=delivery(run))
-    assert sentences(run)[4:] == [f"Bandwidth was the bottleneck: {signs}."] * bool(signs)
-    assert (("Line utilization", "70%") in [row[:2] for row in overview_rows(run)]) is has_row
+    assert list_warnings(run) == [f"Bandwidth was the bottleneck: {signs}."] * bool(signs)
 
 
 @pytest.mark.parametrize(
@@ -91,7 +90,7 @@ def test_bottleneck_is_followed_by_its_effect_on_each_priority(run, priorities, 
         ({"narrowest_line": {"where": "to oslo", "bits_per_second": 64e3}}, "oslo, has 64 kbit/s."),
         ({"timers": ON_TIME | {"skipped_snapshots": 1200}}, "skipped 1,200 of their snapshots"),
         ({"faults": 2}, "strategy and 2 faults (seed 1)"),
-        ({"within_bound": {"share": 0.95}}, ", and 95% of the nodes' values were within"),
+        ({"within_bound": {"share": 0.95}}, "accuracy was 95% against the samples"),
         ({"saving_vs_baseline": None}, "90 times less than the baseline"),
         ({"spreads_metrics": False, "step_seconds": 0.01}, "in steps of 10 ms;"),
     ],
@@ -109,21 +108,51 @@ def test_cluster_that_started_converged_has_no_convergence_time(run):
     assert overview_rows(known) == overview_rows(run)[1:]
 
 
+def results(priority="high", accuracy=0.8):
+    return {
+        "priority": priority,
+        "unit": "%",
+        "accuracy": accuracy,
+        "beyond_bound": {"sampling": 0.12, "filter": 0.05, "network": 0.03},
+        "error": {"mean": 1, "rms": 2, "p99": 3},
+        "changes": 20,
+        "missed": 4,
+        "reaction_seconds": {"count": 9, "p50": None, "longest": 30},
+    }
+
+
+TRUTH = results() | {
+    "against": "workload",
+    "origins": 8,
+    "alarms": None,
+    "metrics": {"cpu": results()},
+}
+
+
+def test_lost_accuracy_is_split_by_cause(run):
+    run = changed(run, truth=TRUTH)
+    section = metric_section(run)
+    assert section.rows == [["cpu", "high", "over 30 s", "4 of 20", "80%"]]
+    assert "sampling causes 60% of the rest, the filter 25% and the network 15%" in section.note
+    assert error_section(run).rows == [["cpu", "%", "1", "2", "3", "12%", "5%", "3%"]]
+
+
+def test_short_table_keeps_the_most_urgent_and_the_least_accurate_metric(run):
+    metrics = {"a": results(), "b": results("low", 0.1), "c": results("critical", 1)}
+    section = metric_section(changed(run, truth=TRUTH | {"metrics": metrics}), 2)
+    assert [row[0] for row in section.rows] == ["b", "c"]
+    assert "1 more metric" in section.note
+
+
 @pytest.mark.parametrize(
-    ("share", "largest", "blames_latency"), [(0.9, 1.0, True), (0.9, 1.1, False), (1, 1, False)]
+    ("limit", "text"),
+    [
+        ({"against": "samples"}, "against the samples"),
+        ({"origins": 3}, "of 3 nodes"),
+        ({"alarms": {"untracked": 2}}, "2 alarms beyond the limit"),
+    ],
 )
-def test_errors_are_blamed_on_latency_only_if_the_filter_kept_the_bound(
-    run, share, largest, blames_latency
-):
-    accuracy = {"share": share, "by_metric": {"cpu": share}}
-    settled = {"cpu": {"max": largest}, "memory": {"max": None}}
-    rows = overview_rows(changed(run, within_bound=accuracy, settled_error_in_bounds=settled))
-    (meaning,) = [row.meaning for row in rows if row.name == "Accuracy"]
-    assert ("latency" in meaning, "cpu" in meaning) == (blames_latency, False)
-
-
-def test_accuracy_says_how_much_of_the_error_the_filter_causes(run):
-    accuracy = {"share": 0.8, "by_metric": {"cpu": 0.8}, "beyond_by_filter": 0.05}
-    rows = overview_rows(changed(run, within_bound=accuracy))
-    (meaning,) = [row.meaning for row in rows if row.name == "Accuracy"]
-    assert "the filter causes 25" in meaning
+def test_limit_of_the_measures_is_stated_only_where_it_applies(run, limit, text):
+    run = changed(run, truth=TRUTH, within_bound={"share": 1})
+    assert text not in " ".join(describe_scope(run))
+    assert text in " ".join(describe_scope(changed(run, truth=TRUTH | limit)))

@@ -158,10 +158,10 @@ def test_summary_sentences_reflect_the_results(make_run: MakeRun) -> None:
     }
     text = sentences(replace(run, summary=worse))
     assert (
-        text[1]
+        text[-1]
         == "The cluster did not converge: at the end, 87.5% of the node pairs knew each other."
     )
-    assert text[-1].endswith("2 times more than in b.")
+    assert text[-2].endswith("2 times more than in b.")
 
 
 DETECTION = {
@@ -181,17 +181,7 @@ def test_detection_appears_in_the_overview_and_the_measures(make_run: MakeRun) -
     run = make_run().run
     with_detection = {**run.summary, "detection": DETECTION}
     found = {row.name: row for row in overview_rows(replace(run, summary=with_detection))}
-    assert found["Crashes"][1:] == (
-        "5",
-        (
-            "nodes stopped without notice; 99% of the others knew after 6.25 s (median); "
-            "1 went unnoticed"
-        ),
-    )
-    assert found["False deaths"][1:] == (
-        "1,002",
-        "times a running node was declared dead; 2 between healthy nodes",
-    )
+    assert found["Detection time"].value == "6.25 s"
     shown = {entry.name: entry.format(with_detection) for entry in common_entries([with_detection])}
     assert (shown["crashes"], shown["unnoticed crashes"]) == ("5", "1")
     assert shown["first holds it dead"] == "4 s (p50), 5 s (max)"
@@ -219,7 +209,7 @@ def test_detection_without_a_crash_has_no_times(make_run: MakeRun) -> None:
         "false_deaths": {"healthy": 0},
     }
     with_detection = {**run.summary, "detection": calm}
-    assert not {"Crashes", "False deaths"} & {
+    assert "Detection time" not in {
         row.name for row in overview_rows(replace(run, summary=with_detection))
     }
     assert {entry.name: entry.format(with_detection) for entry in common_entries([with_detection])}[
@@ -297,25 +287,6 @@ def test_summary_always_mentions_false_deaths(make_run: MakeRun, detection, sent
     assert sentence in sentences(replace(run, summary=summary))
 
 
-def test_overview_of_an_older_run_has_the_latencies_with_enough_updates(make_run: MakeRun) -> None:
-    run = make_run().run
-    by_priority = {
-        name: {"count": updates * (run.nodes - 1), "p50": 0.5, "p99": 1.0}
-        for name, updates in (("critical", 10), ("low", 9))
-    }
-    summary = {**run.summary, "delivery": {"count": 0, "by_priority": by_priority}}
-    del summary["priorities"]
-    names = [row.name for row in overview_rows(replace(run, summary=summary))]
-    assert "Latency, critical" in names and "Latency, low" not in names
-
-
-def test_overview_gives_no_reaction_time_for_too_few_updates(make_run: MakeRun) -> None:
-    run = make_run().run
-    run.summary["priorities"]["low"]["updates"] = 9
-    (row,) = [row for row in overview_rows(run) if row.name == "  low"]
-    assert not row.value and row.meaning.startswith("9 updates, too few")
-
-
 def test_footnotes_say_which_priorities_shared_datagrams(make_run: MakeRun) -> None:
     run = make_run(strategy="tree").run
     notes = " ".join(list_details(run))
@@ -339,27 +310,23 @@ CRASHES = {"crashes": 2, "unnoticed": 1, "seconds": {"t99": {"p50": 6.0}}}
     [
         ({}, "Convergence time", "14 s", "every node"),
         ({}, "Delivery rate", "90%", "within 5 s"),
-        ({}, "Lag", "2.5 s", "worst: 9.75 s"),
-        ({}, "  low", "20 s", "10 updates, p99: over 25 s; storage: 100 samples sent, 900 skipped"),
-        ({}, "Traffic", "1 kB/s", "busiest node: 3 kB/s"),
-        ({}, "Bandwidth saving", "90x", "baseline"),
-        ({}, "  encoding", "30x", "JSON"),
-        ({}, "  protocol and filter", "3x", "skips 90% of"),
+        ({}, "Low reaction time p50", "20 s", "from a sample"),
+        ({}, "Traffic", "1 kB/s", "each node"),
+        ({}, "Bandwidth saving", "90x", "JSON"),
         ({}, "Saving over baseline-demon", "25x", "lag is 1.5 s"),
-        ({}, "Alarms in time", "25%", "of 23 alarms"),
         ({"queries": {"count": 1, "success": 0.5}}, "Query success", "50%", "1 quorum read "),
         ({"budget_used": {"max": 80.0}}, "Data budget used", "80%", "largest"),
         (
             {"within_bound": {"share": 0.9, "by_metric": {"cpu": 0.7, "memory": 1.0}}},
-            "Accuracy",
+            "Accuracy against the samples",
             "90%",
-            "(cpu: 70%); the rest are late",
+            "error bound",
         ),
         (
             {"detection": CRASHES | {"false_deaths": {"healthy": 0}}},
-            "Crashes",
-            "2",
-            "after 6 s (median); 1 went unnoticed",
+            "Detection time",
+            "6 s",
+            "1 of 2 went unnoticed",
         ),
     ],
 )

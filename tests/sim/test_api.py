@@ -40,7 +40,7 @@ def test_run_works_without_a_scenario_file() -> None:
     assert (run.nodes, run.coverage_final, run.summary["virtual_seconds"]) == (8, 1.0, 6.0)
     assert "coverage_final" in dir(run)
     assert "8 nodes gossiped for 6 s" in repr(run)
-    assert ">Lag</td>" in run._repr_html_()
+    assert ">Accuracy</th>" in run._repr_html_()
     with pytest.raises(AttributeError, match="no measure 'lags'"):
         run.lags  # noqa: B018
 

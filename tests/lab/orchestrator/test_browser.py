@@ -15,6 +15,8 @@ import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
+from priomon_results.formatting import format_bytes
+from priomon_results.store import Store
 from tests.support.browser import NOT_FOUND, PHONE, Visitor
 from tests.support.start_form import fill_in
 from tests.support.waiting import until
@@ -132,6 +134,18 @@ def test_slow_response_does_not_hide_the_end_of_a_run(user: Visitor) -> None:
     user.driver.execute_script("releaseResponse()")
     user.until("#connection", "connected")  # the page has handled the response
     assert user.read("#phase") == "Stopped"
+
+
+@pytest.mark.usefixtures("finished")
+def test_finished_page_shows_the_stored_traffic(user: Visitor, folder: Path) -> None:
+    with Store(folder / "results/four/four.db", readonly=True) as store:
+        [(stored,)] = store.query(
+            "SELECT bytes_per_node_per_second FROM runs WHERE mode = 'live' AND seed = 7"
+        )
+    user.open("/")
+    user.until("#phase", "Complete")
+    assert user.read("#rate") == f"{format_bytes(stored)}/s"
+    assert user.read("#rate") in user.read("#overview")
 
 
 @pytest.mark.usefixtures("finished")

@@ -89,7 +89,7 @@ def test_run_is_executed_simulated_and_compared(scenario: Path, tmp_path: Path) 
     ]
     lines = [entry["line"] for entry in progress.log]
     assert lines[:2] == ["waiting for 3 agents", "live run started"]
-    assert any(line.startswith("all nodes know each other at ") for line in lines)
+    assert "all nodes know each other" in lines
     assert any(line.startswith("checkers: ok: ") for line in lines)
     folder = tmp_path / "results" / "three"
     with Store(folder / "three.db", readonly=True) as store:
@@ -97,6 +97,7 @@ def test_run_is_executed_simulated_and_compared(scenario: Path, tmp_path: Path) 
             ("live", "complete"),
             *[("sim", "complete")] * RANGE_SEEDS,
         ]
+        assert 0 < store.run(1).summary["processing_seconds"] < 1
     assert "cluster" in (folder / "report.html").read_text("utf-8")
     assert list((folder / "compare").glob("*.svg"))
 
@@ -105,13 +106,14 @@ def test_run_is_executed_simulated_and_compared(scenario: Path, tmp_path: Path) 
 def test_scenario_with_seeds_runs_each_seed_and_logs_a_link(tmp_path, monkeypatch, settings, seeds):
     validated, lines = [], []
 
-    def validate(scenarios, *arguments):
+    def validate(scenarios, *arguments, strict):
         validated.extend(scenarios)
         return [], SimpleNamespace(
             inside=True, inconclusive="the host was overloaded", verdict="inconclusive"
         )
 
     monkeypatch.setattr(runs_module, "validate", validate)
+    monkeypatch.setattr(runs_module, "describe_latest", lambda folder: None)
     runs = RunManager(tmp_path, no_agents, lines.append)
     runs.url = "http://localhost:4000"
     runs.start(TRACE.parents[1] / "live10-loss20.yaml", settings)
@@ -130,10 +132,11 @@ def test_invariant_violation_is_shown_in_the_run_progress(
         "verdict": "VersionsGrow at 3 s: a version went back",
     }
     comparison = SimpleNamespace(inside=True, inconclusive=None, verdict="all is inside")
+    monkeypatch.setattr(runs_module, "describe_latest", lambda folder: None)
     monkeypatch.setattr(
         runs_module,
         "validate",
-        lambda *arguments: ([({"examination": examination}, {})], comparison),
+        lambda *arguments, strict: ([({"examination": examination}, {})], comparison),
     )
     with run_manager(no_agents, tmp_path) as runs:
         runs.start(scenario)

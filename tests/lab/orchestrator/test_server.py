@@ -126,18 +126,18 @@ def test_pages_render_for_browsers(site: Site) -> None:
 
 
 @pytest.mark.parametrize("name", ["million", "cyclon"])
-def test_start_form_says_how_to_run_a_protocol_without_replicas(site: Site, name: str) -> None:
+def test_start_form_does_not_offer_a_protocol_without_replicas(site: Site, name: str) -> None:
     shutil.copy(ROOT / f"scenarios/{name}.yaml", site.scenarios)
     status, _, text = site.request("/start", **BROWSER)
     assert status == 200
-    assert "which agents cannot run" in text
+    assert name not in text
+    assert "which agents cannot run" in site.request("/start")[2]
 
 
 def test_start_form_lists_runnable_and_unsupported_scenarios(site: Site) -> None:
     text = site.request("/start", **BROWSER)[2]
     assert 'value="three"' in text
     assert 'value="old"' not in text and 'value="broken"' not in text
-    assert "which agents do not support; expected another, such as tree" in text
     assert "broken.yaml:2:1: duratoin: " in text
     listed = {
         choice["name"]: choice for choice in json.loads(site.request("/start")[2])["scenarios"]
@@ -173,7 +173,7 @@ def started(site, monkeypatch):
     """Return a function that waits for the run, and returns the scenario that it would validate."""
     validated = []
 
-    def validate(scenarios, *arguments):
+    def validate(scenarios, *arguments, strict):
         validated.extend(scenarios)
         raise InterruptedRunError("stopped")
 
@@ -210,6 +210,23 @@ def test_fields_of_the_form_become_settings(site, started):
     scenario = started()
     assert (scenario.nodes, scenario.gossip.period, scenario.network.loss.share) == (5, 25e7, 0.01)
     assert (scenario.metrics["cpu"].priority, scenario.metrics["cpu"].bound) == ("low", 7.5)
+
+
+def test_form_remembers_changed_fields_and_the_others_follow_the_file(site, started):
+    submit(site, {"nodes": "3", "gossip.period": "250 ms"})
+    started()
+    (site.scenarios / "three.yaml").write_text(SCENARIO.replace("nodes: 3", "nodes: 6"))
+    text = site.request("/start", **BROWSER)[2]
+    assert 'name="set.gossip.period" value="250 ms"' in text
+    assert 'name="set.nodes" value="6"' in text
+
+
+def test_repeat_starts_the_latest_run_with_its_settings(site, started):
+    assert site.error("/repeat", "POST")[0] == 409
+    submit(site, {"nodes": "5"})
+    first = started()
+    assert site.request("/repeat", "POST")[0] == 202
+    assert started() == first and site.runs.progress.number == 2
 
 
 def test_form_shows_the_loss_in_percent(site):
@@ -335,7 +352,7 @@ def test_unwritable_results_return_503(site: Site) -> None:
 def test_unknown_path_or_method_is_reported(site: Site) -> None:
     assert site.error("/nothing")[0] == 404
     assert site.error("/nothing")[1].startswith(
-        "not found: /nothing; available: /, /start, /stop, /runs, "
+        "not found: /nothing; available: /, /start, /repeat, /stop, /runs, "
     )
     assert site.error("/start", "DELETE")[1].startswith("DELETE /start: use ")
     assert site.error("/runs/four") == (404, "there are no results called 'four'; see /runs")

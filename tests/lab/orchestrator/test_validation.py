@@ -11,8 +11,10 @@ import pytest
 
 from priomon_core.errors import PriomonError
 from priomon_lab.orchestrator import validation
+from priomon_lab.orchestrator.archive import Archive
+from priomon_lab.orchestrator.records import describe_latest
 from priomon_results.store import Store
-from priomon_sim.runner.experiment import execute
+from priomon_sim.runner.experiment import execute, run_header
 from priomon_sim.scenario.document import Scenario, load
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
@@ -60,3 +62,37 @@ def test_seeds_with_different_warmups_are_compared(
     )
     assert comparison.names == ("simulated", "live")
     assert [len(group) for group in comparison.groups] == [2, 2]
+
+
+@pytest.mark.verify
+def test_every_live_run_keeps_its_row_and_its_report(tmp_path, monkeypatch):
+    def play(scenario, members, store, *more):
+        header = run_header(scenario, "live", ())
+        return (
+            *execute(scenario, store, lambda now: None, describe=lambda *_: header),
+            None,
+            scenario,
+        )
+
+    monkeypatch.setattr(validation, "_play", play)
+    path, folder = tmp_path / "brief.yaml", tmp_path / "brief"
+    path.write_text(SCENARIO)
+    folder.mkdir()
+    for nodes in "334":
+        validation.validate(
+            [load(path, [("nodes", nodes)])],
+            lambda _: nullcontext([]),
+            folder,
+            lambda *_: nullcontext(lambda now: None),
+            Event(),
+            ["cluster"],
+        )
+    third, second, first = Archive(tmp_path).results("brief").live_runs()
+    assert (first.trade, second.trade.changes, third.trade.changes) == (None, [], [("nodes", 3, 4)])
+    assert "3 real agents" in (folder / first.record.report).read_text("utf-8")
+    assert (folder / third.record.report).read_bytes() == (folder / "report.html").read_bytes()
+    assert describe_latest(folder)["trade"]["title"] == "Changed nodes from 3 to 4"
+
+    (folder / "runs/2/run.json").write_text("{")
+    assert "damaged" in Archive(tmp_path).results("brief").problem
+    assert "damaged" in describe_latest(folder)["effects"][0]

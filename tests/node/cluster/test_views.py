@@ -177,7 +177,7 @@ def test_describe_agent_reports_status_and_agent_is_ready_after_its_first_sample
 ) -> None:
     agent = still_agent()
     agent.now = 12 * SECOND
-    agent.key_usage = {"1c6823d3": 9 * SECOND, "4caff550": None}
+    agent.key_usage = {"1c6823d3": 3 * SECOND, "4caff550": None}
     assert describe_agent(agent) == {
         "name": "me",
         "generation": 5,

@@ -214,7 +214,7 @@ def test_sweep_plot_shows_median_and_range_and_connects_points_on_a_numeric_axis
     line, bars, _ = panel.shapes[:3]
     assert (line.y.tolist(), bars.y.tolist()) == ([102, 97], [[101, 103], [96, 98]])
     assert chart.caption.endswith("point: median of the seeds, bar: range")
-    assert (panel.x.label, panel.y.label) == (LOSS, "bytes per node (B/s)")
+    assert (panel.x.label, panel.y.label) == (LOSS, "traffic (B/s)")
     found = read(
         make_sweep(
             {"gossip.strategy": ["tree", "rumor"]},
@@ -277,7 +277,7 @@ def test_sweep_over_an_error_bound_shows_the_error_in_the_unit_of_the_metric(
     table = read(
         make_sweep({"metrics.cpu.bound": [5, 10]}, lambda bound, seed: 100.0 / bound, change=errors)
     )
-    assert main_measures(table) == ["bytes per node", "cpu: error p99"]
+    assert main_measures(table) == ["bytes per node", "saving over the prototype", "cpu: error p99"]
 
 
 @pytest.mark.parametrize(("extra", "is_heat_map"), [(0, False), (1, True)])
@@ -285,7 +285,7 @@ def test_sweep_plot_becomes_a_heat_map_when_the_colours_run_out(make_sweep, extr
     axes = {FANOUT: [*range(1, len(PALETTE) + extra + 1)], LOSS: [0.0, 0.5]}
     table = read(make_sweep(axes, lambda fanout, loss, seed: fanout + loss, seeds=1))
     (panel,) = plot_measure(table, LOSS, "bytes per node", FANOUT).panels
-    assert panel.y.label.startswith("bytes per node") != is_heat_map
+    assert panel.y.label.startswith("traffic") != is_heat_map
 
 
 def test_unknown_setting_or_measure_is_reported(table: SweepTable) -> None:
@@ -332,7 +332,7 @@ def test_report_has_points_sensitivities_and_failures(
     }
     html = (tmp_path / "sweep.html").read_text()
     assert "3 points, each with 3 seeds. 1 run failed; the reasons are below." in html
-    assert "100% of the variation of bytes per node is due to gossip.fanout." in html
+    assert "Most of the variation of traffic, bandwidth saving is due to gossip.fanout." in html
     assert "102 [101 103]" in html and "Points: medians of 3 seeds [range]" in html
     assert "crashed &lt;here&gt;" in html
     assert "<figure><svg" in html

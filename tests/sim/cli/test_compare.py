@@ -74,7 +74,7 @@ def test_measure_outside_its_tolerance_exits_with_1(tmp_path: Path) -> None:
     assert (result.exit_code, result.stderr) == (1, "")
     assert "gossip.fanout=1" in result.stdout and "gossip.fanout=2" in result.stdout
     (traffic,) = [
-        line for line in result.stdout.splitlines() if "bytes per node" in line and "│" in line
+        line for line in result.stdout.splitlines() if "│ traffic" in line and "│" in line
     ]
     assert "OUTSIDE" in traffic and "5%" in traffic
     assert "outside the tolerance: " in result.stdout
@@ -145,7 +145,7 @@ def test_difference_that_needs_more_seeds_to_be_significant_exits_with_3(
     )
     result = invoke("compare", scratch, "-o", tmp_path / "pictures")
     assert result.exit_code == 3, result.output
-    assert "not statistically significant: bytes per node; " in result.stdout
+    assert "not statistically significant: traffic; " in result.stdout
     assert "seeds per group to decide" in result.stdout
 
 

@@ -42,7 +42,7 @@ def run(folder, text, *options, command="run"):
     return done.stdout
 
 
-def test_summary_shows_conditions_bandwidth_saving_and_accuracy_in_a_few_lines(tmp_path):
+def test_summary_shows_conditions_bandwidth_saving_and_accuracy(tmp_path):
     screen = run(tmp_path, SMALL)
     text = " ".join(screen.split())
     assert text.startswith(
@@ -51,16 +51,12 @@ def test_summary_shows_conditions_bandwidth_saving_and_accuracy_in_a_few_lines(t
     for part in (
         "Convergence time",
         "Delivery rate",
-        "Lag",
         "Reaction time",
-        "samples sent",
         "Bandwidth saving",
-        "from the encoding",
         "Accuracy",
     ):
         assert part in text
-    assert "Crashes" not in text and " - " not in text
-    assert len(screen.splitlines()) < 30
+    assert "Detection time" not in text and "Messages lost" not in text
     html = (tmp_path / "report.html").read_text()
     order = [
         html.index(part)
@@ -83,6 +79,8 @@ def test_details_option_prints_all_summary_rows(tmp_path):
         "cpu: published",
         "wall time",
         "low latency",
+        "Messages lost",
+        "RMS",
     ):
         assert row in screen
     assert "crash detected" not in screen  # no node has crashed
@@ -152,10 +150,36 @@ def test_delivery_rate_depends_on_the_deadline(tmp_path):
     assert [summary["delivery"]["rate"] for summary in summaries] == [0, 1]
 
 
-def test_sweep_output_shows_percentages_and_latency_by_priority(tmp_path):
+def test_sweep_output_shows_percentages_and_reaction_times(tmp_path):
     # The plot omits a measure that does not vary, and loss alone does not delay critical updates.
     grid = "network.loss: [20%], network.latency: [30 ms, 60 ms], metrics.cpu.priority: [critical]"
     sweep = "sweep: {seeds: 1, grid: {" + grid + "}}\n"
     screen = run(tmp_path, SMALL + sweep, "--on", "serial", command="sweep")
-    assert "│ 20% " in screen
-    assert "critical reaction time p50" in (tmp_path / "plots/sweep.svg").read_text()
+    assert " 20% " in screen
+    assert "cpu: reaction time" in (tmp_path / "plots/sweep.svg").read_text()
+
+
+@pytest.mark.verify
+def test_summary_with_all_headlines_fits_a_small_terminal(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    screen = CliRunner().invoke(main, "scenarios/live-alarms.yaml").stdout
+    assert "Detection time" in screen and "alarms " in screen
+    lines = screen.splitlines()
+    assert len(lines) <= 24 and max(map(len, lines)) <= 80
+
+
+@pytest.mark.verify
+@pytest.mark.usefixtures("empty_pictures")
+def test_compare_and_sweep_show_the_cost_of_a_low_priority(tmp_path):
+    scenario = "nodes: 10\nduration: 60 s\nnetwork: {loss: 10%, latency: 30 ms}\n"
+    run(tmp_path, scenario)
+    run(tmp_path, scenario, "--set", "metrics.cpu.priority=low")
+    trade = CliRunner().invoke(main, ["compare", str(tmp_path / "it.db")])
+    assert trade.exit_code == 1
+    assert "Changed metrics.cpu.priority from high to low" in trade.stdout
+    assert "Better: traffic" in trade.stdout
+    assert "Worse: cpu: reaction time, cpu: accuracy" in trade.stdout
+
+    scenario += "sweep: {seeds: 1, grid: {metrics.cpu.priority: [high, low]}}"
+    screen = run(tmp_path, scenario, "--on", "serial", command="sweep")
+    assert "cpu: reaction time" in screen and "cpu: accuracy" in screen

@@ -196,7 +196,7 @@ def test_missing_dask_error_names_the_extra(
 def test_points_command_prints_a_table_and_exports_files(database: Path, tmp_path: Path) -> None:
     shown = invoke("points", database)
     assert shown.exit_code == 0, shown.output
-    assert "gossip.fanout" in shown.stdout and "bytes per node (B/s)" in shown.stdout
+    assert "gossip.fanout" in shown.stdout and "traffic (B/s)" in shown.stdout
     rows = json.loads(invoke("points", database, "--format", "json").stdout)
     assert {row["gossip.fanout"] for row in rows} == {1, 2}
     assert (
