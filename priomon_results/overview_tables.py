@@ -12,6 +12,7 @@ from priomon_results.formatting import (
     Section,
     format_count,
     format_factor,
+    format_less_or_more,
     format_number,
     format_percent,
     format_seconds,
@@ -45,7 +46,7 @@ MEANINGS = {
     REACTION: "from a sample until another node knows",
     ACCURACY: "of the values are within their error bound",
     TRAFFIC: "sent by each node, with headers",
-    SAVING: "less traffic than sending all state as JSON",
+    SAVING: "compared with sending all state as JSON",
 }
 
 
@@ -152,9 +153,10 @@ def _baseline_rows(summary: Summary) -> list[OverviewRow]:
     baseline = summary["saving_vs_baseline"]
     if not baseline or is_congested(summary):
         return []
-    meaning = f"less traffic; its lag is {format_seconds(baseline['lag_seconds']['p99'])}"
+    ratio, lag = baseline["bytes_ratio"], format_seconds(baseline["lag_seconds"]["p99"])
+    meaning = f"{'less' if ratio >= 1 else format_less_or_more(ratio)} traffic; its lag is {lag}"
     name = f"Saving over {baseline['scenario']}"
-    return [OverviewRow(name, format_factor(baseline["bytes_ratio"]), meaning)]
+    return [OverviewRow(name, format_factor(ratio), meaning)]
 
 
 def _message_rows(summary: Summary) -> list[OverviewRow]:

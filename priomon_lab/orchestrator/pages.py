@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from typing import Any
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
@@ -10,7 +9,6 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 
 from priomon_node.web.responses import accepts_html, json_error
-from priomon_results.formatting import PLACEHOLDER, format_number, format_seconds
 from priomon_sim.runner.experiment import code_version
 
 ERROR_TITLES = {
@@ -23,16 +21,6 @@ ERROR_TITLES = {
 }
 
 
-def format_figure(value: float | None) -> str:
-    """Format a number to three significant digits, and infinity as "never"."""
-    return "never" if value == math.inf else format_number(value)
-
-
-def format_share(value: float | None, sign: str = "") -> str:
-    """Format a fraction as a percentage. Pass `sign="+"` for a difference."""
-    return PLACEHOLDER if value is None else f"{value * 100:{sign}.4g}%"
-
-
 TEMPLATES = Environment(
     loader=PackageLoader("priomon_lab.orchestrator", "page"),
     autoescape=True,
@@ -41,7 +29,6 @@ TEMPLATES = Environment(
     lstrip_blocks=True,
 )
 TEMPLATES.globals["version"] = code_version()
-TEMPLATES.filters |= {"seconds": format_seconds, "figure": format_figure, "percent": format_share}
 
 
 def render_page(name: str, status: int = 200, **content: Any) -> Response:

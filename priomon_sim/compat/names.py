@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 
 from priomon_core.state.messages import Message
 from priomon_core.strategy import Outbox, Peer, Receiver, Strategy
+from priomon_results.formatting import PLACEHOLDER, format_number
 
 
 class _IncludesStrategies(type):
@@ -55,3 +57,14 @@ SWEEP_MEASURES = (
     "99 % hold it dead",
     "saving",
 )
+
+
+# The orchestrator's pages exported these two functions.
+def format_figure(value: float | None) -> str:
+    """Format a number to three significant digits, and infinity as "never"."""
+    return "never" if value == math.inf else format_number(value)
+
+
+def format_share(value: float | None, sign: str = "") -> str:
+    """Format a fraction as a percentage. Pass `sign="+"` for a difference."""
+    return PLACEHOLDER if value is None else f"{value * 100:{sign}.4g}%"

@@ -223,7 +223,7 @@ def test_sweep_plot_shows_median_and_range_and_connects_points_on_a_numeric_axis
         )
     )
     panel, saving = plot_overview(found).panels
-    assert saving.y.label == "saving over the prototype (times)"
+    assert saving.y.label == "bandwidth saving (times)"
     assert [shape.y.tolist() for shape in panel.shapes] == [
         [[5, 10], [6, 11]],
         [[7.5], [8.5]],
@@ -306,7 +306,7 @@ def test_unknown_setting_or_measure_is_reported(table: SweepTable) -> None:
     [
         ("lag_p99", "lag p99"),
         ("Lag P99", "lag p99"),
-        ("bytes", "bytes per node"),
+        ("bytes", "traffic"),
         ("lower bound", "every update once"),
     ],
 )

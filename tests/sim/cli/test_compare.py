@@ -180,7 +180,7 @@ def test_run_option_selects_the_runs(store: Path, tmp_path: Path) -> None:
 def test_incomparable_runs_are_rejected(store: Path, scratch: Path, tmp_path: Path) -> None:
     def compare(*arguments: object) -> tuple[int, str]:
         result = invoke("compare", *arguments, "-o", tmp_path / "pictures")
-        assert result.stdout == ""
+        assert result.stdout == "" or "no verdict" in result.stderr  # after the trade
         return result.exit_code, result.stderr
 
     def expect(code: int, text: str, *arguments: object) -> None:

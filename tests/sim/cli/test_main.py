@@ -262,7 +262,7 @@ def test_summary_says_when_traffic_is_higher_than_the_baseline(small: Path, tmp_
         "-o",
         tmp_path / "out",
     )
-    assert re.search(r"times more than in \w+", " ".join(result.stdout.split()))
+    assert re.search(r"Saving over old .* times more traffic", " ".join(result.stdout.split()))
 
 
 @pytest.mark.usefixtures("without_plots")

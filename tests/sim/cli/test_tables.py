@@ -10,9 +10,12 @@ from priomon_sim.cli.tables import print_details, print_section
 
 
 @pytest.fixture(scope="module")
-def summary():
-    run = sim.run(nodes=3, duration="2 s", workload={"kind": "synthetic"}, quiet=True)
-    return run.summary | {"notes": ["the same note"]}
+def summary(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("run")
+    run = sim.run(
+        nodes=3, duration="2 s", workload={"kind": "synthetic"}, quiet=True, folder=folder
+    )
+    return run.summary | {"notes": ["the same note"], "database": next(folder.glob("*.db"))}
 
 
 def cells(capsys):
@@ -43,7 +46,7 @@ def test_details_show_the_effect_of_the_filter(summary, capsys, p50, settled, te
         "settled_error_in_bounds": {"p50": 0, "p99": 0, "max": settled},
     }
     print_details([summary | {key: summary[key] | {"cpu": value} for key, value in cpu.items()}])
-    rows = {name.strip(): value.strip() for name, value in cells(capsys)}
+    rows = {name.strip(): value.strip() for name, value, *_ in cells(capsys)}
     assert rows["cpu: published"] == "1,000 of 4,000 (25.0%)"
     assert rows["cpu: error in bounds (p50, p99)"] == text
 
