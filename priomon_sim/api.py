@@ -304,6 +304,7 @@ def run(
     up to `restarts` times. See docs/guides/python.md.
 
     With `keep_state`, the result has the attribute `state`, and keeps the simulation in memory.
+    With `shared_state=False`, the run seeds `random` and `np.random` as a sweep does.
 
     Raises `PriomonError`.
     """
@@ -313,10 +314,12 @@ def run(
             "and restarts as an integer of at least 0"
         )
     scenario = file if isinstance(file, Scenario) and not settings else load(file, **settings)
+    # The global generators belong to the caller, which may have seeded them for this run.
+    may_seed = "shared_state" in scenario.model_fields_set
     with (
         _open_store(folder, f"{scenario.name}.db") as store,
         run_progress(scenario, quiet) as progress,
-        nullcontext() if processes else seeded_like_a_sweep(scenario),
+        seeded_like_a_sweep(scenario) if may_seed else nullcontext(),
     ):
         user_processes = Processes(processes, restarts) if processes else None
         states: list[Any] = []

@@ -79,6 +79,18 @@ class SavedItems(Saved):
             self.value.extend(items)
 
 
+class SavedEnvironment(Saved):
+    """The variables in `os.environ`."""
+
+    def _read(self) -> dict[str, str]:
+        return dict(self.value)
+
+    def restore(self, replacements: Replacements) -> None:
+        for name in self.value.keys() - self.content.keys():
+            del self.value[name]
+        self.value.update(self.content)
+
+
 class SavedAttributes(Saved):
     """The attributes of a module, class, function or instance, or the variable of a closure."""
 

@@ -8,6 +8,7 @@ Files, connections, threads and the objects that own them are never touched.
 from __future__ import annotations
 
 import gc
+import os
 import sqlite3
 import sys
 from argparse import Namespace
@@ -43,6 +44,7 @@ from priomon_sim.user_code.saved import (
     SavedArray,
     SavedAttributes,
     SavedCache,
+    SavedEnvironment,
     SavedGlobals,
     SavedItems,
     SavedPickle,
@@ -87,7 +89,7 @@ class Snapshot:
         self.iterators: set[str] = set()
         self._modules = {*modules, *(SCRIPTS if "__main__" in modules else ())}
         self._files: list[IOBase] = []
-        self._restored: list[Saved] = []
+        self._restored: list[Saved] = [SavedEnvironment("os.environ", os.environ)]
         self._watched: list[Saved] = []
         self._generator_counts: Counter[str] = Counter()
         self._seen: dict[int, object] = dict(earlier._seen) if earlier else {}

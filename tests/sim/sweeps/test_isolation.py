@@ -2,6 +2,7 @@
 
 import gzip
 import json
+import random
 import shutil
 import subprocess
 import sys
@@ -20,6 +21,7 @@ from priomon_sim.runner.pools import RunTimeoutError, WorkerDiedError
 from priomon_sim.sweeps.isolation import IsolatedRunner
 from priomon_sim.sweeps.plan import load_plan
 from priomon_sim.sweeps.run import make_pool
+from priomon_sim.user_code.generators import seeded_globally
 
 SCENARIO = """
 nodes: 2
@@ -44,6 +46,7 @@ VARIABLES = {
     "graph": ("import networkx; G = networkx.Graph()", "G.add_node(len(G)); n = len(G)"),
     "library's object": ("C = {'ids': iter(range(1, 9))}", "n = next(C['ids'])"),
     "beside a lock": ("import threading; C = [threading.Lock()]", "n = len(C); C.append(0)"),
+    "environment": ("import os", "n = 1 + ('SEEN' in os.environ); os.environ['SEEN'] = ''"),
     "new global": ("", "global m; n = m = globals().get('m', 0) + 1"),
     "closure": ("f = (lambda a: lambda: a)([])", "f().append(0); n = len(f())"),
     "default": ("def f(a=[]): return a", "f().append(0); n = len(f())"),
@@ -130,7 +133,16 @@ def test_run_may_seed_a_generator_and_the_caller_gets_it_back_unchanged(user_fol
 
 def test_single_run_draws_the_global_numbers_of_a_sweep(user_folder):
     user_folder.write_protocol("random.random()", "import random")
-    assert [sim.run("study.yaml", quiet=True).custom_measures["answer"]["max"]] == sweep()
+    run = sim.run("study.yaml", quiet=True, shared_state=False)
+    assert [run.custom_measures["answer"]["max"]] == sweep()
+
+
+def test_single_run_keeps_the_callers_seed_by_default(user_folder):
+    user_folder.write_protocol("random.random()", "import random")
+    with seeded_globally(0):  # restores the global generator afterwards
+        random.seed(7)
+        run = sim.run("study.yaml", quiet=True)
+    assert run.custom_measures["answer"]["max"] == Random(7).random()
 
 
 def test_shared_state_keeps_variables_and_generators(user_folder):
