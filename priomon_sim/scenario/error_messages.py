@@ -151,8 +151,11 @@ def _explain_unknown_key(path: YamlPath, source: Source, known: Collection[str])
     """Return the message for a key that is misspelled or misplaced, and a line that works."""
     target, line = repair_key(path, source, known)
     if not target:
-        return unknown_name_message("key", str(path[-1]), sorted(known)), line
+        advice = f"expected {join_words(sorted(known)) or 'none here'}"
+        return f"unknown key {describe_value(path[-1])}; {advice}", line
     name = target[-1] if target[:-1] == path[:-1] else format_path(target)
+    if target == path[-1:]:
+        return "this key belongs at the top level", line
     if name == path[-1]:
         return "keys can be joined by dots only in --set and inside a sweep's grid", line
     return f"unknown key {describe_value(path[-1])}; did you mean {name!r}?", line

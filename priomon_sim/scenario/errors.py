@@ -19,7 +19,7 @@ class Problem:
     """One mistake in a scenario.
 
     `line` and `column` count from 1. Line 0 means that the value is not from a file, as with
-    `--set`. `example` is a line of YAML that works instead, or "".
+    `--set`. `example` has lines of YAML that work instead, if any are known.
     """
 
     file: str
@@ -45,8 +45,7 @@ class ScenarioError(PriomonError):
         lines: list[str] = []
         for example, group in groupby(self.problems, attrgetter("example")):
             lines += map(str, group)
-            if example:
-                lines.append(f"    try  {example}")
+            lines += [f"    try  {line}" for line in example.splitlines()]
         super().__init__("\n".join(lines))
 
 

@@ -49,7 +49,7 @@ OTHER_WORDS = {
     "loss": "drop",
     "low": "min",
     "memory": "ram mem",
-    "metrics": "priorities",
+    "metrics": "priorities alarms thresholds bounds",
     "nodes": "machines count",
     "period": "interval",
     "sample_every": "sample sampling",
@@ -57,12 +57,16 @@ OTHER_WORDS = {
     "seeds": "repeats repetitions runs trials",
     "storage": "disk",
     "strategy": "protocol algorithm",
+    "sweep": "matrix vary experiments grid",
+    "topology": "sites graph",
 }
+OTHER_UNITS = {"bps$": "bit/s", "bit$": "bit/s", "sec[a-z]*$": "s", "m(in[a-z]+)?$": "min"}
 
 
 def find_intended_key(key: str, known: Collection[str]) -> str | None:
     """Return the known key of which `key` is a misspelling or another name, if there is one."""
-    matches = get_close_matches(key, known, cutoff=0.8) or [
+    alike = [name for name in known if name[0] == key[:1].lower()]  # defaults are not faults
+    matches = get_close_matches(key, alike, cutoff=0.7) or [
         name for name in _find_meanings(key) if name in known
     ]
     return matches[0] if matches else None
@@ -91,6 +95,9 @@ def repair_key(path: YamlPath, source: Source, known: Collection[str]) -> tuple[
         return (*parent, sibling), _show_example(
             (*parent, sibling), (key, value, written if parent else "")
         )
+    if isinstance(value, dict) and not parent:  # a needless section, such as `simulation`
+        inner = {name: each for name, each in value.items() if _is_valid({name: each})}
+        return (), "\n".join(_format_line({name: each}) for name, each in inner.items())
     return (), _show_example(path, written)
 
 
@@ -126,8 +133,9 @@ def to_sweep_line(line: str) -> str:
 
 def _find_meanings(key: str) -> list[str]:
     """Return the keys that `key` or its words may stand for, the most likely first."""
+    words = [word.lower() for word in re.findall("[A-Z]?[a-z]+", key)]
     meanings = []
-    for word in (key.lower(), *reversed(re.split("[-_. ]", key.lower()))):
+    for word in (key.lower(), *reversed(words)):
         meanings += [word, *(name for name, text in OTHER_WORDS.items() if word in text.split())]
     return meanings
 
@@ -155,11 +163,7 @@ def _find_targets(path: YamlPath) -> list[YamlPath]:
 def _write_value(path: YamlPath, value: Any, written: object, is_refused: bool = False) -> str:
     """Return a valid line that gives the setting at `path` this value in some form, or ""."""
     forms = [] if is_refused else [value]
-    if isinstance(value, (int, float)):
-        forms.append(f"{value}%")
-    elif isinstance(value, str) and len(path) == 1:  # as in `detection: swim`
-        forms += [{each[1]: value} for each in _list_settings() if each[:-1] == path][:1]
-    for form in forms:
+    for form in (*forms, *_respell(path, value)):
         for settings in _place(path, form, written):
             if _is_valid(settings) and len(line := _format_line(settings)) <= MAX_LINE_CHARS:
                 return line
@@ -169,6 +173,22 @@ def _write_value(path: YamlPath, value: Any, written: object, is_refused: bool =
         if len(line) <= MAX_LINE_CHARS and _is_valid(sweep):
             return line
     return ""
+
+
+def _respell(path: YamlPath, value: Any) -> Iterator[Any]:
+    """Yield other ways to write what a value may mean."""
+    if value is False or value == "off":
+        yield "none"
+    elif isinstance(value, (int, float)):
+        yield f"{value}%"
+    elif isinstance(value, str) and value[:1].isdigit():
+        yield from [re.sub(usual, ours, value) for usual, ours in OTHER_UNITS.items()]
+    elif isinstance(value, list) and path[-1] == "seeds":
+        yield len(value)
+    elif isinstance(value, dict) and path == ("sweep",):
+        yield {"grid": value}
+    elif isinstance(value, str) and len(path) == 1:  # as in `detection: swim`
+        yield from [{each[1]: value} for each in _list_settings() if each[:-1] == path][:1]
 
 
 def _place(path: YamlPath, value: Any, written: object) -> Iterator[dict[str, Any]]:

@@ -22,7 +22,7 @@ def read(tmp_path_factory):
     def read(line, *overrides):
         data = {"nodes": 16, "duration": "60 s"} | yaml.safe_load(line)
         file.write_text(json.dumps(data))
-        return (load_plan if "sweep" in data else load)(file, overrides)
+        return (load_plan if "grid" in data.get("sweep", ()) else load)(file, overrides)
 
     return read
 
@@ -50,6 +50,13 @@ def test_example_is_valid(read, line):
         ("network: {loss: 20}", "network: {loss: 20%}"),
         ("network.loss: 20%", "network: {loss: 20%}"),
         ("packet_loss: 20%", "network: {loss: 20%}"),
+        ("network: {packetLoss: 3%}", "network: {loss: 3%}"),
+        ("network: {bandwidth: 64 kbps}", "network: {bandwidth: 64 kbit/s}"),
+        ("simulation: {seed: 7}", "seed: 7"),
+        ("gossip: {seed: 7}", "seed: 7"),
+        ("filter: false", "filter: none"),
+        ("seeds: [1, 2, 3]", "sweep: {seeds: 3}"),
+        ("matrix: {nodes: [4, 8]}", "sweep: {grid: {nodes: [4, 8]}}"),
         ("detection: phi", "detection: {detector: phi}"),
         ("topology: watts_strogatz", "topology: {kind: watts-strogatz, degree: 4, rewire: 10%}"),
         ("metrics: {disk: {priority: high}}", "metrics: {storage: {priority: high}}"),
