@@ -12,6 +12,7 @@ from priomon_core.alerting.incidents import HasStores, Subject
 from priomon_core.config import SECOND
 from priomon_core.errors import FieldError, SettingError
 from priomon_core.shared.kinds import SILENCE_PREFIX as SILENCE_PREFIX
+from priomon_core.state.identity import strip_address
 from priomon_node.settings.rules import PARENT_RULES, matches, matches_service
 
 MAX_KEY_BYTES = 190
@@ -53,7 +54,7 @@ class Silence(NamedTuple):
 
     def covers(self, node: str, tags: Sequence[str] = ()) -> bool:
         """Return whether the silence's `nodes` pattern matches a machine's name or a tag."""
-        return matches([self.nodes], [node, *tags])
+        return matches([self.nodes], [node, strip_address(node), *tags])
 
     def covers_all_of(self, subject: Subject, tags: Sequence[str]) -> bool:
         """Return whether this silence mutes every alert of a machine, check or job."""

@@ -14,7 +14,7 @@ At the end, the copies that are still called db are taken down. The invariants a
 3. No alert of db recovers while its problem lasts. (false resolution)
 4. The accepted problem and the silence of db stay in effect. (ignored silence)
 5. The history of db has its own values, and no others. (foreign history, lost history)
-6. In the end, db has its name. (lost name)
+6. db is never reported as down, and has its name in the end. (false alert, lost name)
 """
 
 import shutil
@@ -197,6 +197,8 @@ class Player:
             self._open.add((rule, node))
             if rule in ("db_noisy", "array_degraded"):
                 self._report("ignored silence", alert["text"])
+            if rule == "down":
+                self._report("false alert", alert["text"])
             return
         self._open.discard((rule, node))
         has_lasted = self._now - self._broken_since.get(rule, self._now) > NOTICE_SECONDS

@@ -4,7 +4,7 @@ import pytest
 
 from priomon_core.cluster.members import MemberRegistry
 from priomon_core.cluster.namesakes import Namesakes
-from tests.histories.clones import generate, play
+from tests.histories.clones import play
 from tests.histories.history import History
 
 pytestmark = pytest.mark.verify
@@ -17,7 +17,7 @@ HISTORIES = {
         "db a1", [("memory", 90), ("wait", 15), *BOOT, ("wait", 70), ("down", "copy1")]
     ),
     "original restarts": History("db a1", [*BOOT, ("restart", "db"), ("wait", 30)]),
-    "random": generate(3),
+    "crashes": History("db a1 a2", [("boot", "copy1"), ("wait", 5), ("crash", "copy1")]),
 }
 
 

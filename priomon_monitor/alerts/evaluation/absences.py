@@ -113,6 +113,8 @@ class Absences:
             return Clear(Reason.RECOVERED, last_held=back_at)
         if incident.rule == CUT_OFF or machine.state not in RULE_BY_STATE:
             return Unknown("the machine does not answer")
+        if self._agent.registry.is_held_by_copy(name):  # the original has an incident of its own
+            return Unknown("only a copy of the machine is known to have stopped")
 
         rule = self._rulebook.of_machine(machine).get(RULE_BY_STATE[machine.state])
         if rule is None or rule.metric:
