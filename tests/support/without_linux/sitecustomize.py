@@ -7,6 +7,7 @@ reads /proc, because they were built for Linux.
 import errno
 import fcntl
 import os
+import platform
 import resource
 import shutil
 import signal
@@ -77,8 +78,11 @@ for module, names in NAMES.items():
         vars(module).pop(name, None)
         if name in getattr(module, "__all__", ()):
             module.__all__.remove(name)
+if hasattr(os, "process_cpu_count"):  # it would call sched_getaffinity
+    os.process_cpu_count = os.cpu_count
 fcntl.F_FULLFSYNC = fcntl.F_GETFD  # only macOS has it
 shutil.which = which
+platform.libc_ver = lambda *_: ("", "")
 open_files, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
 resource.setrlimit(resource.RLIMIT_NOFILE, (min(open_files, MAX_OPEN_FILES), hard_limit))
 sys.__class__ = System
