@@ -11,7 +11,7 @@ import yaml
 
 from priomon_sim.scenario.yaml_source import YamlPath
 
-# Of several lines that fit equally well, the first is shown.
+# Of several lines that fit equally well, the first is shown. A comment has synonyms of the kind.
 LINES = """\
 nodes: 50
 duration: 60 s
@@ -34,33 +34,33 @@ network: {groups: [{nodes: 20%, bandwidth: 64 kbit/s}]}
 topology: {kind: ring}
 topology: {kind: star}
 topology: {kind: grid}
-topology: {kind: complete}
+topology: {kind: complete}  # full mesh
 topology: {kind: random-regular, degree: 4}
-topology: {kind: watts-strogatz, degree: 4, rewire: 10%}
-topology: {kind: barabasi-albert, attach: 2}
+topology: {kind: watts-strogatz, degree: 4, rewire: 10%}  # small world
+topology: {kind: barabasi-albert, attach: 2}  # scale free
 topology: {kind: random-geometric}
-topology: {kind: sites, remote: [{nodes: 5, latency: 40 ms, bandwidth: 1 Mbit/s}]}
+topology: {kind: sites, remote: [{nodes: 5, latency: 40 ms, bandwidth: 1 Mbit/s}]}  # regions
 workload: {kind: synthetic, cpu: {model: random-walk, deviation: 2}}
-workload: {kind: synthetic, cpu: {model: constant, value: 10}}
+workload: {kind: synthetic, cpu: {model: constant, value: 10}}  # idle
 workload: {kind: synthetic, cpu: {model: ornstein-uhlenbeck, mean: 30, deviation: 10}}
 workload: {kind: synthetic, cpu: {model: diurnal, mean: 40, amplitude: 20}}
-workload: {kind: synthetic, cpu: {model: bursts, base: 10, peak: 90}}
+workload: {kind: synthetic, cpu: {model: bursts, base: 10, peak: 90}}  # busy
 workload: {kind: trace, path: recording.csv}
 faults: [{at: 10 s, kind: crash, nodes: 1}]
-faults: [{at: 10 s, kind: crash, nodes: 1, back_after: 20 s}]
+faults: [{at: 10 s, kind: crash, nodes: 1, back_after: 20 s}]  # recover join
 faults: [{at: 10 s, kind: leave, nodes: 1}]
 faults: [{at: 10 s, kind: restart, nodes: 1}]
 faults: [{at: 10 s, kind: pause, nodes: 1, lasts: 5 s}]
 faults: [{at: 10 s, kind: starve, nodes: 1, blocked: 2 s, running: 100 ms}]
-faults: [{at: 10 s, kind: partition, nodes: 50%, lasts: 20 s}]
+faults: [{at: 10 s, kind: partition, nodes: 50%, lasts: 20 s}]  # disconnect heal split
 faults: [{at: 10 s, kind: degrade, nodes: all, lasts: 20 s, conditions: {loss: 30%}}]
 faults: [{at: 10 s, kind: churn, per_minute: 2}]
 faults: [{at: 10 s, kind: skew, nodes: 1, rate: 1.1}]
-faults: [{at: 10 s, kind: spike, nodes: 1, metric: cpu, value: 99, lasts: 5 s}]
+faults: [{at: 10 s, kind: spike, nodes: 1, metric: cpu, value: 99, lasts: 5 s}]  # alarm
 sweep: {grid: {gossip.fanout: [1, 2, 3]}, seeds: 6}
 sweep: {grid: {network.loss: {from: 0%, to: 40%, points: 5}}}
 """.splitlines()
-TAG = re.compile(r"\b(?:kind|model): ([\w-]+)")
+TAG = re.compile(r"\b(?:kind|model): ([\w-]+)|# (.*)")
 
 
 def find_example(path: YamlPath, written: object) -> dict[str, Any]:

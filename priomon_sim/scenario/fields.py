@@ -293,6 +293,8 @@ def hash_file(path: Path) -> str:
 
 
 def _check_targets(nodes: Any) -> str:
+    if isinstance(nodes, list) and nodes and all(isinstance(name, str) for name in nodes):
+        nodes = ", ".join(nodes)
     if isinstance(nodes, bool) or not isinstance(nodes, (str, int)):
         raise SettingError(f"found {nodes!r}, expected nodes such as node3, node1*, 3 or 20%")
     parse_targets(str(nodes))

@@ -27,7 +27,7 @@ from priomon_sim.scenario.examples import (
 )
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.units import DURATION
-from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path
+from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path, parse_scalar
 
 # These stand in for required settings, so that a part of a scenario can be validated.
 PLACEHOLDERS = {"nodes": 2, "duration": "1 s"}
@@ -52,15 +52,22 @@ OTHER_WORDS = {
     "metrics": "priorities alarms thresholds bounds",
     "nodes": "machines count",
     "period": "interval",
+    "repair": "entropy",
     "sample_every": "sample sampling",
     "sealed": "encrypted encryption",
     "seeds": "repeats repetitions runs trials",
     "storage": "disk",
     "strategy": "protocol algorithm",
     "sweep": "matrix vary experiments grid",
-    "topology": "sites graph",
+    "topology": "sites regions graph",
 }
-OTHER_UNITS = {"bps$": "bit/s", "bit$": "bit/s", "sec[a-z]*$": "s", "m(in[a-z]+)?$": "min"}
+OTHER_UNITS = {
+    "bps$": "bit/s",
+    "bit$": "bit/s",
+    "sec[a-z]*$": "s",
+    "m(in[a-z]+)?$": "min",
+    "%$": "",
+}
 
 
 def find_intended_key(key: str, known: Collection[str]) -> str | None:
@@ -95,6 +102,8 @@ def repair_key(path: YamlPath, source: Source, known: Collection[str]) -> tuple[
         return (*parent, sibling), _show_example(
             (*parent, sibling), (key, value, written if parent else "")
         )
+    if targets and targets[0][-1] != key:  # another word for a setting whose values differ
+        return targets[0], _show_example(targets[0], value)
     if isinstance(value, dict) and not parent:  # a needless section, such as `simulation`
         inner = {name: each for name, each in value.items() if _is_valid({name: each})}
         return (), "\n".join(_format_line({name: each}) for name, each in inner.items())
@@ -177,14 +186,16 @@ def _write_value(path: YamlPath, value: Any, written: object, is_refused: bool =
 
 def _respell(path: YamlPath, value: Any) -> Iterator[Any]:
     """Yield other ways to write what a value may mean."""
-    if value is False or value == "off":
+    if value is False or value in ("off", "unlimited", {"enabled": False}):
         yield "none"
     elif isinstance(value, (int, float)):
         yield f"{value}%"
     elif isinstance(value, str) and value[:1].isdigit():
-        yield from [re.sub(usual, ours, value) for usual, ours in OTHER_UNITS.items()]
+        yield from [parse_scalar(re.sub(usual, ours, value)) for usual, ours in OTHER_UNITS.items()]
     elif isinstance(value, list) and path[-1] == "seeds":
         yield len(value)
+    elif isinstance(value, list) and path[-1] in ("nodes", "peers"):
+        yield [f"node{number}" for number in value]
     elif isinstance(value, dict) and path == ("sweep",):
         yield {"grid": value}
     elif isinstance(value, str) and len(path) == 1:  # as in `detection: swim`

@@ -57,6 +57,13 @@ def test_example_is_valid(read, line):
         ("filter: false", "filter: none"),
         ("seeds: [1, 2, 3]", "sweep: {seeds: 3}"),
         ("matrix: {nodes: [4, 8]}", "sweep: {grid: {nodes: [4, 8]}}"),
+        (
+            "faults: [{kind: leave, at: 5, nodes: [1, 2]}]",
+            "faults: [{kind: leave, at: 5, nodes: [node1, node2]}]",
+        ),
+        ("topology: full", "topology: {kind: complete}"),
+        ("protocol: push", "gossip: {strategy: tree}"),
+        ("metrics: {cpu: {bound: 7%}}", "metrics: {cpu: {bound: 7}}"),
         ("detection: phi", "detection: {detector: phi}"),
         ("topology: watts_strogatz", "topology: {kind: watts-strogatz, degree: 4, rewire: 10%}"),
         ("metrics: {disk: {priority: high}}", "metrics: {storage: {priority: high}}"),
