@@ -91,7 +91,6 @@ nav:
           - Simulator commands: reference/sim-commands.md
           - Live validation commands: reference/lab-commands.md
           - Scenario settings: reference/scenario-settings.md
-          - Gossip settings: reference/gossip-settings.md
           - reference/network-model.md
           - reference/inputs.md
           - reference/protocol-classes.md
@@ -107,7 +106,6 @@ nav:
       - Measurements:
           - reference/simulator-performance.md
           - reference/agent-performance.md
-          - reference/tested-platforms.md
   - Design:
       - Protocol:
           - design/algorithm.md
@@ -132,4 +130,3 @@ nav:
       - repository/results/strategies.md
       - repository/results/live.md
       - repository/results/peers.md
-      - repository/results/tuning.md

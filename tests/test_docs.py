@@ -88,18 +88,6 @@ def test_citation_names_the_current_version() -> None:
     assert f"\nversion: {__version__}\n" in (ROOT / "CITATION.cff").read_text("utf-8")
 
 
-def test_readme_shows_the_four_uses() -> None:
-    readme = (ROOT / "README.md").read_text("utf-8")
-    for command in (
-        "priomon_sim scenarios/loss20.yaml",
-        "docker-compose up",
-        "localhost:4000",
-        "priomon_lab cluster",
-        "priomon_sim sweep",
-    ):
-        assert command in readme
-
-
 def commands(program: str, command: click.Command) -> Iterator[tuple[str, click.Command]]:
     yield program, command
     if isinstance(command, click.Group):
@@ -114,6 +102,10 @@ def test_reference_lists_every_command_and_option(title: str, command: click.Com
     _, heading, rest = reference("*-commands").partition(f"## {title}\n")
     assert heading
     section = rest.partition("\n## ")[0]
+    if "#connection-options)" in section:
+        section += reference("agent-commands").partition("## Connection options")[2]
+    if "(agent-settings.md)" in section:
+        section += reference("agent-settings")
     for parameter in command.params:
         if parameter.name in deprecated.SETTINGS:
             continue

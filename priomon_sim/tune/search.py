@@ -1,7 +1,7 @@
 """Searches by successive halving: each candidate runs with one seed, and the best get more seeds.
 
 The search saves time only by running weak candidates with fewer seeds. Shorter runs would be
-cheaper still, but they misjudge some candidates (see results/tuning.md). All candidates use the
+cheaper still, but they misjudge some candidates (docs/guides/tuning.md). All candidates use the
 same first seed, and so the same graph, workload and random losses. In each later round, the best
 third runs with three times as many seeds. A candidate is chosen only after it has run with all
 seeds.

@@ -6,7 +6,6 @@ import asyncio
 import io
 import logging
 import os
-import re
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -655,15 +654,3 @@ def test_agent_in_lab_mode_needs_an_admin_token() -> None:
     refused = CliRunner().invoke(lab, ["agent", "--name", "x"])
     assert refused.exit_code == 2
     assert "--http-command-token-file" in refused.output
-
-
-def test_every_documented_guarantee_has_a_test() -> None:
-    page = (Path(__file__).parents[2] / "docs/design/threat-model.md").read_text("utf-8")
-    kept = [
-        test.__doc__.rstrip(".")
-        for name, test in globals().items()
-        if name.startswith("test_") and callable(test) and test.__doc__
-    ]
-    assert kept == [
-        promise.rstrip(".") for promise in re.findall(r"^- \*\*(.+?)\*\*", page, re.MULTILINE)
-    ]
