@@ -4,6 +4,7 @@ PrioMon and its tests are told that they run on macOS. Libraries still see Linux
 reads /proc, because they were built for Linux.
 """
 
+import _socket  # tests check that the core does not import `socket`
 import errno
 import fcntl
 import os
@@ -11,7 +12,6 @@ import platform
 import resource
 import shutil
 import signal
-import socket
 import sys
 import time
 from types import ModuleType
@@ -25,7 +25,7 @@ NAMES = {
     "posix_fadvise posix_fallocate sched_getaffinity sched_setaffinity setns setresuid unshare",
     resource: "RUSAGE_THREAD",
     signal: "SIGRTMIN pidfd_send_signal sigtimedwait sigwaitinfo",
-    socket: "AF_NETLINK MSG_ERRQUEUE SO_PEERCRED TCP_KEEPIDLE TCP_USER_TIMEOUT",
+    _socket: "AF_NETLINK MSG_ERRQUEUE SO_PEERCRED TCP_KEEPIDLE TCP_USER_TIMEOUT",
     time: "CLOCK_BOOTTIME",
 }
 
@@ -35,14 +35,16 @@ def is_ours(frame):
 
 
 class System(ModuleType):
+    _platform = REAL_PLATFORM
+
     @property
     def platform(self):
-        name = vars(self)["platform"]  # a test may have replaced it
+        name = self._platform  # a test may have replaced it
         return "darwin" if name is REAL_PLATFORM and is_ours(sys._getframe(1)) else name
 
     @platform.setter
     def platform(self, name):
-        vars(self)["platform"] = name
+        self._platform = name
 
 
 def find_caller():
@@ -85,5 +87,6 @@ shutil.which = which
 platform.libc_ver = lambda *_: ("", "")
 open_files, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
 resource.setrlimit(resource.RLIMIT_NOFILE, (min(open_files, MAX_OPEN_FILES), hard_limit))
+del sys.platform  # or optimised bytecode would read it past the property
 sys.__class__ = System
 sys.addaudithook(refuse_linux_features)
