@@ -117,7 +117,7 @@ class GossipSettings:
     period: int = setting(
         SECOND,
         "ns",
-        "Time between two gossip rounds. Halving it halves the lag and doubles the traffic.",
+        "Time between two gossip rounds. A shorter period means less lag and more traffic.",
     )
     fanout: int = setting(
         1,

@@ -106,7 +106,7 @@ def show(agent: Client, node: str | None, as_json: bool) -> None:
 
     Without NODE, it shows the values of all machines, their health problems, and all checks.
 
-    The true value lies in the range under "between", unless a newer update is still on its way.
+    The latest sample is in the range under "between", unless a newer update is still on its way.
     Bounds and priorities that the cluster or a machine has set are listed with their origin.
     """
     path = f"/v1/nodes/{quote(node, safe='')}" if node else "/v1/nodes"

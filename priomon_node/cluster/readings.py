@@ -1,6 +1,6 @@
 """Converts the quantized value of a metric to a number with an error interval.
 
-Every value comes with an interval that contains the true value. The publishing filter guarantees
+Every value comes with an interval that contains the latest sample. The filter guarantees
 that a node that has received every update is within one error bound of the source machine's latest
 sample. For a minute after a low-priority metric has changed, the limit is wider; see filter.py. A
 node cannot know whether it has missed an update; the value's age indicates how likely that is.
@@ -95,7 +95,7 @@ def error_limit(reading: Reading, last_sample_ns: int) -> float:
 
 
 def error_interval(metric: Metric, level: int, limit: float = 1) -> tuple[float, float] | None:
-    """Return the interval that contains the true value, provided that no update was missed.
+    """Return the interval that contains the latest sample, provided that no update was missed.
 
     `limit` is the largest error, in bounds. The result is None if the metric's filter guarantees no
     bound. For a percentage the interval ends at 100, unless the value itself is higher.

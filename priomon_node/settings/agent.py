@@ -191,7 +191,7 @@ class AgentSettings:
         "1.0",
         "s",
         values.seconds_between(0.02, 3600),
-        "Time between gossip rounds. Halving it halves the delay and doubles the traffic.",
+        "Time between gossip rounds. A shorter period means less delay and more traffic.",
     )
     fanout: int = _setting(
         "1",
