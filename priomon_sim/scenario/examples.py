@@ -21,6 +21,7 @@ gossip: {period: 1 s, fanout: 2}
 detection: {detector: swim}
 measure: {after: 10 s}
 queries: {rate: 1}
+plots: {mine: {y: accuracy}}
 metrics: {cpu: {priority: critical, bound: 2, alarm: 90}}
 network: {latency: 20 ms, loss: 5%, bandwidth: 1 Mbit/s}
 network: {latency: {kind: uniform, low: 10 ms, high: 100 ms}}

@@ -231,10 +231,9 @@ class ClassName:
                     "a class (MODULE:CLASS) can be named in the scenario file only, "
                     "not in an HTTP request"
                 )
-            if isinstance(name, str):
-                if name.lower() in self.kind.built_in:
-                    name = name.lower()
-                self.kind.resolve(name)  # raises SettingError for an unknown name
+            if isinstance(name, str) and name.lower() in self.kind.built_in:
+                name = name.lower()
+            self.kind.resolve(str(name))  # raises SettingError, with the choices
             return name
 
         return core_schema.no_info_before_validator_function(check, handler(source))
