@@ -124,6 +124,7 @@ nav:
   - Results:  # tools/docs_site.py adds these pages from results/
       - Overview: repository/results/README.md
       - repository/results/saving.md
+      - repository/results/filters.md
       - repository/results/latency.md
       - repository/results/networks.md
       - repository/results/failures.md
