@@ -153,10 +153,12 @@ test-lowest: .venv/test.stamp
 	.venv/lowest/bin/python -m pytest --quiet tests/node/probes tests/node/network/test_seal.py \
 		tests/monitor/heartbeats/test_status.py tests/node/web/test_access.py tests/monitor/status/test_middleware.py
 
+# mypy's verdict depends on numpy's annotations, so it counts only with the version in constraints.txt.
+HAS_PINNED_NUMPY = $(BIN)/python -c 'import sys; sys.exit(sys.version_info >= (3, 15))'
 lint: .venv/test.stamp
 	$(BIN)/ruff check --quiet .
 	$(BIN)/ruff format --quiet --check .
-	$(BIN)/mypy --no-error-summary
+	@if $(HAS_PINNED_NUMPY); then $(BIN)/mypy; else echo "mypy is skipped: constraints.txt pins no numpy for this Python"; fi
 
 lint-macos: .venv/test.stamp
 	$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin

@@ -609,6 +609,7 @@ def test_old_tls_is_accepted_only_without_verification(serve, trust, tmp_path, f
 
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+@pytest.mark.linux(reason="the verifiers of other systems need a complete handshake")
 def test_tls_probe_passes_if_the_server_wants_a_client_certificate(serve, trust, tmp_path, version):
     expiry = write_certificate(tmp_path / "index.pem")
     site = serve(certificate=tmp_path / "index.pem")

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 import pytest
 
+from priomon_core import IS_COMPILED
 from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_node.agent import Agent
 from priomon_node.runtime.concurrency import align_ticks, sleep_until_tick
@@ -59,6 +60,7 @@ def test_periodic_checks_coincide_with_sampling(
     assert looked[-50:] == pytest.approx(sampled[-50:], abs=1e-6)
 
 
+@pytest.mark.skipif(not IS_COMPILED, reason="needs the compiled core")
 @pytest.mark.parametrize(("doing", "most"), [("_wake", 150), ("datagram_received", 100)])
 def test_idle_node_calls_few_functions(
     virtual_loop: VirtualLoop, monkeypatch: pytest.MonkeyPatch, doing: str, most: int
