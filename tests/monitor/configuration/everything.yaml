@@ -34,8 +34,8 @@ rules:
     severity: critical
     advice: Call the team.
   memory_full:
-    average: true
     resolve_at: 80
+    average: true
 
 checks:
   api:
