@@ -4,6 +4,10 @@
 # changelog: words from the release's entry in CHANGELOG.md
 
 0.7.0:
+  - agents: ["GET /v1/alerts.rules.?.keys"]
+    reason: The list of a rule's keys has a new one.
+    changelog: sets the value at which an alert ends
+
   - simulations:
       - strategy tree.start_up.*
       - strategy tree.*error*
