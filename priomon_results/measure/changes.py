@@ -84,7 +84,7 @@ class ChangeTracker:
     def waiting(self, metric: int, since: int) -> Integers:
         """Return when the changes that still wait at live nodes began, if not before `since`."""
         began = self._began[self._is_live, metric]
-        return began[(began >= since) & (began != NEVER)]
+        return began.compress((began >= since) & (began != NEVER))
 
     def count(self, since: int) -> ChangeCounts:
         """Count the changes that began at or after `since` (ns), and have ended."""

@@ -18,7 +18,7 @@ import numpy as np
 
 from priomon_core.config import NEVER
 from priomon_core.metrics import Metric, Priority
-from priomon_results.measure.arrays import Floats, Integers, Records
+from priomon_results.measure.arrays import Floats, Integers, Records, expand_ranges
 from priomon_results.measure.changes import PublishedChanges
 from priomon_results.measure.dissemination import Deliveries, priorities_of, update_keys
 from priomon_results.measure.latency import Latencies
@@ -107,12 +107,15 @@ class DeliveryTracker:
 
         The date decides whether a delivery belongs to the warm-up.
         """
-        starts = deliveries.starts[:, self.timings.index(timing)].copy()
-        selected = np.flatnonzero((starts != NEVER)[deliveries.indexes])
-        indexes = deliveries.indexes[selected]
-        dates = deliveries.updates["published_at"].copy() if timing[0] is Start.SAMPLE else starts
-        seconds = np.maximum(deliveries.times[selected] - starts[indexes], 0) / 1e9
-        return dates[indexes], seconds, deliveries.counts[selected]
+        starts = deliveries.starts[:, self.timings.index(timing)]
+        updates = np.flatnonzero(starts != NEVER)
+        first, end = deliveries.indexes.searchsorted([updates, updates + 1])
+        _, selected = expand_ranges(first, end)
+        dates = deliveries.updates["published_at"] if timing[0] is Start.SAMPLE else starts
+        seconds = (
+            np.maximum(deliveries.times[selected] - starts[updates].repeat(end - first), 0) / 1e9
+        )
+        return dates[updates].repeat(end - first), seconds, deliveries.counts[selected]
 
     def latencies(self, timing: Timing, since: int, pending: Deliveries) -> Latencies:
         """Return the distribution from `since` (ns) on, with the deliveries that are `pending`."""
@@ -147,5 +150,6 @@ def reacting_priorities(runs: Sequence[Run]) -> list[str]:
     updates: dict[str, int] = defaultdict(int)
     for run in runs:
         for name, results in run.summary.get("priorities", {}).items():
-            updates[name] += results["updates"]
+            true = run.summary.get("truth", {}).get("priorities", {}).get(name)
+            updates[name] += true["changes"] - true["missed"] if true else results["updates"]
     return [name for name, count in updates.items() if count >= MIN_UPDATES_PER_PRIORITY]

@@ -63,7 +63,7 @@ class TrackedUpdate(NamedTuple):
 class Deliveries(NamedTuple):
     """Deliveries of `updates`: at `times[i]`, `counts[i]` nodes got or awaited `indexes[i]`.
 
-    `starts` has a row for each update; see `DisseminationTracker.advance`.
+    `indexes` is sorted. `starts` has a row for each update; see `DisseminationTracker.advance`.
     """
 
     updates: Records

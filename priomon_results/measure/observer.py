@@ -7,7 +7,8 @@ The simulator and the orchestrator of real agents both pass `ClusterSnapshot` ob
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import count
+from itertools import count, pairwise
+from random import Random
 from typing import Any
 
 import numpy as np
@@ -37,10 +38,21 @@ from priomon_results.store import RunWriter
 Row = tuple[Any, ...]
 
 
+def choose_origins(nodes: int, followed: int) -> list[int]:
+    """Return one node from each of `followed` equal ranges of the nodes, starting with node 0.
+
+    A fixed stride could fall into step with a pattern in the nodes' numbers, such as their sites,
+    their recorded machines or the phases of their workload, and so pick nodes of one kind.
+    """
+    ranges, random = min(nodes, followed), Random(0)
+    edges = [index * nodes // ranges for index in range(1, ranges + 1)]
+    return [0, *(low + int(random.random() * (high - low)) for low, high in pairwise(edges))]
+
+
 class Observer:
     """Measures a run from snapshots of the cluster, without affecting the nodes.
 
-    `tracking` follows the values of `followed` nodes, which are spaced evenly among the `nodes`,
+    `tracking` follows the values of `followed` nodes, which are spread evenly over the `nodes`,
     and compares them with the `workload`. The caller reports failure detection events to the
     `detection` attribute.
 
@@ -68,8 +80,8 @@ class Observer:
         self.coverage_curve: list[list[float]] = []
         """The [seconds, coverage] pairs from `record_coverage`."""
         self.windows = windows or Windows(len(metrics))
-        origins = np.linspace(0, nodes - 1, min(nodes, followed)).round().astype(int)
-        self.tracking = Tracking(origins.tolist(), nodes, metrics, self.windows, workload)
+        origins = choose_origins(nodes, followed)
+        self.tracking = Tracking(origins, nodes, metrics, self.windows, workload)
         self.detection = detection
         self.queries: list[Query] = []
         self.unconverged_node = 0

@@ -15,9 +15,9 @@ from numpy.typing import NDArray
 from priomon_core.config import NEVER
 from priomon_results.measure.arrays import Floats, Integers
 from priomon_results.measure.warmup import Windows
-from priomon_results.stats.histogram import BIN_COUNT, Histogram, bin_indexes
+from priomon_results.stats.histogram import Histogram, bin_indexes
 
-MAX_CHUNKS = 32
+MAX_CHUNKS = 8
 MAX_LOOSE_ROWS = 1024
 
 Columns = tuple[NDArray[Any], ...]  # the first has the times (ns)
@@ -28,7 +28,8 @@ class _Windowed(ABC):
 
     def __init__(self, windows: Windows, *empty: NDArray[Any]) -> None:
         self._windows = windows
-        self._chunks: list[Columns] = [(np.zeros(0, np.int64), *empty)]
+        self._combined: list[Columns] = [(np.zeros(0, np.int64), *empty)]
+        self._loose: list[Columns] = []
 
     @abstractmethod
     def _combine(self, window: Integers, columns: Columns) -> Columns:
@@ -37,17 +38,28 @@ class _Windowed(ABC):
     def _append(self, *columns: NDArray[Any]) -> None:
         if not len(columns[0]):
             return
-        self._chunks.append(columns)
-        combined, *loose = (len(chunk[0]) for chunk in self._chunks)
-        if len(loose) > MAX_CHUNKS or sum(loose) > MAX_LOOSE_ROWS + combined // 2:
-            times, *others = self._columns()
-            # The latest time may yet become an edge.
-            edges = np.sort([*self._windows.edges(), times.max()])
-            window, *others = self._combine(edges.searchsorted(times, "right") - 1, tuple(others))
-            self._chunks = [(edges[window], *others)]
+        loose = self._loose
+        loose.append(columns)
+        if len(loose) > MAX_CHUNKS or sum(len(chunk[0]) for chunk in loose) > MAX_LOOSE_ROWS:
+            self._combined.append(self._combine_chunks(loose))
+            loose.clear()
+        if len(self._combined) > MAX_CHUNKS:
+            self._combined = [self._combine_chunks(self._combined)]
+
+    def _combine_chunks(self, chunks: list[Columns]) -> Columns:
+        times, *others = _concatenate(chunks)
+        # The latest time may yet become an edge.
+        edges = np.sort([*self._windows.edges(), times.max()])
+        edges = edges[edges.searchsorted(times.min(), "right") - 1 :]
+        window, *others = self._combine(edges[1:].searchsorted(times, "right"), tuple(others))
+        return edges[window], *others
 
     def _columns(self) -> Columns:
-        return tuple(map(np.concatenate, zip(*self._chunks, strict=True)))
+        return _concatenate(self._combined + self._loose)
+
+
+def _concatenate(chunks: list[Columns]) -> Columns:
+    return chunks[0] if len(chunks) == 1 else tuple(map(np.concatenate, zip(*chunks, strict=True)))
 
 
 class WindowedSums(_Windowed):
@@ -89,11 +101,10 @@ class WindowedHistogram(_Windowed):
 
     def _combine(self, window: Integers, columns: Columns) -> Columns:
         values, weights = columns
-        bins = bin_indexes(values)
-        # Most bins are empty, so number only the others.
-        numbers = np.cumsum(np.bincount(bins, minlength=BIN_COUNT) > 0)
-        width = int(numbers[-1]) + 1
-        cells = window * width + numbers[bins]
+        cells = bin_indexes(values)
+        cells -= cells.min()
+        width = int(cells.max()) + 1
+        cells += window * width
         sums = np.bincount(cells, weights)
         largest = np.zeros(len(sums))
         np.maximum.at(largest, cells, values)

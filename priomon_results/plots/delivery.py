@@ -106,7 +106,9 @@ def plot_compared_priorities(groups: Groups, timing: Timing = LATENCY) -> Chart:
     end = max((times[-1] for found in curves.values() for times, _ in found), default=0.0)
     if not end:
         return make_chart(timing.title, groups, reason=NO_DATA)
-    first = min(times[1] for found in curves.values() for times, _ in found)
+    first = min(
+        times[shares > 0].min(initial=end) for found in curves.values() for times, shares in found
+    )
     start = min(max(first, MIN_LATENCY_SECONDS), end / 10)
     panel = Panel(
         Axis(timing.axis, low=start, high=end, log=True),

@@ -257,7 +257,7 @@ def _alarm_curve(run: RunRows) -> Curve | None:
     if "truth" in run.run.summary:
         rows = rows_after_warmup(run, "alarm")
         began, is_followed = rows["t"], np.isin(rows["outcome"], ["delivered", "pending"])
-        seen = np.count_nonzero(rows["outcome"] != "missed") / max(len(began), 1)
+        seen = int(np.count_nonzero(rows["outcome"] != "missed")) / max(len(began), 1)
     else:
         rows = rows_after_warmup(run, "update_spread", "published_t")
         began, is_followed, seen = rows["published_t"], rows["alarm"] == 1, 1.0

@@ -50,7 +50,7 @@ class Histogram:
             self._counts, self._bins = self._counts[filled], filled.astype(np.int16)
 
     def _filled(self) -> NDArray[np.intp]:
-        return (self.counts != 0).nonzero()[0]  # much faster on booleans
+        return np.nonzero(self.counts != 0)[0]  # much faster on booleans
 
     def add(self, values: NDArray[np.float64], weights: NDArray[np.int64]) -> None:
         """Add values with their weights. Both arrays must have the same shape."""
@@ -138,5 +138,10 @@ class Histogram:
 
 def bin_indexes(values: NDArray[np.float64]) -> NDArray[np.int64]:
     """Return the bin of each value."""
-    positions = np.log(np.maximum(values, MIN_VALUE) / MIN_VALUE) / _LOG_RATIO
-    return np.minimum(positions, BIN_COUNT - 1).astype(np.int64) + (values >= MIN_VALUE)
+    positions = np.maximum(values, MIN_VALUE)
+    positions *= 1 / MIN_VALUE  # in place, as millions of deliveries pass through here
+    np.log(positions, out=positions)
+    positions *= 1 / _LOG_RATIO
+    bins: NDArray[np.int64] = np.minimum(positions, BIN_COUNT - 1, out=positions).astype(np.int64)
+    bins += values >= MIN_VALUE
+    return bins

@@ -15,10 +15,11 @@ from numpy.typing import NDArray
 
 from priomon_core.metrics import CPU, MEMORY
 from priomon_results.measure.detection import DetectionTracker
-from priomon_results.measure.observer import ClusterSnapshot, Observer
+from priomon_results.measure.observer import ClusterSnapshot, Observer, choose_origins
 from priomon_results.measure.staleness import Distributions, Publications
 from priomon_results.measure.warmup import Traffic
 from priomon_results.stats.histogram import Histogram
+from priomon_sim.engine.true_values import draw_phases
 
 METRICS = (CPU, MEMORY)
 SECOND = 1_000_000_000
@@ -179,10 +180,17 @@ def test_unknown_live_node_delays_convergence() -> None:
     assert observer.converged_at is None
 
 
-@pytest.mark.parametrize(("followed", "origins"), [(1, [0]), (3, [0, 4, 8]), (50, list(range(9)))])
-def test_tracked_origins_are_evenly_spaced(followed: int, origins: list[int]) -> None:
+@pytest.mark.parametrize(("followed", "size"), [(1, 9), (3, 3), (50, 1)])
+def test_each_range_of_nodes_has_one_tracked_origin(followed: int, size: int) -> None:
     observer, _ = make_observer(9, followed)
-    assert observer.tracking.origins == origins
+    assert [origin // size for origin in observer.tracking.origins] == [*range(9 // size)]
+
+
+@pytest.mark.parametrize(("nodes", "followed"), [(1000, 128), (1055, 32), (2760, 32)])
+def test_tracked_origins_do_not_share_a_phase_of_the_workload(nodes, followed) -> None:
+    phases = np.array(draw_phases(nodes, SECOND, 1))[choose_origins(nodes, followed)] / SECOND
+    # Independent phases exceed this limit in 2% of all cases (Rayleigh test).
+    assert abs(np.exp(2j * np.pi * phases).mean()) < 2 / math.sqrt(followed)
 
 
 def final_rows(show: Callable[[Observer], None]) -> dict[str, list[tuple[Any, ...]]]:
