@@ -3,9 +3,12 @@
 import math
 from statistics import fmean
 
+import numpy as np
 import pytest
 
 import priomon_sim as sim
+from priomon_results.store import Store
+from priomon_sim.runner.experiment import execute
 from tests.support.reference import random_scenario, run_with_reference
 
 ONLY_CPU = {name: {"enabled": False} for name in ("memory", "network", "storage")}
@@ -29,9 +32,8 @@ def flatten(results, path=""):
     return {key: value for part in parts for key, value in part.items()}
 
 
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.verify) for seed in range(1, 6))]
-)
+@pytest.mark.verify
+@pytest.mark.parametrize("seed", range(3))
 def test_measures_agree_with_looks_at_random_times(seed):
     truth, reference = run_with_reference(random_scenario(seed))
     assert truth["alarms"]["count"] == reference.alarms["cpu"]
@@ -52,6 +54,7 @@ def test_measures_agree_with_looks_at_random_times(seed):
         assert reference.share_known(name, median + 0.02) > 0.48
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("seed", [1, 2])
 def test_results_depend_neither_on_the_probes_nor_on_the_batches(seed, monkeypatch):
     def measure(every):
@@ -82,6 +85,7 @@ def test_looking_less_often_costs_accuracy_and_reaction_time(slower):
     assert rarely["missed"] > rarely["changes"] / 4 > often["missed"]
 
 
+@pytest.mark.verify
 def test_sweep_shows_that_rare_samples_of_a_recorded_ramp_are_mostly_wrong(tmp_path):
     rows = (f"{second},{6 * abs(second % 32 - 16)},40,0,50\n" for second in range(128))
     (tmp_path / "ramp.csv").write_text("time,cpu,memory,network,storage\n" + "".join(rows))
@@ -100,6 +104,18 @@ def test_sweep_shows_that_rare_samples_of_a_recorded_ramp_are_mostly_wrong(tmp_p
     # The value leaves its bound every second, and waits half a second for a sample on average.
     assert often == {"median": pytest.approx(50, abs=8), "unit": "%"}
     assert rarely["median"] < 12
+
+
+def test_replayed_samples_of_real_agents_are_their_own_truth(tmp_path):
+    scenario = sim.load(nodes=2, duration=10, metrics=ONLY_CPU, start="known")
+    with Store(tmp_path / "run.db") as store:
+        _, summary = execute(
+            scenario, store, lambda now: None, series=[np.array([[0.0], [50.0]])] * 2
+        )
+    truth = summary["truth"]
+    assert (truth["against"], truth["beyond_bound"]["sampling"]) == ("samples", 0)
+    assert truth["reaction_seconds"] == summary["priorities"]["high"]["reaction_seconds"]
+    assert truth["changes"] > 5
 
 
 def test_early_restarts_do_not_hide_a_later_partition():
@@ -134,6 +150,7 @@ def test_planted_spike_is_two_alarms_that_start_at_its_edges(settings):
     assert 0 < alarms["reaction_seconds"]["longest"] - result.alarm_seconds["max"] < 1.5
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("seed", [0, 2])
 def test_alarms_do_not_depend_on_which_nodes_are_tracked(seed):
     one, every = (

@@ -1,5 +1,7 @@
 """Tests delivery latency and rate, in clusters of three nodes in which only node 0 publishes."""
 
+import signal
+
 import numpy as np
 import pytest
 
@@ -99,6 +101,18 @@ def test_deliveries_stay_pending_when_their_origin_restarts():
     observe(observer, 9, [2, 2, 2], instances=(3, 1, 2))
     assert counts(observer) == {"LOW": (3, 1), "CRITICAL": (2, 0)}
     assert [row.version for row in observer.tracking.dissemination.rows()] == [1, 2, 3]
+
+
+def test_ctrl_c_in_the_middle_of_a_batch_loses_no_delivery(monkeypatch, request):
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, previous))
+    observer = new_observer()
+    observe(observer, 2, [1, 1, 0])
+    accuracy = observer.tracking.accuracy
+    monkeypatch.setattr(accuracy, "add", lambda *_: signal.raise_signal(signal.SIGINT))
+    with pytest.raises(KeyboardInterrupt):
+        observer.split()
+    assert counts(observer) == {"LOW": (1, 1)}
 
 
 def test_update_that_a_node_forgets_and_gets_again_is_delivered_once():
