@@ -170,7 +170,10 @@ def _check_slow_lines(status: Json) -> Iterator[Finding]:
 
     The finding is a failure if the link is too slow even for critical updates.
     """
-    advice = "raise `period` or the `bound` of busy metrics on all machines, or use a faster line"
+    advice = (
+        "check that its CPU is not overloaded, which causes the same delays; otherwise raise "
+        "`period` or the `bound` of busy metrics on all machines, or use a faster line"
+    )
     for line in status.get("slow_lines", ()):
         if line["bottleneck"]:
             text = slow_lines.describe_slow_line(line).removesuffix(".")
