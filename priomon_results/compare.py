@@ -115,7 +115,8 @@ class ComparisonRow:
         if self.measure.tolerance is None:
             return None
         low, high = self.intervals[0] if self.uses_range else (self.a.median, self.a.median)
-        return self.measure.tolerance.widen(low, high)
+        low, high = self.measure.tolerance.widen(low, high)
+        return low, min(high, 100.0) if self.measure.tolerance.unit == "points" else high
 
     @property
     def verdict(self) -> str:

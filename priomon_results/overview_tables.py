@@ -121,7 +121,7 @@ def _format_results(results: Summary, changes: int, accuracy: float | None) -> l
     times = results["reaction_seconds"]
     return [
         format_latency(times, "p50") if times["count"] else PLACEHOLDER,
-        f"{results['missed']:,} of {changes:,}" if changes else "no change",
+        f"{results['missed']:,} of {changes:,}",
         format_percent(accuracy),
     ]
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
@@ -33,6 +33,8 @@ Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
 # A single run does not show its own variation. Two seeds of a small, short scenario rarely differ
 # by more than these factors, or by more than these percentage points.
 CHANCE_FACTORS = {CONVERGENCE: 3.0, REACTION: 2.0, TRAFFIC: 1.3, SAVING: 1.3, DETECTION: 1.75}
+# Traffic mostly follows the workload, which runs with the same seed share.
+SAME_SEED_FACTORS = CHANCE_FACTORS | {TRAFFIC: 1.15, SAVING: 1.15}
 CHANCE_POINTS = {DELIVERY: 2.0, ACCURACY: 10.0}
 # A reaction time leaves out missed changes, so a larger difference in their share outweighs it.
 CHANCE_MISSED_SHARE = 0.4
@@ -117,11 +119,12 @@ def weigh_change(before: Sequence[Run], after: Sequence[Run]) -> Trade:
         read_figures([run.summary if has_truth else {**run.summary, "truth": {}} for run in runs])
         for runs in (before, after)
     )
+    factors = SAME_SEED_FACTORS if before[0].seed == after[0].seed else CHANCE_FACTORS
     rows, notes = [], note_different_speeds(before[0].parameters, after[0].parameters)
     for headline in max(old, new, key=len) | old | new:
         a, b = old.get(headline), new.get(headline)
         is_redefined = _is_redefined(headline, paths)
-        effect = _judge(a, b) if a and b and not is_redefined else "not comparable"
+        effect = _judge(a, b, factors) if a and b and not is_redefined else "not comparable"
         rows.append(TradeRow(headline, a, b, effect))
         if a and b and is_redefined and headline.metric and headline.kind == ACCURACY:
             notes.append(_compare_errors(headline.metric, before, after))
@@ -166,19 +169,19 @@ def _format_side(figure: Figure | None) -> str:
     return f"{figure}, {figure.missed:.0%} missed" if figure.missed >= 0.01 else str(figure)
 
 
-def _judge(before: Figure, after: Figure) -> Effect:
+def _judge(before: Figure, after: Figure, factors: Mapping[str, float]) -> Effect:
     more_missed = after.missed - before.missed
     if abs(more_missed) > CHANCE_MISSED_SHARE and not (before.is_scarce and after.is_scarce):
         return "worse" if more_missed > 0 else "better"
     if str(before) == str(after):
         return "same"
-    if _may_be_chance(before, after):
+    if _may_be_chance(before, after, factors):
         return "may be chance"
     has_risen = after.median > before.median
     return "better" if has_risen == (before.headline.kind in HIGHER_IS_BETTER) else "worse"
 
 
-def _may_be_chance(before: Figure, after: Figure) -> bool:
+def _may_be_chance(before: Figure, after: Figure, factors: Mapping[str, float]) -> bool:
     if math.inf not in (*before.values, *after.values):
         p_value = welch_p_value(before.values, after.values)
         if p_value is not None:
@@ -188,4 +191,4 @@ def _may_be_chance(before: Figure, after: Figure) -> bool:
     margins = 3 if before.is_scarce or after.is_scarce else 1
     if kind in CHANCE_POINTS:
         return high - low <= margins * CHANCE_POINTS[kind]
-    return high <= low * margins * CHANCE_FACTORS[kind]
+    return high <= low * margins * factors[kind]

@@ -240,10 +240,8 @@ def fit_axis(
         return Axis(label, low / 1.2, high * 1.2, log=True, names=names)
     if low == high == 0:
         high = 1.0
-    margin = 0.05 * (high - low or abs(high))
-    return Axis(
-        label, low - margin if names else min(0.0, low - margin), high + margin, names=names
-    )
+    margin = 0.05 * (high - (low if names else min(0.0, low)) or abs(high))
+    return Axis(label, low - margin if names or low <= 0 else 0.0, high + margin, names=names)
 
 
 def _category_axis(table: SweepTable, path: str, levels: Sequence[Value]) -> Axis:

@@ -71,6 +71,12 @@ def test_effect_of_a_difference(vary, path, before, after, label, effect):
     assert effects(weigh_change(*groups))[label] == effect
 
 
+@pytest.mark.parametrize(("seed", "effect"), [(1, "worse"), (2, "may be chance")])
+def test_traffic_varies_more_with_another_workload(vary, seed, effect):
+    trade = weigh_change([vary({TRAFFIC: 100})], [vary({TRAFFIC: 120}, seed=seed)])
+    assert effects(trade)["traffic"] == effect
+
+
 def test_wider_bound_is_not_called_more_accurate(vary):
     before = vary({ACCURACY: 0.6, "truth.metrics.cpu.error.mean": 2})
     after = vary({ACCURACY: 1.0, "truth.metrics.cpu.error.mean": 7})

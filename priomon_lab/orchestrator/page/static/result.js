@@ -25,7 +25,7 @@ export function showResult({ result }) {
 
   byId("since").hidden = !effects.length;
   setText("changed", trade?.title ?? "");
-  setText("effects", effects.join(" "));
+  setText("effects", effects.join("\n"));
   setText("trade-note", trade?.note ?? "");
   fillTable("trade", trade ?? {});
   for (const row of byId("trade").tBodies[0].rows) row.dataset.effect = row.lastChild.textContent;
