@@ -153,7 +153,7 @@ class ComparisonRow:
         tolerance = None
         if self.measure.tolerance is not None:
             tolerance = asdict(self.measure.tolerance)
-            for floor in ("min_seconds", "late_seconds"):
+            for floor in ("min_seconds", "late_seconds", "delay_seconds"):
                 if not tolerance[floor]:
                     del tolerance[floor]
         return {

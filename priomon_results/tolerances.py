@@ -107,7 +107,7 @@ def with_live_tolerance(
     if tolerance == PRIORITY_LATENCY:
         tolerance = PRIORITY_LATENCY_BEYOND_RANGE if uses_range else LIVE_PRIORITY_LATENCY
     if tolerance and tolerance.late_seconds and delay is not None:
-        tolerance = replace(tolerance, late_seconds=round(delay, 3))
+        tolerance = replace(tolerance, late_seconds=0.0, delay_seconds=round(delay, 3))
     return replace(measure, tolerance=tolerance)
 
 

@@ -35,23 +35,27 @@ class Tolerance:
     """The allowed difference between two values: absolute if `unit` is set, else relative.
 
     A difference of up to `min_seconds` is always allowed, and so is an increase of up to
-    `late_seconds`.
+    `late_seconds`. A known delay of `delay_seconds` is allowed on top of the limit.
     """
 
     limit: float
     unit: str = ""
     min_seconds: float = 0.0
     late_seconds: float = 0.0
+    delay_seconds: float = 0.0
 
     def accepts(self, a: float, b: float) -> bool:
         """Return whether `b` is close enough to `a`. Infinity is close only to infinity."""
-        return a == b or abs(b - a) <= self._margin(a) or 0 < b - a <= self.late_seconds
+        return a == b or abs(b - a) <= self._margin(a) or 0 < b - a <= self._increase(a)
 
     def widen(self, low: float, high: float) -> tuple[float, float]:
         """Return the interval of the values that are close enough to one from `low` to `high`."""
         lowest = low - self._margin(low)
-        highest = high + max(self._margin(high), self.late_seconds)
+        highest = high + self._increase(high)
         return max(lowest, 0.0) if low >= 0 else lowest, highest
+
+    def _increase(self, value: float) -> float:
+        return max(self._margin(value), self.late_seconds) + self.delay_seconds
 
     def _margin(self, value: float) -> float:
         if math.isinf(value):
@@ -60,6 +64,8 @@ class Tolerance:
 
     def __str__(self) -> str:
         text = f"{self.limit:g} {self.unit}" if self.unit else f"{self.limit * 100:g}%"
+        if self.delay_seconds:
+            text += f" and +{self.delay_seconds:g} s"
         if self.late_seconds:
             text += f" or +{self.late_seconds:g} s"
         return f"{text} or {self.min_seconds:g} s" if self.min_seconds else text

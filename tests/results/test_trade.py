@@ -114,7 +114,7 @@ def test_detection_of_a_killed_agent_is_not_judged(vary):
 
 
 @pytest.mark.parametrize(
-    ("latency", "delay", "passes"), [(0.04, 0.025, True), (0.03, 0.002, False)]
+    ("latency", "delay", "passes"), [(0.045, 0.025, True), (0.03, 0.002, False)]
 )
 def test_strict_verdict_allows_the_measured_processing_delay(vary, latency, delay, passes):
     path = "delivery.by_priority.critical.p50"
