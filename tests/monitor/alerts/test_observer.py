@@ -39,6 +39,7 @@ def observe(key, answer, **changes):
     it = SimpleNamespace(**USUAL | changes)
     agent = Mock(identity=SimpleNamespace(name="me"))
     agent.registry.is_removed.return_value = it.is_removed
+    agent.registry.find_original = lambda name: name
     agent.registry.is_within_return_timeout.return_value = it.uptime < 180
     freshness = Freshness(agent.node, NOW - it.uptime * SECOND, agent.registry)
     if it.isolated_for is not None:
