@@ -40,6 +40,7 @@ Value = float | str | bool
 Key = tuple[Value, ...]
 
 MAX_MAIN_METRICS = 4  # the reaction time and accuracy of further metrics are not shown by default
+MIN_MISSED_PERCENT = 10  # a reaction time leaves out missed changes, so this many are shown too
 MAX_POINT_COLUMNS = 4
 MAX_LEVELS = 8  # for sensitivities, a setting with more values is grouped into this many by rank
 
@@ -304,6 +305,9 @@ def headline_measures(table: SweepTable) -> list[str]:
     if "convergence time" in table.measures:
         measured.add("convergence time")  # no value means never
     names = [headline.name for headline in select_headlines(measured, _main_metrics(table))]
+    for missed in (f"{metric}: missed changes" for metric in _main_metrics(table)):
+        if any((row.median or 0) >= MIN_MISSED_PERCENT for row in table.rows_of(missed)):
+            names.append(missed)
     for path in table.paths:
         if path.startswith("metrics.") and path.endswith(".bound"):
             metric = path.split(".")[1]

@@ -183,3 +183,4 @@ def test_compare_and_sweep_show_the_cost_of_a_low_priority(tmp_path):
     scenario += "sweep: {seeds: 1, grid: {metrics.cpu.priority: [high, low]}}"
     screen = run(tmp_path, scenario, "--on", "serial", command="sweep")
     assert "cpu: reaction time" in screen and "cpu: accuracy" in screen
+    assert "cpu: missed changes" in screen
