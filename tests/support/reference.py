@@ -5,7 +5,7 @@ A SimPy process looks at every node's view at random times, and keeps plain list
 
 import math
 from collections import Counter, defaultdict
-from itertools import permutations
+from itertools import count, permutations
 from random import Random
 
 import priomon_sim as sim
@@ -55,8 +55,8 @@ def run_with_reference(settings, looks_per_second=100):
 
     def watch(env, cluster):
         random = Random(0)
-        while True:
-            yield env.timeout(random.uniform(0.5, 1.5) / looks_per_second)
+        for period in count():  # one look in each period keeps the reference's own noise small
+            yield env.timeout((period + random.random()) / looks_per_second - env.now)
             reference.look(env.now, cluster)
 
     return sim.run(**settings, processes=[watch], quiet=True).truth, reference
@@ -66,7 +66,7 @@ def distance(metric, a, b):
     """Return the difference of two values in error bounds."""
     if a is None or math.isnan(a):
         return math.inf
-    return abs(metric.position(a) - metric.position(b))
+    return round(abs(metric.position(a) - metric.position(b)), 9)  # exactly one bound is common
 
 
 class Reference:
