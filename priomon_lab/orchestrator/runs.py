@@ -13,6 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from queue import SimpleQueue
 from threading import Event, Lock, Thread
+from typing import Any
 from urllib.parse import quote
 
 from priomon_core.errors import PriomonError
@@ -158,7 +159,7 @@ class RunManager:
         else:
             violation = None
             for live, _ in pairs:
-                final = {key: live.get(key) for key in ("priorities", "truth")}
+                final: dict[str, Any] = {key: live.get(key) for key in ("priorities", "truth")}
                 self.progress = replace(self.progress, **final)
                 check_result = live["examination"]
                 self._log(f"checkers: {check_result['verdict']}")

@@ -83,7 +83,7 @@ class ChangeTracker:
 
     def waiting(self, metric: int, since: int) -> Integers:
         """Return when the changes that still wait at live nodes began, if not before `since`."""
-        began = self._began[self._is_live, metric]
+        began: Integers = self._began[self._is_live, metric]
         return began.compress((began >= since) & (began != NEVER))
 
     def count(self, since: int) -> ChangeCounts:
