@@ -51,6 +51,8 @@ cdef class Tree(Strategy):
     cdef _pulse_if_due(self, long long now)
     @cython.locals(neighbours=Neighbours, parent=Link, min_pause=cython.longlong, turn=cython.longlong, needs_repair=bint, pause=cython.longlong)
     cdef _schedule(self, long long now)
+    @cython.locals(parent=Link, lateness=cython.longlong)
+    cdef bint _is_pulse_missing(self, long long now) except -1
     @cython.locals(parent=Link, link=Link, is_leaf=bint)
     cdef bint _has_lossy_link(self, long long now) except -1
 

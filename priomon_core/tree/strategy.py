@@ -4,7 +4,8 @@ A pulse travels down with all new updates, and each node forwards it immediately
 several datagrams, the last one carries the pulse, and nodes wait for it. Shortly before the next
 pulse, each node pushes the updates of its subtree to its parent. Nodes far from the root go first,
 so that everything arrives in time and each link carries as few datagrams as possible. An update
-that misses a node's turn follows at once.
+that misses a node's turn follows at once. In an idle cluster, no next pulse replaces a lost one in
+time, so a node asks its parent for a pulse that is late.
 
 Critical updates are sent immediately, and so are alarms (`MAX_ALARM_SENDS`). A node forwards new
 origins at most twice per round trip.
@@ -142,6 +143,11 @@ class Tree(Strategy):
         if must_sync_with_parent(neighbours) and not neighbours.is_learning(now):
             assert neighbours.parent is not None
             self._repair.compare(neighbours.parent.peer, forced=True)
+        if self._is_pulse_missing(now):
+            assert neighbours.parent is not None
+            # A parent that has just answered is waiting for the same pulse.
+            if 2 * (now - neighbours.parent.received_at) > self._period:
+                senders.shared.request_ack(neighbours.parent)
         senders.retransmit_overdue(now)
         self._schedule(now)
 
@@ -239,12 +245,22 @@ class Tree(Strategy):
             self.deadline = turn if turn - now > self._period // 16 else now
         self.deadline = min(self.deadline, self._shape.schedule_search(now))
         needs_repair = must_sync_with_parent(neighbours) or self._has_lossy_link(now)
-        if needs_repair and not neighbours.is_blocked:
+        if (needs_repair or self._is_pulse_missing(now)) and not neighbours.is_blocked:
             pause = neighbours.ack_timeout if parent is None else parent.ack_timeout
             self.deadline = min(self.deadline, now + pause, self._senders.next_ack_timeout(now))
         self._flush_at = self.deadline
         if self._senders.throttled.has_links:
             self.deadline = min(self.deadline, self._senders.throttled.next_tick(now))
+
+    def _is_pulse_missing(self, now: int) -> bool:
+        """Return whether to ask the parent for a late pulse, before looking for another parent."""
+        parent = self._neighbours.parent
+        if parent is None or parent.group is not None or self._is_near_slow_line:
+            return False
+        lateness = self._pulses.lateness(now)
+        if self._pulses.pulse.busy:
+            lateness -= self._period  # the next pulse usually replaces a lost one
+        return 4 * lateness > self._period and not self._pulses.is_overdue(now)
 
     def _has_lossy_link(self, now: int) -> bool:
         """Return whether a lossy link may need an ack or a resend before the next regular push."""

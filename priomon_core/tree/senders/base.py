@@ -208,6 +208,6 @@ class Sender:
         if not pushes:  # the peer still needs a push that closes its gap
             pushes = [self._flow.empty_push(parts[-1].number, after)]
         for push in pushes:
-            push.asks = link.acked < link.must_ack
+            push.asks = link.wants_ack or link.acked < link.must_ack
             self._send(push, link, True)
             self._send_copies(push, link, False, True, now)

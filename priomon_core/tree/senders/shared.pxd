@@ -25,6 +25,8 @@ cdef class SharedSender(Sender):
     cdef acknowledge(self, Push push, Link link, long long now)
     @cython.locals(neighbours=Neighbours, repair=Repair, is_parent=bint, silence=cython.longlong, timeout=cython.longlong, usual_periods=int)
     cdef bint maintain(self, Link link, long long now) except -1
+    @cython.locals(request=Push)
+    cdef request_ack(self, Link link)
     cdef bint _try_copy(self, Link link, long long now) except -1
     cdef bint _repeat_if_high(self, Push push, Link link, bint is_last, long long now) except -1
 

@@ -108,10 +108,19 @@ class SharedSender(Sender):
         elif 2 * silence > (2 * usual_periods + 1) * neighbours.period:
             link.note_loss(now)
             self._strategy.silent.append(link.key)
+            if not (is_parent or neighbours.pulses.pulse.busy):
+                self.request_ack(link)  # the link would time out if the next keepalive were lost
         elif is_parent and link.acked < link.ack_due and link.ack_timeout < neighbours.period:
             self._strategy.silent.append(link.key)  # it sends, but may receive nothing
         link.ack_due = link.sent
         return True
+
+    def request_ack(self, link: Link) -> None:
+        """Ask a neighbour for an ack, which reveals any lost push and carries a parent's pulse."""
+        if not self._neighbours.is_blocked:
+            request = self._flow.empty_push(link.sent, link.sent)
+            request.asks = True
+            self._send(request, link, False)
 
     def _try_copy(self, link: Link, now: int) -> bool:
         """Allow a fixed number of copies per round."""
