@@ -8,7 +8,16 @@ from typing import Any
 from priomon_core.config import NEVER, STRATEGIES, GossipSettings
 from priomon_core.congestion import Congestion
 from priomon_core.errors import SettingError
-from priomon_core.state.messages import Buckets, Digest, Feedback, Message, Push, Selection, Summary
+from priomon_core.state.messages import (
+    Buckets,
+    Claim,
+    Digest,
+    Feedback,
+    Message,
+    Push,
+    Selection,
+    Summary,
+)
 from priomon_core.state.peers import Outbox as Outbox
 from priomon_core.state.peers import Peer as Peer
 from priomon_core.state.replica import Replica
@@ -126,6 +135,12 @@ class Strategy(Receiver):
 
     def _core_avoid(self, unreachable: Container[int]) -> None:
         """Route around the nodes with these keys. The node keeps the container up to date."""
+
+    def _core_announce(self, claims: tuple[Claim, ...], source: Peer | None) -> None:
+        """Pass on new membership claims at once, except to `source`, from which they came.
+
+        A strategy that contacts a random peer in every round can leave them to those messages.
+        """
 
     # Deprecated aliases, which PrioMon does not use.
     congestion = alias("_core_congestion")

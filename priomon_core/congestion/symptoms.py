@@ -52,7 +52,11 @@ class DetectionTimeouts:
         That happens if probes are slow, or to a new node that has only heard of the suspicion.
         """
         was_ever_slow = self._controller.paths.was_ever_slow or self._controller.budget.delay > 0
-        return was_ever_slow or (knows_suspicion and self._is_starting())
+        return was_ever_slow or (knows_suspicion and self.is_starting())
+
+    def is_starting(self) -> bool:
+        """Return whether the node is so new that its first answers may still be in a queue."""
+        return self._rounds < START_ROUNDS
 
     # Events
 
@@ -103,12 +107,9 @@ class DetectionTimeouts:
         was_ever_slow = self._controller.paths.was_ever_slow
         self._controller.back_off((2 if was_ever_slow else 1) * LONG_DELAY_NS, now)
 
-    def _is_starting(self) -> bool:
-        return self._rounds < START_ROUNDS
-
     def _is_crowded_start(self, suspects: int, live: int) -> bool:
         """Return whether a starting cluster has filled a queue before any answer came through."""
-        return self._is_starting() and live > FEW_NODES and suspects >= MIN_SITE_NODES
+        return self.is_starting() and live > FEW_NODES and suspects >= MIN_SITE_NODES
 
     def _is_excused(self, key: int, refuted_at: int, now: int) -> bool:
         """Return whether a node that sends without answering probably receives all the same.
@@ -118,4 +119,4 @@ class DetectionTimeouts:
         """
         if refuted_at and now - refuted_at < RECENT_REFUTATION_NS:
             return True
-        return self._is_starting() or self._controller.sharing.line_rate(key) > 0
+        return self.is_starting() or self._controller.sharing.line_rate(key) > 0

@@ -29,7 +29,8 @@ cdef class FailureDetection(Receiver):
     cdef Partners _partners
     cdef Reconnector _reconnector
     cdef TokenBucket _contact_bucket
-    cdef long long _datagram_limit, _greet_at, _reconnect_interval
+    cdef long long _datagram_limit, _greet_at, _last_ping_at, _last_ping_lead, _reconnect_interval
+    cdef int _announced
     cdef tuple _reply_claims
     cdef Call _ack
     # Every message reads the following fields, so they are kept together.
@@ -58,9 +59,10 @@ cdef class FailureDetection(Receiver):
     @cython.locals(membership=Membership, replica=Replica)
     cpdef after_receive(self, Message message, object source, long long now)
 
+    cpdef attach_claims(self, object source=*)
     @cython.locals(
         membership=Membership, outbox=list, index=cython.Py_ssize_t, message=Message,
-        limit=cython.longlong, space=cython.longlong, size=cython.longlong, replies=tuple,
+        limit=cython.longlong, space=cython.longlong, size=cython.longlong,
     )
-    cpdef attach_claims(self)
+    cdef _piggyback(self, object reply_to, tuple replies)
     cdef tuple _accusation_against(self, object key)

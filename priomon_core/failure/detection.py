@@ -5,6 +5,9 @@ rotation, and the message that starts an exchange is a probe. A partner with not
 with an ack. Membership claims (alive, suspect, dead, left) fill the free space in datagrams. In a
 healthy cluster, these acks are the only cost of detection.
 
+An idle tree sends few datagrams, so a node also hands each new claim to its strategy, which may
+send it at once. That is only a shortcut: the claim is piggybacked as often as any other.
+
 Three rules protect live nodes and heal partitions:
 
 - Every message to an accused node carries the accusation, so that the node can refute it.
@@ -40,6 +43,7 @@ MIN_SILENCE_NS = 600 * SECOND  # a node with no update for this long gets an ext
 MAX_SILENCE_NS = 24 * 3600 * SECOND  # caps that time for a node with a tiny data budget
 GREET_PERIODS = 3  # between digests to unknown senders, each of which may answer with all it knows
 CONFIRMING_NODES = 5  # about this many nodes probe a new suspect to confirm the suspicion
+MAX_ANNOUNCED = 8  # claims per round that are sent at once; a confirmed suspicion takes four
 GOODBYE_FANOUT = 32  # peers notified on leaving; large, because most may be shutting down too
 _MAX_STREAM_BYTES = 1 << 16  # claims are added to a message over TCP only up to this size
 
@@ -96,6 +100,9 @@ class FailureDetection(Receiver):
         self._reconnector = Reconnector(self.membership, strategy, directory, random)
         self._contact_bucket = TokenBucket(CONTACT_BURST)
         self._greet_at = 0
+        self._last_ping_at = NEVER  # see `_ping_before_verdict`
+        self._last_ping_lead = settings.probe_timeout // 2
+        self._announced = 0  # the claims that were sent at once in this round
         self._reply_claims: tuple[Peer, tuple[Claim, ...]] | None = None  # see `attach_claims`
         self._ack = Call(replica.key, _ACK)
 
@@ -143,6 +150,7 @@ class FailureDetection(Receiver):
     def on_round_started(self, messages: Outbox, now: int) -> None:
         """Use a gossip round's first messages as liveness probes, and ping doubtful nodes."""
         self._timeouts.note_round()
+        self._announced = 0
         for peer, message in messages:
             message.probe = self.detector.probes
             key = self._directory.key_at(peer)
@@ -193,8 +201,11 @@ class FailureDetection(Receiver):
         """Ping the suspects that have a single accuser or little time left, so they can refute."""
         due = self.membership.repeat_unconfirmed(now) + self.membership.final_checks(now)
         for key in dict.fromkeys(due):
-            if self._budget_allows(key, self.membership.period) and self._may_recheck(key, now):
-                self.ping(key)
+            self._recheck(key, now)
+
+    def _recheck(self, key: int, now: int) -> None:
+        if self._budget_allows(key, self.membership.period) and self._may_recheck(key, now):
+            self.ping(key)
 
     def _may_recheck(self, key: int, now: int) -> bool:
         """Return whether to ping a suspect. Many pings would clog a slow link, so few nodes do."""
@@ -228,7 +239,7 @@ class FailureDetection(Receiver):
     def next_deadline(self) -> int:
         """Return the latest time at which `wake` must be called."""
         deadline = self.detector.deadline if self._swim is None else self._swim.deadline
-        return min(deadline, self.membership.deadline)
+        return min(deadline, self.membership.deadline, self._last_ping_at)
 
     def wake(self, now: int) -> None:
         """Act on timeouts. Call this once per round, and at `next_deadline`."""
@@ -236,11 +247,28 @@ class FailureDetection(Receiver):
         if membership.deadline != NEVER:
             if membership.is_unsettled():
                 self._timeouts.note_suspects(membership.suspect_count, membership.live_count, now)
+            if self._timeouts.is_starting():  # it may know only its seed, which many are joining
+                membership.await_confirmation()
             membership.extend_suspicions(self._timeouts.suspicion_factor, now)
         if membership.is_active and self._congestion.is_blocked(now):
             membership.doubt_itself(now)
         membership.expire(now)
         self.detector.wake(now)
+        if membership.deadline != NEVER or self._last_ping_at != NEVER:
+            self._ping_before_verdict(now)
+
+    def _ping_before_verdict(self, now: int) -> None:
+        """Ping the suspects that this node has accused once more, just before their time is up.
+
+        The nodes of a tree start their rounds together, so a suspect that returns after the last
+        round would not hear of the suspicion in time.
+        """
+        membership = self.membership
+        if now >= self._last_ping_at:
+            for key in membership.own_suspects(due_by=now + 2 * self._last_ping_lead):
+                self._recheck(key, now)
+        ping_at = membership.deadline - self._last_ping_lead
+        self._last_ping_at = ping_at if membership.suspect_count and ping_at > now else NEVER
 
     def on_stall(self, now: int, late: int) -> None:
         """Postpone failure timeouts after this node was suspended or CPU-starved for `late` ns."""
@@ -334,7 +362,7 @@ class FailureDetection(Receiver):
         while replica.displaced:
             self.accuse(replica.displaced.pop(), now, "another node has its address")
         replica.has_events = False
-        self.attach_claims()
+        self.attach_claims(source)
 
     def _counts_as_ack(self, message: Message, now: int) -> bool:
         """Return whether a message ends a probe. Any does if the real answer may be held back."""
@@ -435,19 +463,34 @@ class FailureDetection(Receiver):
 
     # Sending
 
-    def attach_claims(self) -> None:
-        """Piggyback claims on the messages in the outbox. Call this once the outbox is complete.
+    def attach_claims(self, source: Peer | None = None) -> None:
+        """Add membership claims to the outbox. Call this once the outbox is complete.
+
+        `source` is the sender of the message that the node has just handled, if any.
+        """
+        reply_to, replies = self._reply_claims or (None, ())
+        self._reply_claims = None
+        if self.outbox and not self.membership.is_calm():
+            self._piggyback(reply_to, replies)
+        if self.membership.news:
+            self._announce_news(source)
+
+    def _announce_news(self, source: Peer | None) -> None:
+        """Send the new claims at once, unless many nodes are failing or returning together."""
+        news = tuple(self.membership.news)
+        self.membership.news.clear()
+        self._announced += len(news)
+        if self._announced <= MAX_ANNOUNCED and self.membership.suspect_count < MANY_SUSPECTS:
+            self._strategy._core_announce(news, source)
+
+    def _piggyback(self, reply_to: Peer | None, replies: tuple[Claim, ...]) -> None:
+        """Attach claims to the messages in the outbox, and `replies` to those for `reply_to`.
 
         The claims that concern the recipient come first: replies to its own claims, and the
         accusation against it. Claims from the queue fill the remaining space.
         """
         membership = self.membership
         outbox = self.outbox
-        pending_reply = self._reply_claims
-        self._reply_claims = None
-        if membership.is_calm() or not outbox:
-            return
-        reply_to, replies = pending_reply or (None, ())
         previous = None
         for index in range(len(outbox)):
             if outbox[index] == previous:  # a copy must not use up the claims' few transmissions

@@ -16,7 +16,7 @@ cdef class Membership:
     cdef readonly long long period
     cdef public long long incarnation, deadline
     cdef readonly ClaimQueue claims
-    cdef readonly list events, new_suspects
+    cdef readonly list events, new_suspects, news
     cdef readonly dict departed, refused
     cdef dict _peers, _suspects, _strangers
     cdef bint _needs_tidy

@@ -113,6 +113,7 @@ class Membership:
         claims: The claims that this node still has to send.
         events: The state changes that this node has observed. The driver drains this list.
         new_suspects: Nodes that others have begun to suspect. detection.py drains this list.
+        news: The queued claims that have changed this node's view. detection.py drains this list.
         departed: The end of each dead or left node's tombstone, by key, earliest first.
         refused: The forgotten nodes, by key, oldest first.
         former_names: The names of restarted or forgotten nodes, if the driver supplies them.
@@ -130,6 +131,7 @@ class Membership:
         self.claims = ClaimQueue(settings.retransmissions)
         self.events: list[Event] = []
         self.new_suspects: list[int] = []
+        self.news: list[Claim] = []
         self.departed: dict[int, int] = {}
         self.refused: dict[int, Refusal] = {}
         self.former_names: Mapping[int, str] = {}
@@ -191,6 +193,14 @@ class Membership:
     def peer_state(self, key: int) -> PeerState | None:
         """Return the details of a node's state, or None if it has always been alive."""
         return self._peers.get(key)
+
+    def own_suspects(self, due_by: int) -> list[int]:
+        """Return the suspects that this node has accused, and whose time is up by `due_by`."""
+        return [
+            key
+            for key, suspicion in self._suspects.items()
+            if suspicion.deadline <= due_by and self.replica.key in suspicion.accusers
+        ]
 
     def count_own_side(self, now: int) -> int:
         """Return how many nodes, with this one, have stayed reachable during a recent outage."""
@@ -256,7 +266,7 @@ class Membership:
             source = self.name_of_accuser(accuser) if state in ACCUSATIONS else "the node itself"
             self._adopt(claim, now, f"reported by {source}")
         elif state == State.SUSPECT and self._confirm(key, accuser, now):
-            self._broadcast(claim)
+            self._announce(claim)
         return None
 
     def is_credible(self, claim: Claim, now: int) -> bool:
@@ -307,6 +317,7 @@ class Membership:
             was_dead = claim.state >= State.DEAD
             name = self.name(claim.key)
             self.events.append(Refuted(now, claim.key, name, self.incarnation, was_dead))
+            self._announce(Claim(claim.key, State.ALIVE, self.incarnation))
         return self._broadcast(Claim(claim.key, State.ALIVE, self.incarnation))
 
     def on_superseded(self, key: int, newer: int, now: int) -> None:
@@ -337,7 +348,7 @@ class Membership:
             self._suspects[key].is_convincing = not is_doubtful
             return True
         if state == State.SUSPECT and self._confirm(key, claim.accuser, now):
-            self._broadcast(claim)
+            self._announce(claim)
             return True
         return False
 
@@ -430,6 +441,12 @@ class Membership:
             suspicion.extend(factor_of(key, now))
         self._update_deadline()
 
+    def await_confirmation(self) -> None:
+        """Give each unconfirmed suspicion its longest timeout, even if no third node is known."""
+        for suspicion in self._suspects.values():
+            suspicion.allow_for(1)
+        self._update_deadline()
+
     def expire(self, now: int) -> None:
         """Declare suspects dead when their time is up, and forget nodes that departed long ago.
 
@@ -504,6 +521,11 @@ class Membership:
         self.claims.add(claim)
         return claim
 
+    def _announce(self, claim: Claim) -> None:
+        """Queue a claim that is new to this node, and mark it to be sent at once."""
+        if self._broadcast(claim) is not None:
+            self.news.append(claim)
+
     def _adopt(self, claim: Claim, now: int, rule: str) -> None:
         """Set a node's state from a claim that overrides its current state."""
         key, state, incarnation, accuser = claim
@@ -514,7 +536,7 @@ class Membership:
         peer.accuser = accuser
         peer.since = now
         peer.rule = rule
-        self._broadcast(claim)
+        self._announce(claim)
         if had_departed and state < State.DEAD:
             self._bring_back(key, peer, now)
 

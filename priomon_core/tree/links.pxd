@@ -11,7 +11,7 @@ from priomon_core.state.table cimport hash_version, varint_size, zero_row
 from priomon_core.state.update_log cimport Entries, PeerGroup, new_entries
 
 cdef int PUSH_HEADER_BYTES, MAX_OUT_OF_ORDER, PARENT_TIMEOUT_PERIODS, NEW_ROOT_PERIODS
-cdef int MAX_ADDED_HOPS, SLACK_DIVISOR, MAX_SLACK_DIVISOR, PHASE_STEP_DIVISOR
+cdef int MAX_ADDED_HOPS, _SLACK_DIVISOR, MAX_SLACK_DIVISOR, PHASE_STEP_DIVISOR
 cdef int _MAX_MISSING, _IDLE_PULSE_PERIODS, _ROOT_TIMEOUT_PERIODS, _NO_FREE_LINK_HOPS
 cdef long long LOSS_MEMORY_NS
 cdef Entries _NO_ENTRIES

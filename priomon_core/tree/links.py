@@ -61,6 +61,7 @@ _MAX_MISSING = MAX_MISSING
 _IDLE_PULSE_PERIODS = IDLE_PULSE_PERIODS
 _ROOT_TIMEOUT_PERIODS = ROOT_TIMEOUT_PERIODS
 _NO_FREE_LINK_HOPS = NO_FREE_LINK_HOPS
+_SLACK_DIVISOR = SLACK_DIVISOR
 _NO_ENTRIES = new_entries(0)
 
 
@@ -552,7 +553,7 @@ class PulseTracker:
     def follow(self, pulse: Pulse, round_trip: int, now: int) -> None:
         """Adopt the root's heartbeat (pulse) from the parent, which is `round_trip` ns away."""
         self._track_phase(pulse, now)
-        margin = round_trip + self._gossip_period // SLACK_DIVISOR
+        margin = round_trip + self._gossip_period // _SLACK_DIVISOR
         # If the way up takes more than a period, the push travels with a later pulse.
         self._lead = (decode_age(pulse.lead) + margin) % self.period
         hops = pulse.hops + 1

@@ -20,7 +20,7 @@ from priomon_core.data_budget import RateLimit
 from priomon_core.metrics import Priority
 from priomon_core.repair import Repair
 from priomon_core.state.dense import UNKNOWN_ROSTER, as_decoded
-from priomon_core.state.messages import Message, Push, Summary
+from priomon_core.state.messages import Claim, Message, Push, Summary
 from priomon_core.state.replica import Replica
 from priomon_core.state.update_log import has_alarm
 from priomon_core.strategy import Peer, Strategy
@@ -178,6 +178,14 @@ class Tree(Strategy):
     def _core_avoid(self, unreachable: Container[int]) -> None:
         """Accept none of these nodes as the root or as a neighbour."""
         self._neighbours.unreachable = unreachable
+
+    def _core_announce(self, claims: tuple[Claim, ...], source: Peer | None) -> None:
+        """Send new membership claims over the links that have no queue and no data budget."""
+        if self._is_near_slow_line or self._core_congestion.is_backing_off():
+            return
+        for link in self.links.values():
+            if link.group is None and link.is_open() and link.peer != source:
+                self._senders.shared.send_claims(link, claims)
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Handle a push or an anti-entropy message, then forward alarms and new origins."""

@@ -10,7 +10,7 @@ from priomon_core.tree.senders.base cimport Sender
 from priomon_core.state.update_log cimport Entries, PeerGroup
 from priomon_core.state.table cimport Values
 
-cdef int KEEPALIVE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS, _HIGH
+cdef int KEEPALIVE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS, SLACK_DIVISOR, _HIGH
 cdef long long NEVER, NO_LIMIT
 
 cdef class SharedSender(Sender):
@@ -23,10 +23,13 @@ cdef class SharedSender(Sender):
     cdef push_up(self, Link link, int lowest, long long now)
     cdef push_down(self, Link link, list parts, bint has_pulse, long long now)
     cdef acknowledge(self, Push push, Link link, long long now)
-    @cython.locals(neighbours=Neighbours, repair=Repair, is_parent=bint, silence=cython.longlong, timeout=cython.longlong, usual_periods=int)
+    @cython.locals(neighbours=Neighbours, repair=Repair, is_parent=bint, silence=cython.longlong, timeout=cython.longlong)
     cdef bint maintain(self, Link link, long long now) except -1
+    @cython.locals(neighbours=Neighbours, period=cython.longlong, is_parent=bint, is_punctual=bint)
+    cdef long long _max_silence(self, Link link) except -1
     @cython.locals(request=Push)
     cdef request_ack(self, Link link)
+    cdef send_claims(self, Link link, tuple claims)
     cdef bint _try_copy(self, Link link, long long now) except -1
     cdef bint _repeat_if_high(self, Push push, Link link, bint is_last, long long now) except -1
 

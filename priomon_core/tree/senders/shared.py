@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from priomon_core.config import NEVER, NO_LIMIT
 from priomon_core.metrics import Priority
-from priomon_core.state.messages import Push
+from priomon_core.state.messages import Claim, Push
 from priomon_core.state.table import Values
 from priomon_core.state.update_log import Entries
 from priomon_core.strategy import Strategy
-from priomon_core.tree.links import IDLE_PULSE_PERIODS, Link
+from priomon_core.tree.links import IDLE_PULSE_PERIODS, SLACK_DIVISOR, Link
 from priomon_core.tree.neighbours import Neighbours
 from priomon_core.tree.redundancy import CopyCredit
 from priomon_core.tree.senders.base import LINK_TIMEOUT_PERIODS, Sender
@@ -100,12 +100,9 @@ class SharedSender(Sender):
         is_gone = link.key in self._strategy.departed or link.key in neighbours.unreachable
         if is_gone or silence > timeout:
             return False
-        usual_periods = IDLE_PULSE_PERIODS
-        if neighbours.pulses.pulse.busy:
-            usual_periods = 1 if is_parent else KEEPALIVE_PERIODS
         if not link.is_open():  # the first push or its answer was lost
             self.begin(link, now)
-        elif 2 * silence > (2 * usual_periods + 1) * neighbours.period:
+        elif silence > self._max_silence(link):
             link.note_loss(now)
             self._strategy.silent.append(link.key)
             if not (is_parent or neighbours.pulses.pulse.busy):
@@ -115,12 +112,27 @@ class SharedSender(Sender):
         link.ack_due = link.sent
         return True
 
+    def _max_silence(self, link: Link) -> int:
+        """Return the longest time for which a healthy neighbour has been silent at a round."""
+        neighbours = self._neighbours
+        period = neighbours.period
+        is_parent = link is neighbours.parent
+        if neighbours.pulses.pulse.busy:
+            return (1 if is_parent else KEEPALIVE_PERIODS) * period + period // 2
+        # A child's turn comes just before this node's round. Jitter can undo that on a long path.
+        is_punctual = not is_parent and link.round_trip < period // SLACK_DIVISOR
+        return IDLE_PULSE_PERIODS * period + (0 if is_punctual else period // 2)
+
     def request_ack(self, link: Link) -> None:
         """Ask a neighbour for an ack, which reveals any lost push and carries a parent's pulse."""
         if not self._neighbours.is_blocked:
             request = self._flow.empty_push(link.sent, link.sent)
             request.asks = True
             self._send(request, link, False)
+
+    def send_claims(self, link: Link, claims: tuple[Claim, ...]) -> None:
+        """Send membership claims in a push without updates, which is not retransmitted."""
+        self._send(self._flow.empty_push(link.sent, link.sent).with_claims(claims), link, False)
 
     def _try_copy(self, link: Link, now: int) -> bool:
         """Allow a fixed number of copies per round."""
