@@ -28,7 +28,7 @@ cdef class Shape:
     cdef RateLimit _early_sends
     cdef long long _exploring_since, _search_at, _search_pause
     cdef int _next_link_index
-    cdef bint _is_slow_minority
+    cdef bint _is_slow_minority, _is_repair_due
 
     # The root
     @cython.locals(was_root=bint)
@@ -58,8 +58,8 @@ cdef class Shape:
     @cython.locals(neighbours=Neighbours, link=Link)
     cdef bint _may_graft(self, Pulse offered, long long key, long long round_trip) except -1
     cdef bint _is_shortcut(self, Pulse offered, long long now) except -1
-    @cython.locals(replica=Replica, own=Pulse, is_newer=bint, outbox=list)
-    cdef _answer_offer(self, Pulse offered, long long sender, object peer)
+    @cython.locals(replica=Replica, own=Pulse, offered=Pulse, is_newer=bint, outbox=list)
+    cdef _answer_offer(self, Summary offer, object peer)
     @cython.locals(own=Pulse, is_parent=bint, is_same_root=bint)
     cdef receive_pulse(self, Pulse pulse, Link link, long long now)
     @cython.locals(replica=Replica, has_parent=bint)

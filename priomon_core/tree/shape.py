@@ -63,6 +63,7 @@ class Shape:
         self._search_at = 0  # the next search for a parent, if it is due before the next round
         self._search_pause = neighbours.period // FIRST_SEARCH_DIVISOR
         self._is_slow_minority = False  # this node has a rate limit, and most others have none
+        self._is_repair_due = False  # the next answer to an offer decides with whom
 
     # The root
 
@@ -161,10 +162,13 @@ class Shape:
     def offer_to(self, peers: Sequence[Peer], now: int, compares: bool = True) -> None:
         """Advertise this node's tree root and distance to it (its pulse), and ask for the peers'.
 
-        With `compares`, the same message also starts an anti-entropy exchange if one is due.
+        With `compares`, an anti-entropy exchange follows if one is due; see sync.py.
         """
         replica = self._neighbours.replica
         forced = compares and self._neighbours.repair.forced
+        if forced and self._repairs_on_tree(now):
+            self._is_repair_due = True
+            forced = False
         for peer in peers:
             checksum = replica.checksum() if forced else None
             pulse = self._offered_pulse(self._pulses.pulse.root)
@@ -173,6 +177,26 @@ class Shape:
             summary = Summary(replica.key, checksum, pulse, asks=True, forced=forced)
             self._strategy.outbox.append((peer, summary))
             self._sites.note_offer(peer, now)
+
+    def _repairs_on_tree(self, now: int) -> bool:
+        """Return whether the node's links supply it, so that it needs no other peer's updates."""
+        if self._intervals.own or not self._neighbours.repair.is_stable():
+            return False
+        if self._neighbours.parent is not None and self._congestion.is_backing_off():
+            return True  # a late pulse is probably in the queue
+        return not self.needs_parent(now)
+
+    def _repair_if_different(self, answer: Summary, peer: Peer) -> None:
+        """Start the anti-entropy exchange that is due, unless a peer has the same versions."""
+        neighbours = self._neighbours
+        self._is_repair_due = False
+        if answer.checksum == neighbours.replica.checksum():
+            return
+        assert answer.pulse is not None
+        if answer.pulse.root != self._pulses.pulse.root:  # the two trees may be unable to link
+            neighbours.repair.compare(peer, forced=True)
+        elif neighbours.parent is not None:
+            neighbours.repair.compare(neighbours.parent.peer, forced=True)
 
     def _offered_pulse(self, peer_root: int) -> Pulse:
         """Return the heartbeat (pulse) to advertise to a non-neighbour whose root is `peer_root`.
@@ -202,6 +226,8 @@ class Shape:
             link.round_trip = round_trip
             link.is_timed = True
             link.ack_timeout = max(self._neighbours.ack_timeout, round_trip * 3 // 2)
+        if self._is_repair_due and not message.asks:
+            self._repair_if_different(message, peer)
         is_better = self._is_better(offered, message.sender, now)
         if is_better and self._is_shortcut(offered, now):
             is_better = self._sites.is_near(round_trip) or self._sites.is_nearer(round_trip)
@@ -221,7 +247,7 @@ class Shape:
                 others = [other for other in self._strategy.choose() if other != peer]
                 self.offer_to(others, now)
         elif message.asks:
-            self._answer_offer(offered, message.sender, peer)
+            self._answer_offer(message, peer)
 
     def _may_graft(self, offered: Pulse, key: int, round_trip: int) -> bool:
         """Return whether to ask the node `key` for a link. `round_trip` is 0 if it is unknown.
@@ -252,16 +278,18 @@ class Shape:
             return False
         return not self.needs_parent(now)
 
-    def _answer_offer(self, offered: Pulse, sender: int, peer: Peer) -> None:
+    def _answer_offer(self, offer: Summary, peer: Peer) -> None:
         """Send this node's pulse to a peer. Data budgets allow that only if it is news."""
         replica = self._neighbours.replica
         own = self._pulses.pulse
-        if self._intervals.own or replica.pace(sender):
+        offered = offer.pulse
+        assert offered is not None
+        if self._intervals.own or replica.pace(offer.sender):
             is_newer = own.root == offered.root and own.number > offered.number
             if not (is_newer or self._pulses.precedes(own.root, offered.root)):
                 return
         outbox = self._strategy.outbox
-        checksum = None
+        checksum = replica.checksum() if offer.checksum is None else None
         if outbox and outbox[-1][0] == peer and isinstance(outbox[-1][1], Summary):
             checksum = replica.checksum()  # one datagram also confirms that the hashes match
             outbox.pop()

@@ -2,8 +2,13 @@
 
 New neighbours run an exchange for the updates that predate their link; see `links.SyncState`. They
 postpone it while many new origins are arriving, because it would fetch what pushes are about to
-deliver. Exchanges with random peers run every `repair` rounds, and in every round while there is no
-tree.
+deliver.
+
+Every `repair` rounds, a node also checks the hash in a random peer's answer to its offer (see
+shape.py). If the hash differs, the node repairs with its parent, because the peer would send what a
+throttled link is holding back. It repairs with the peer itself if that is in another tree, while
+the roster is changing, or to save the extra datagram under a data budget. A node without a working
+parent does so in every round.
 """
 
 from __future__ import annotations
@@ -40,6 +45,8 @@ def receive_comparison(
     neighbours: Neighbours, message: Message, source: Peer, link: Link | None, now: int
 ) -> None:
     """Answer an anti-entropy message from any peer. `link` is the link to that peer, if any."""
+    if isinstance(message, Summary) and message.pulse is not None and not (message.forced or link):
+        return  # `Shape` decides what follows from the hash in the answer to an offer
     repair = neighbours.repair
     nearest = link or neighbours.parent
     start = len(repair.outbox)
