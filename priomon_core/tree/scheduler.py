@@ -26,6 +26,7 @@ from typing import NamedTuple
 from priomon_core.config import NEVER, SECOND, GossipSettings
 from priomon_core.congestion import Congestion
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
+from priomon_core.congestion.path_limits import QUEUED_BYTES
 from priomon_core.metrics import Priority
 from priomon_core.state import update_log
 from priomon_core.state.dense import make_dense
@@ -37,6 +38,7 @@ from priomon_core.state.update_log import Entries, PeerGroup, new_entries
 
 PUSH_OVERHEAD = DATAGRAM_OVERHEAD + 26  # bytes on the wire for a push without entries
 MIN_BATCH = PUSH_OVERHEAD + 120  # bytes; smaller pushes of ordinary updates would be mostly headers
+MAX_BATCHES = 4  # per period; the link is polled twice as often
 ORIGIN_BITS = 4  # about this many name an origin in a dense push, depending on its other entries
 MAX_CRITICAL_PAYLOAD = 400  # bytes per push, unless the bucket holds more
 # Every push has room for RESERVED_BYTES of ordinary updates, within these transmission times.
@@ -93,7 +95,10 @@ class Throttle:
     def set_rate(self, rate: int) -> None:
         """Set the rate at which this node may send to the neighbour, in bytes per second."""
         self._rate = rate
-        self._batch = max(rate * self._period // SECOND, MIN_BATCH)
+        per_period = rate * self._period // SECOND
+        # A batch leaves at once, so a large one is a queue by itself.
+        max_batch = max(QUEUED_BYTES, per_period // MAX_BATCHES)
+        self._batch = max(min(per_period, max_batch), MIN_BATCH)
 
     def poll(self, group: PeerGroup, now: int) -> None:
         """Refill the token bucket, and note whether critical updates are waiting to be sent."""
