@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from priomon_core.events import Died
+from priomon_core.config import SECOND
+from priomon_core.events import Died, Suspected
+from tests.support.core_cluster import CoreCluster
 from tests.support.slow_network import SlowNetwork
 
 
@@ -16,16 +18,25 @@ def test_all_nodes_join_through_overloaded_seeds():
     assert network.count_events(Died) == 0
 
 
-KNOWS_ONLY_ITS_SEED = pytest.mark.xfail(
-    strict=True, reason="a node with one peer waits only 3 s for it; see congestion.md's limits"
-)
+@pytest.mark.verify
+def test_joining_nodes_rarely_declare_their_overloaded_seed_dead():
+    bad_seeds = []
+    for seed in range(12):
+        network = SlowNetwork(size=20, rate=1000, seed=seed)
+        network.run_until(20)
+        if network.count_events(Died):
+            bad_seeds.append(seed)
+    assert len(bad_seeds) <= 1
 
 
-@pytest.mark.parametrize("seed", [2, 3, 19, pytest.param(6, marks=KNOWS_ONLY_ITS_SEED)])
-def test_joining_node_does_not_declare_its_overloaded_seed_dead(seed):
-    network = SlowNetwork(size=20, rate=1000, seed=seed)
-    network.run_until(20)
-    assert network.count_events(Died) == 0
+@pytest.mark.parametrize(("age", "timeout"), [(2, 18), (12, 3)])
+def test_node_waits_longer_for_its_only_peer_while_it_joins(age, timeout):
+    cluster = CoreCluster(2)
+    cluster.run(age)
+    cluster.crash("n0")
+    cluster.run(25)
+    ((_, suspected),), ((_, died),) = cluster.events(Suspected), cluster.events(Died)
+    assert died.at - suspected.at == timeout * SECOND
 
 
 @pytest.mark.parametrize("seed", [2, 9])

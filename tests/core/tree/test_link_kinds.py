@@ -61,8 +61,7 @@ def test_first_gap_may_be_reordering_but_later_ones_are_reported_at_once(node):
 
 def send_update(node):
     """Make the node push an update to its parent, and return that push."""
-    node.publish(LOW)
-    assert "updates" in to(PARENT, node.run(1))
+    assert "updates" in to(PARENT, node.publish(LOW) + node.run(1))
     return node.last(PARENT, "updates")
 
 

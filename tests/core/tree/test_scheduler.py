@@ -49,6 +49,14 @@ class SlowLink:
         return origins
 
 
+@pytest.mark.parametrize(("rate", "milliseconds"), [(2000, 500), (8000, 250)])
+def test_faster_link_sends_up_to_four_batches_in_a_period(rate, milliseconds):
+    link = SlowLink(rate)
+    link.update(range(100), LOW)
+    assert not link.select(after=milliseconds - 1)
+    assert link.select(after=1)
+
+
 @pytest.mark.parametrize(("rate", "milliseconds"), [(500, 1000), (100, 10 * MIN_BATCH)])
 def test_ordinary_updates_wait_for_a_batch_of_one_period_and_fill_it(rate, milliseconds):
     link = SlowLink(rate)
