@@ -2,14 +2,17 @@
 
 Usage: python -m benchmarks.networks [--seeds FIRST..LAST] [--without HEURISTIC] [NETWORK ...]
 
-Times are medians over the seeds, in virtual seconds. The share of updates that arrive within 5 s is
-that of the worst seed, and false deaths are the total. A number selects that network of the fuzzer.
+Times and traffic are medians over the seeds, in virtual seconds and in bytes per node and second.
+The share of updates that arrive within 5 s is that of the worst seed, and false deaths are the
+total. A bad seed has a false death, or a time of over twice the best seed's plus 1 s.
+A number selects that network of the fuzzer.
 """
 
 from __future__ import annotations
 
 import argparse
 import math
+import operator
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from itertools import accumulate, pairwise
@@ -20,6 +23,7 @@ from unittest.mock import patch
 import yaml
 
 import priomon_sim as sim
+from priomon_core.metrics import BUILT_IN
 from priomon_results.stats.quantiles import median
 from priomon_sim.cli.options import parse_seed_range
 from priomon_sim.invariants.bandwidth import random_network
@@ -51,6 +55,12 @@ FREQUENT_CRITICAL: Settings = {
         "storage": {"model": "random-walk", "deviation": 1},
     },
 }
+IDLE: Settings = {
+    "workload": {
+        "kind": "synthetic",
+        **{metric.name: {"model": "constant", "value": 10} for metric in BUILT_IN},
+    },
+}
 BUSY_METRICS = [f"m{number}" for number in range(28)]
 OVERLOAD: Settings = {
     "network": {"queue": "16 kB"},
@@ -61,6 +71,8 @@ OVERLOAD: Settings = {
     },
 }
 CURRENT_LAG_SECONDS = 10  # a cluster has recovered from an outage once lag p99 stays below this
+BAD_FACTOR = 2  # a seed is bad if a time exceeds this multiple of the best seed's, plus the margin
+BAD_MARGIN_SECONDS = 1
 SCENARIOS = Path(__file__).parent.parent / "scenarios"
 SEGMENT_BYTES = 1500
 
@@ -68,6 +80,11 @@ SEGMENT_BYTES = 1500
 def mesh(nodes: int = 30, **network: Any) -> Settings:
     """Return nodes that each have their own line."""
     return {"nodes": nodes, "network": {"latency": "20 ms"} | network}
+
+
+def idle_mesh(**network: Any) -> Settings:
+    """Return 20 nodes on a local network, whose values never change."""
+    return mesh(20, latency="2 ms", **network) | IDLE | {"duration": "240 s"}
 
 
 def busy_mesh(bandwidth: str, nodes: int = 100, queue: str = "4 kB") -> Settings:
@@ -193,6 +210,11 @@ WITH_RARE_CRITICAL: dict[str, Settings] = {
     | faults("partition", *range(60, 130, 15), site=1, lasts=3),
 }
 NETWORKS: dict[str, Settings] = {
+    "idle": idle_mesh(),
+    "idle-loss-2": idle_mesh(loss="2%"),
+    "idle-loss-10": idle_mesh(loss="10%"),
+    "idle-crash": idle_mesh(loss="2%") | CRASH,
+    "idle-sites": star([25, 25], "64 kbit/s") | IDLE | CRASH,
     "nodes-1M": busy_mesh("1 Mbit/s"),
     "nodes-32k": busy_mesh("32 kbit/s"),
     "nodes-8k": busy_mesh("8 kbit/s"),
@@ -264,13 +286,23 @@ class Row(NamedTuple):
     recovery: float
     on_time: float
     false_deaths: int
+    traffic: float
+
+    @property
+    def times(self) -> tuple[float, ...]:
+        """The figures that are in seconds."""
+        return self.lag, self.critical, self.crash, self.recovery
 
     def __str__(self) -> str:
-        times = ["" if math.isnan(time) else f"{time:.2f}" for time in self[:4]]
-        return " | ".join([*times, f"{self.on_time:.0%}", str(self.false_deaths)])
+        times = ["" if math.isnan(time) else f"{time:.2f}" for time in self.times]
+        others = [f"{self.on_time:.0%}", str(self.false_deaths), f"{self.traffic:,.0f}"]
+        return " | ".join(times + others)
 
 
-HEADER = "| Network | Lag p99 | Critical | Crash | Recovery | Within 5 s | False deaths |"
+HEADER = (
+    "| Network | Bad seeds | Lag p99 | Critical | Crash | Recovery | Within 5 s | False deaths "
+    "| B/s |"
+)
 
 
 def scenario_of(network: str, seed: int) -> Settings:
@@ -295,18 +327,27 @@ def measure(scenario: Settings) -> Row:
             (current_at,) = run.db.execute(query, [CURRENT_LAG_SECONDS]).fetchone()
             recovery = (current_at or math.inf) - at - lasts
     false_deaths = run.detection["accused"]["death"]
-    return Row(
-        run.lag_seconds["p99"], critical, crash, recovery, run.delivery["rate"], false_deaths
-    )
+    lag, on_time = run.lag_seconds["p99"], run.delivery["rate"]
+    return Row(lag, critical, crash, recovery, on_time, false_deaths, run.bytes_per_node_per_second)
 
 
 def summarize(rows: Sequence[Row]) -> Row:
     """Combine the rows of several seeds."""
-    *times, on_time, false_deaths = zip(*rows, strict=True)
+    *times, on_time, false_deaths, traffic = zip(*rows, strict=True)
     lag, critical, crash, recovery = (
         math.nan if math.isnan(column[0]) else median(column) for column in times
     )
-    return Row(lag, critical, crash, recovery, min(on_time), sum(false_deaths))
+    return Row(lag, critical, crash, recovery, min(on_time), sum(false_deaths), median(traffic))
+
+
+def count_bad_seeds(rows: Sequence[Row]) -> int:
+    """Return how many rows have a false death, or a time that is far worse than the best one."""
+    columns = zip(*(row.times for row in rows), strict=True)
+    limits = [BAD_FACTOR * min(column) + BAD_MARGIN_SECONDS for column in columns]
+    return sum(
+        row.false_deaths > 0 or math.inf in row.times or any(map(operator.gt, row.times, limits))
+        for row in rows
+    )
 
 
 def main() -> None:
@@ -320,13 +361,14 @@ def main() -> None:
         if network not in NETWORKS and not network.isdigit():
             parser.error(f"unknown network: {network}")
     seeds = parse_seed_range(arguments.seeds)
-    print(HEADER, "| --- " * (len(Row._fields) + 1) + "|", sep="\n")
+    print(HEADER, "| --- " * (len(Row._fields) + 2) + "|", sep="\n")
     with ExitStack() as patches:
         for name, replacement in map(HEURISTICS.__getitem__, arguments.without):
             patches.enter_context(patch(f"priomon_core.{name}", replacement))
         for network in arguments.networks or NETWORKS:
-            row = summarize([measure(scenario_of(network, seed)) for seed in seeds])
-            print(f"| `{network}` | {row} |", flush=True)
+            rows = [measure(scenario_of(network, seed)) for seed in seeds]
+            bad = f"{count_bad_seeds(rows)} of {len(rows)}"
+            print(f"| `{network}` | {bad} | {summarize(rows)} |", flush=True)
 
 
 if __name__ == "__main__":

@@ -63,6 +63,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "tournament": simulations.tournament,
         "priority-filter": table_from("priority_filter 601"),
         "detectors": simulations.detectors,
+        "crash-times": table_from("crash_times --seeds 701..703"),
         "incidents": transcript("incidents --seeds 1..10"),
         "quorum-reads": script("benchmarks.quorum_reads"),
     },
@@ -104,7 +105,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "orchestrator": script("tools.draw_orchestrator"),
     },
     "congestion": {
-        "networks": table_from("networks --seeds 201..203"),
+        "networks": table_from("networks --seeds 201..208"),
         "sick-root": table_from("sick_root --seeds 911..913"),
         "random-networks": transcript("fuzz --bandwidth --seeds 8001..8200"),
     },

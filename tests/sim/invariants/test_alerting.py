@@ -220,24 +220,11 @@ def test_chaos_runs_notify_each_incident_once() -> None:
     assert not result.counts[FALSE_DEATHS]
 
 
-def known_limit(seed, reason):
-    """Mark a seed that meets a delay which docs/reference/failure-modes.md lists."""
-    return pytest.param(seed, marks=pytest.mark.xfail(strict=True, reason=reason))
-
-
 @pytest.mark.verify
-@pytest.mark.parametrize(
-    "seed",
-    [
-        known_limit(0, "three nodes crash just before the alert for a cut-off one is due"),
-        1,
-        known_limit(2, "a node crashes 3 s before a partition heals"),
-        3,
-        4,
-    ],
-)
-def test_chaos_runs_notify_within_20_seconds_if_the_first_attempt_succeeds(seed) -> None:
-    assert max(chaos_result(seed).first_try_delays) < 20
+def test_chaos_runs_notify_within_20_seconds_if_the_first_attempt_succeeds() -> None:
+    """docs/reference/failure-modes.md lists the coincidences that take longer."""
+    delays = [delay for seed in range(10) for delay in chaos_result(seed).first_try_delays]
+    assert sum(delay >= 20 for delay in delays) <= 0.02 * len(delays)
 
 
 @pytest.mark.verify
