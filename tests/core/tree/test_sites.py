@@ -46,12 +46,12 @@ def run_busy(network, seconds):
 def test_each_site_has_one_link_towards_the_root(sizes, loss, seed):
     network, site_of = network_of_sites(sizes, seed, loss)
     counts = []
-    for _ in range(90):
+    for _ in range(120 if loss else 90):  # under loss, a gateway may need several attempts
         run_busy(network, 1)
         counts.append(len(crossings(network, site_of)))
     assert counts[0] >= len(sizes)
     # A node that misses several pulses takes any parent at first, so the count may rise briefly.
-    assert mode(counts[30:]) == len(sizes) - 1
+    assert mode(counts[-60:]) == len(sizes) - 1
     network.seconds_to_converge(10)
 
 

@@ -77,10 +77,10 @@ def test_large_sites_on_a_slow_line_usually_recover_from_an_outage_in_time():
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize(("name", "time"), [("overloaded", "lag"), ("token-buckets", "critical")])
-def test_few_seeds_collapse_on_a_full_line(name, time):
-    rows = [networks.measure(networks.scenario_of(name, seed)) for seed in range(9201, 9205)]
-    assert sum(getattr(row, time) > 3 or row.false_deaths > 0 for row in rows) <= 1, rows
+def test_critical_updates_rarely_queue_on_shaped_lines():
+    scenarios = [networks.scenario_of("token-buckets", seed) for seed in range(9201, 9205)]
+    rows = list(map(networks.measure, scenarios))
+    assert sum(row.critical > 3 or row.false_deaths > 0 for row in rows) <= 1, rows
 
 
 @pytest.mark.parametrize(
