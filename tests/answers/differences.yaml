@@ -23,6 +23,10 @@
     reason: A sample reads the row of its moment, and no longer the row after the previous sample.
     changelog: The workload is a function of time
 
+  - simulations: [strategy tree.*bytes_per*, process.node_totals.?.*_lag_seconds]
+    reason: These runs use the tree, whose nodes now send other messages to repair a loss.
+    changelog: with their parent
+
 0.6.0:
   - agents: [pick by heat, pick by pinned, pick by runq]
     reason: 0.5.0 took low-priority values up to five bounds apart for a tie, against its guide.
