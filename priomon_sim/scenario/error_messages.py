@@ -17,6 +17,7 @@ from priomon_sim.scenario.repairs import (
     find_intended_key,
     repair_key,
     repair_value,
+    to_option,
 )
 from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path, parse_scalar
 
@@ -51,6 +52,8 @@ def explain_errors(error: ValidationError, source: Source, schema: Schema) -> li
         path = error_path(detail, source.data)
         location = source.location_of(path, key=detail["type"] == "extra_forbidden")
         message, line = _explain_error(detail, path, source, schema)
+        if location.file.startswith("--set "):
+            line = to_option(line)
         problems.append(replace(location.problem(path, message), example=line))
     return problems
 

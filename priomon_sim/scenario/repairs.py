@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import math
 import re
+import shlex
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from difflib import get_close_matches
@@ -130,14 +131,28 @@ def complete_metric(path: YamlPath, source: Source) -> str:
 
 def to_sweep_line(line: str) -> str:
     """Convert a line that sets a value to one that lists this value in a sweep."""
-    path: YamlPath = ()
-    value = yaml.safe_load(line)
-    while isinstance(value, dict) and len(value) == 1:
-        ((key, value),) = value.items()
-        path += (key,)
+    path, value = _split_line(line)
     if not path or path[0] == "sweep":
         return line
     return _format_line({"sweep": {"grid": {format_path(path): [value]}}})
+
+
+def to_option(line: str) -> str:
+    """Convert a line that sets a value to the option `--set`."""
+    path, value = _split_line(line)
+    if not path:
+        return line
+    return "--set " + shlex.quote(_format_line({format_path(path): value}).replace(": ", "=", 1))
+
+
+def _split_line(line: str) -> tuple[YamlPath, Any]:
+    """Return the innermost setting that holds everything in a line, and its value."""
+    path: YamlPath = ()
+    value = yaml.safe_load(line)
+    while isinstance(value, dict) and len(value) == 1 and "." not in next(iter(value)):
+        ((key, value),) = value.items()
+        path += (key,)
+    return path, value
 
 
 def _find_meanings(key: str) -> list[str]:

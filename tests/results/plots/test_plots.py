@@ -465,7 +465,7 @@ def test_error_curve_for_up_to_date_nodes_combines_all_metrics(make_run: MakeRun
         "count": np.array([9, 1, 2, 1]),
     }
     (panel,) = plot_errors_in_bounds(RunRows(make_run().run, lambda table: rows)).panels
-    values, above = curve(panel, "all metrics, up-to-date nodes only")
+    values, above = curve(panel, "all metrics, the filter alone")
     assert (values.tolist(), above.tolist()) == ([0.2, 0.5, 0.5, 1.0], [1.0, 0.5, 0.5, 0.0])
 
 

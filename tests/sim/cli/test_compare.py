@@ -35,7 +35,7 @@ def two_groups(folder: Path, seeds: str) -> Path:
     folder.mkdir(exist_ok=True)
     scenario = folder / "small.yaml"
     scenario.write_text(
-        "nodes: 8\nduration: 6 s\nworkload: {kind: synthetic}\ngossip: {strategy: scuttlebutt}\n"
+        "nodes: 8\nduration: 9 s\nworkload: {kind: synthetic}\ngossip: {strategy: scuttlebutt}\n"
     )
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(experiment, "write_outputs", lambda *arguments: None)

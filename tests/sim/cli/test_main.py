@@ -163,7 +163,7 @@ def test_plot_and_report_reproduce_a_stored_run(
 
 
 # This run has no custom measures, false positives or queries.
-EMPTY_TABLES = {"custom_distribution", "custom_sample", "false_positive", "query"}
+EMPTY_TABLES = {"alarm", "custom_distribution", "custom_sample", "false_positive", "query"}
 
 
 @pytest.mark.parametrize("table", TABLES)
@@ -407,7 +407,7 @@ TRACE = "workload={{kind: trace, path: {}, gaps: refuse}}"
         ("", (TRACE.format("gap.csv"),), "gap.csv:4: "),
     ],
 )
-def test_invalid_scenario_prints_one_line_and_exits_with_2(
+def test_invalid_scenario_prints_one_problem_and_exits_with_2(
     small: Path, text: str, changes: tuple[str, ...], message: str
 ) -> None:
     folder = small.parent
@@ -424,8 +424,9 @@ def test_invalid_scenario_prints_one_line_and_exits_with_2(
         small, *(word for change in changes for word in ("--set", change)), "-o", folder / "out"
     )
     assert result.exit_code == 2
-    assert message in result.stderr
-    assert len(result.stderr.splitlines()) == 1
+    problem, *advice = result.stderr.splitlines()
+    assert message in problem
+    assert [line.split()[0] for line in advice] in ([], ["try"])
     assert result.stdout == ""
 
 
@@ -433,7 +434,7 @@ def test_all_scenario_problems_are_reported_at_once(small: Path) -> None:
     small.write_text("nodes: 1\nduration: 6 parsecs\nworkload: {kind: synthetic}\ngosip: {}\n")
     result = invoke(small)
     assert result.exit_code == 2
-    assert [line.split(": ")[1] for line in result.stderr.splitlines()] == [
+    assert [line.split(": ")[1] for line in result.stderr.splitlines()[::2]] == [
         "nodes",
         "duration",
         "gosip",

@@ -81,6 +81,11 @@ def test_error_ends_with_what_the_user_meant(read, guess, line):
     read(line)
 
 
+def test_mistake_in_an_option_ends_with_an_option(read):
+    with pytest.raises(ScenarioError, match=r"try  --set 'gossip\.period=2 s'$"):
+        read("seed: 1", ("period", "2 s"))
+
+
 @settings(max_examples=30, derandomize=True)
 @given(st.sampled_from(LINES), st.data())
 def test_line_works_after_any_typo_in_a_key(read, line, data):
