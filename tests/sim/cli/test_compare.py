@@ -35,7 +35,9 @@ def two_groups(folder: Path, seeds: str) -> Path:
     folder.mkdir(exist_ok=True)
     scenario = folder / "small.yaml"
     scenario.write_text(
-        "nodes: 8\nduration: 9 s\nworkload: {kind: synthetic}\ngossip: {strategy: scuttlebutt}\n"
+        "nodes: 8\nduration: 6 s\ngossip: {strategy: scuttlebutt}\n"
+        # The plots by priority need enough updates of two priorities.
+        "workload: {kind: synthetic, cpu: &busy {model: random-walk, deviation: 9}, memory: *busy}"
     )
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(experiment, "write_outputs", lambda *arguments: None)
@@ -72,12 +74,12 @@ def test_measure_outside_its_tolerance_exits_with_1(tmp_path: Path) -> None:
     store = two_groups(tmp_path / "results", "1..5")
     result = invoke("compare", store, "-o", tmp_path / "compare")
     assert (result.exit_code, result.stderr) == (1, "")
-    assert "gossip.fanout=1" in result.stdout and "gossip.fanout=2" in result.stdout
+    assert "Changed gossip.fanout from 1 to 2" in result.stdout
     (traffic,) = [
         line for line in result.stdout.splitlines() if "│ traffic" in line and "│" in line
     ]
-    assert "OUTSIDE" in traffic and "5%" in traffic
-    assert "outside the tolerance: " in result.stdout
+    assert "worse" in traffic
+    assert "traffic" in result.stdout.partition("outside the tolerance: ")[2]
     assert {path.name for path in (tmp_path / "compare").iterdir()} == PLOT_FILES
 
 
