@@ -141,7 +141,7 @@ def large_clusters() -> dict[str, Driver]:
     for name in ("none", "bounded"):
         run = make_driver(2000, GossipSettings(settling=1), name, Links(2000, 1, LINK))
         for index, node in enumerate(run.nodes):
-            for taken, values in enumerate(run.series[index].tolist()):
+            for taken, values in enumerate(run.workload.series[index].tolist()):
                 node.sample(values, taken * SECOND)
         runs[name] = run
     return runs
