@@ -8,6 +8,14 @@ from pathlib import Path
 
 from priomon_sim.shipped import find_scenario_folder
 
+ADVICE_PREFIX = "    try  "  # starts a line that works instead of a mistake
+
+
+def label_error(message: str) -> str:
+    """Put "error:" before a single problem. In a list of them, each starts with its location."""
+    is_single = message.count("\n") == message.count(f"\n{ADVICE_PREFIX}")
+    return f"error: {message}" if is_single else message
+
 
 def join_words(words: Sequence[str], last: str = "or") -> str:
     """Join words as in "a, b or c", with `last` before the final one."""

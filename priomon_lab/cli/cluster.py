@@ -15,6 +15,7 @@ import click
 
 from priomon_core.errors import PriomonError
 from priomon_sim.cli.options import STRICT_OPTION
+from priomon_sim.suggestions import label_error
 
 if TYPE_CHECKING:
     from priomon_sim.runner.experiment import Progress
@@ -116,7 +117,7 @@ def cluster(
         scenarios = scenarios if seeds else expand_seeds(scenarios[0])
         exit_code = _run(scenarios, kernel, output, details, as_json, quiet, strict)
     except PriomonError as error:
-        click.echo(f"error: {error}" if "\n" not in str(error) else str(error), err=True)
+        click.echo(label_error(str(error)), err=True)
         context.exit(EXIT_CODES.get(type(error).__name__, EXIT_FAILED))
     except KeyboardInterrupt:
         click.echo("interrupted; all agents were stopped", err=True)

@@ -47,7 +47,7 @@ from priomon_sim.cli.sweep import points, saving, sweep, sweep_plot, tournament
 from priomon_sim.cli.tune import tune
 from priomon_sim.cli.why import why
 from priomon_sim.runner.host import usable_cores
-from priomon_sim.suggestions import did_you_mean, suggest_scenario
+from priomon_sim.suggestions import did_you_mean, label_error, suggest_scenario
 
 if TYPE_CHECKING:
     from priomon_sim.runner.experiment import Progress, Workers
@@ -137,9 +137,7 @@ class MainGroup(SimulatorGroup):
             message = str(error)
             if not isinstance(error, PriomonError):
                 message += "; check the file or pipe that this command reads or writes"
-            if "\n" not in message:  # a list of problems has a location at the start of each line
-                message = f"error: {message}"
-            click.echo(message, err=True)
+            click.echo(label_error(message), err=True)
             context.exit(EXIT_CODES.get(type(error).__name__, EXIT_FAILED))
         except MemoryError:
             advice = "use fewer nodes or a shorter duration (`validate` estimates the memory)"

@@ -8,7 +8,7 @@ from itertools import groupby
 from operator import attrgetter
 
 from priomon_core.errors import PriomonError
-from priomon_sim.suggestions import did_you_mean
+from priomon_sim.suggestions import ADVICE_PREFIX, did_you_mean
 from priomon_sim.suggestions import join_words as join_words
 
 MAX_VALUE_CHARS = 60  # a longer value is shortened in messages
@@ -45,7 +45,7 @@ class ScenarioError(PriomonError):
         lines: list[str] = []
         for example, group in groupby(self.problems, attrgetter("example")):
             lines += map(str, group)
-            lines += [f"    try  {line}" for line in example.splitlines()]
+            lines += [ADVICE_PREFIX + line for line in example.splitlines()]
         super().__init__("\n".join(lines))
 
 

@@ -23,7 +23,7 @@
     reason: A sample reads the row of its moment, and no longer the row after the previous sample.
     changelog: The workload is a function of time
 
-  - simulations: [strategy tree.*bytes_per*, process.node_totals.?.*_lag_seconds]
+  - simulations: [strategy tree.*bytes_per*, "process.node_totals.?.*_lag_seconds"]
     reason: These runs use the tree, whose nodes now send other messages to repair a loss.
     changelog: with their parent
 

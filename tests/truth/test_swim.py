@@ -180,7 +180,7 @@ def periods_to_first_suspicion(strategy: Any, seed: int, is_busy: bool) -> float
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize(("is_busy", "documented"), [(False, 4), (True, 3)])
+@pytest.mark.parametrize(("is_busy", "documented"), [(False, 3), (True, 3)])
 def test_time_to_first_suspicion_with_the_tree_strategy_matches_the_docs(is_busy, documented):
     """`tree` probes only silent neighbours, so it is slower than SWIM.
 

@@ -173,7 +173,11 @@ def test_invariant_violation_is_reported_and_fails_the_command(
                 "use fewer, or simulate them with `python -m priomon_sim`\n"
             ),
         ),
-        ("nodse=3", "error: --set nodse: unknown key 'nodse'; did you mean 'nodes'?\n"),
+        (
+            "nodse=3",
+            "error: --set nodse: unknown key 'nodse'; did you mean 'nodes'?\n"
+            "    try  --set nodes=3\n",
+        ),
     ],
 )
 def test_unsupported_scenario_is_rejected_in_one_line(

@@ -4,6 +4,7 @@ import csv
 import json
 import re
 import signal
+from dataclasses import replace
 from itertools import chain, repeat
 from pathlib import Path
 from unittest.mock import DEFAULT, Mock
@@ -119,7 +120,8 @@ def test_settings_in_effect_are_written_without_secrets(cluster):
     scenario, agent = load(SCENARIO), cluster.hosts["a2"].agent
     assert scenario.gossip.settings() == cluster.hosts["a2"].program.settings.gossip
     assert (scenario.gossip.sealed, scenario.detection.detector) == (True, "swim")
-    assert scenario.enabled_metrics()[:2] == agent.metrics[:2]
+    cpu, watched = scenario.enabled_metrics()[:2]  # a built-in rule watches the memory
+    assert (cpu, replace(watched, filter="weighted")) == agent.metrics[:2]
     assert not scenario.metrics["network"].enabled
     assert any("the metric memory is set differently on a1" in note for note in notes)
     assert "only some of the machines measure queue" in plan_cluster(scenario).notes[1]

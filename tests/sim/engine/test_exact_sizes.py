@@ -80,7 +80,7 @@ def test_simulated_message_sizes_match_the_encoding_with_60_nodes(
 def test_simulated_message_sizes_match_the_encoding_when_all_updates_have_one_size() -> None:
     """This takes the fast path that skips the individual values; see `Values.uniform`."""
     run = make_driver(60, GossipSettings(datagram_limit=600), "none", Links(60, 1, LINK))
-    for series in run.series:
+    for series in run.workload.series:
         series[:] = [[10, 10, 1e5, 10, 1], [11, 9, 2e5, 12, 2]] * 4
     run.clock.run_to(10 * SECOND)
     assert run.publications.uniform is not None
