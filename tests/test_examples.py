@@ -128,7 +128,7 @@ def test_notebook_runs_and_shows_its_stored_kinds_of_output(notebook: Path, tmp_
 
 def output_kinds(output: dict[str, Any]) -> list[str]:
     """Return the types of a cell's output. The values differ between versions of the code."""
-    return [output["output_type"], *output.get("data", {})]
+    return [output["output_type"], *sorted(output.get("data", {}))]
 
 
 def test_demo_keeps_its_three_promises_as_plain_python(tmp_path: Path) -> None:
