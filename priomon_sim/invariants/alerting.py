@@ -81,7 +81,7 @@ FLAWS = {
     "lost": "never sent",
     "false": "false",
     "twice": "sent twice",
-    "twice, unnoted": "sent twice because the sender crashed or was cut off while sending",
+    "twice, unnoted": "sent twice because the sender crashed or was cut off",
 }
 FALSE_DEATHS = "buried alive"
 
@@ -123,6 +123,7 @@ class Recipients:
         self._unreachable_since: dict[str, int] = {}
         self._returned_at: dict[str, int] = {}
         self._reported_down: set[str] = set()
+        self._reported_at: dict[str, int] = {}
         self._down_reports: Counter[str] = Counter()
         self._lost_in_outage: set[str] = set()
         self._down_before_outage: set[str] = set()  # these may be reported until they return
@@ -180,8 +181,8 @@ class Recipients:
     def receive(self, changes: Sequence[Change], now: int, unrecorded: bool = False) -> None:
         """Check a delivered notification against the real faults.
 
-        `unrecorded` means that the sender is cut off from the majority of the nodes, and therefore
-        can neither share nor receive the record that the notification was sent.
+        `unrecorded` means that the sender is cut off from the majority of the nodes, or was until
+        a moment ago, and therefore cannot share or receive the record of the notification.
         """
         self.result.counts["messages"] += 1
         for incident, firing in changes:
@@ -208,6 +209,8 @@ class Recipients:
     def _check_change(self, incident: str, firing: bool, now: int, is_cut_off: bool) -> None:
         name = incident.partition(" ")[2]
         since = self._unreachable_since.get(name)
+        if firing and self._has_failed_again(name):
+            self._reported_down.discard(name)  # the new outage has overtaken the resolution
         if firing == (name in self._reported_down):
             flaw = "twice, unnoted" if is_cut_off or incident in self._unrecorded else "twice"
             self._add_flaw(flaw if firing else f"end {flaw}", name, now)
@@ -224,9 +227,16 @@ class Recipients:
         self._retried.discard(incident)
         if firing:
             self._reported_down.add(name)
+            self._reported_at[name] = now
             self._down_reports[name] += 1
         else:
             self._reported_down.discard(name)
+
+    def _has_failed_again(self, name: str) -> bool:
+        """Return whether a node has recovered for good since its last alert, and is lost again."""
+        returned_at = self._returned_at.get(name, 0)
+        healthy_for = self._unreachable_since.get(name, 0) - returned_at
+        return returned_at > self._reported_at.get(name, 0) and healthy_for >= SETTLE_NS
 
     def _add_delay(self, incident: str, name: str, seconds: float) -> None:
         if name in self._lost_in_outage:
@@ -261,6 +271,7 @@ class ChaosRun:
         self._names = self._driver.generations.names
 
         self._minority: frozenset[int] = frozenset()  # the nodes that are cut off
+        self._rejoined: frozenset[int] = frozenset()  # the minority of the previous partition
         self._healed_at = 0
         self._next_crash_point = ""  # where the next sender will crash, if anywhere
         self._power_changes = 0
@@ -410,7 +421,7 @@ class ChaosRun:
             self._healthy_since[node] = now
             if self._driver.running[node]:
                 self.recipients.node_returned(self._names[node], now)
-        self._minority = frozenset()
+        self._rejoined, self._minority = self._minority, frozenset()
         self._healed_at = now
 
     def _fail_power(self) -> None:
@@ -508,7 +519,8 @@ class ChaosRun:
         def arrive() -> None:
             if self._is_running(node, instance) and not fails:
                 self._log(f"recipients get {changes}")
-                is_cut_off = node in self._minority
+                is_catching_up = self._driver.now - self._healed_at < DETECTION_GRACE_NS
+                is_cut_off = node in self._minority or (node in self._rejoined and is_catching_up)
                 if items[0].kind == Kind.MISSED:
                     self.recipients.receive_summary(changes)
                 else:

@@ -214,7 +214,8 @@ def test_chaos_runs_notify_each_incident_once() -> None:
     assert not any(
         result.counts[f"{end}{flaw}"] for flaw in ("lost", "false") for end in ("", "end ")
     ), result.findings
-    assert result.counts["twice"] <= 0.01 * len(result.delays), result.findings
+    assert not result.counts["twice"], result.findings
+    assert result.counts["twice, unnoted"] <= 0.05 * len(result.delays), result.findings
     assert median(result.delays) < 11
     assert max(result.outage_delays) < 240 and result.max_false_ok_seconds < 30
     assert not result.counts[FALSE_DEATHS]
