@@ -111,6 +111,7 @@ def test_recovered_channel_does_not_send_an_alert_that_has_since_resolved(start_
     cluster.crash("n3")
     cluster.wait(85)
     cluster.start("n3")
+    cluster.wait(5)  # until its peers see it, a retry would rightly report it as down
     other.failing_senders = set()
     cluster.wait(800)
     assert titles_without_duration(phone) == [
