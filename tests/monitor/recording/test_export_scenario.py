@@ -7,6 +7,7 @@ import signal
 from dataclasses import replace
 from itertools import chain, repeat
 from pathlib import Path
+from statistics import mean
 from unittest.mock import DEFAULT, Mock
 
 import pytest
@@ -55,22 +56,34 @@ def simulate(**overrides):
     return sim.run(load(SCENARIO, list(overrides.items()))).summary
 
 
-@pytest.mark.verify
-def test_model_matches_the_cluster_and_predicts_a_narrower_bound(cluster):
-    cluster.local_loss = cluster.remote_loss = 0.05
-    cluster.start("a1", "a2", "a3", "a4", "b1", "b2")
-    cluster.wait(20)
-    before = export(cluster, "3m")
+def measure_and_model(seed):
+    """Return the traffic of a cluster and of its model, and then both with a narrower bound."""
+    with TwoSites(random_seed=seed) as cluster:
+        cluster.local_loss = cluster.remote_loss = 0.05
+        cluster.start("a1", "a2", "a3", "a4", "b1", "b2")
+        cluster.wait(20)
+        before = export(cluster, "3m")["gossip_bytes_per_second"]
+        for host in cluster.hosts.values():
+            host.settings["metrics"] = {"cpu": {"bound": 1}}
+            host.reload()
+        cluster.wait(20)
+        after = export(cluster, "2m", "after")["gossip_bytes_per_second"]
     assert load(SCENARIO).network.loss.share == pytest.approx(0.05, abs=0.015)
-    assert simulate()[BYTES] == pytest.approx(before["gossip_bytes_per_second"], rel=0.15)
-    predicted = simulate(**{"metrics.cpu.bound": "1"})[BYTES]
+    modelled = simulate(seed=str(seed))[BYTES]
+    predicted = simulate(seed=str(seed), **{"metrics.cpu.bound": "1"})[BYTES]
+    return before, modelled, after, predicted
 
-    for host in cluster.hosts.values():
-        host.settings["metrics"] = {"cpu": {"bound": 1}}
-        host.reload()
-    cluster.wait(20)
-    after = export(cluster, "2m", "after")
-    assert predicted == pytest.approx(after["gossip_bytes_per_second"], rel=0.2)
+
+@pytest.mark.verify
+def test_model_matches_the_cluster_and_predicts_a_narrower_bound(tmp_path_factory, monkeypatch):
+    # The traffic of one run differs from the mean by up to 13%, so compare the means.
+    runs = []
+    for seed in range(3):
+        monkeypatch.chdir(tmp_path_factory.mktemp("export"))
+        runs.append(measure_and_model(seed))
+    before, modelled, after, predicted = map(mean, zip(*runs, strict=True))
+    assert modelled == pytest.approx(before, rel=0.15)
+    assert predicted == pytest.approx(after, rel=0.2)
 
 
 def test_every_sample_is_written_and_the_agents_keep_nothing(cluster):

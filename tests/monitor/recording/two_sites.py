@@ -38,8 +38,8 @@ class BusyHost(Host):
 class TwoSites(Cluster):
     host_class = BusyHost
 
-    def __init__(self):
-        super().__init__(notify=None, http_token_file=None, http_command_token_file=None)
+    def __init__(self, **options):
+        super().__init__(notify=None, http_token_file=None, http_command_token_file=None, **options)
         self.local_loss = self.remote_loss = 0.0
         self.meanwhile = {}
         """Functions to call while the command waits, by the seconds since its start."""

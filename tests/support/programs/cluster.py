@@ -44,10 +44,10 @@ class Cluster(VirtualNetwork):
     network = "10.0.0."
     start_time = START_TIME
 
-    def __init__(self, features=None, has_key=True, **settings):
+    def __init__(self, features=None, has_key=True, random_seed=0, **settings):
         super().__init__(VirtualLoop())
         self.features = features
-        self.random = Random(0)
+        self.random = Random(random_seed)
         self.hosts = {}
         self.keys = [self.create_key()] if has_key else []
         self.internet = FakeInternet()
