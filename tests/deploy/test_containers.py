@@ -209,7 +209,7 @@ def change_a_priority(visitor: Visitor) -> None:
     visitor.press("Start")
     visitor.until("#answering", "6 of 6")
     visitor.until("#coverage", "100%")
-    visitor.until("#latency", "critical storage")
+    visitor.until("#latency .bar:nth-child(2)", "critical storage")  # after the alarms
     assert "% skipped" in visitor.read("#samples")
     assert start(3) == 409
 
