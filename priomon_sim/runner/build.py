@@ -37,7 +37,9 @@ from priomon_sim.runner.host import available_memory
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import join_words
 from priomon_sim.scenario.levels import LEVEL_NAMES
+from priomon_sim.scenario.repairs import add_models
 from priomon_sim.scenario.workload import Synthetic
+from priomon_sim.suggestions import ADVICE_PREFIX
 
 Series = Sequence[NDArray[np.float64]]
 LinkOverrides = dict[tuple[int, int], links.LinkModel]  # by (source, target)
@@ -277,7 +279,8 @@ def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) ->
     if unknown:
         raise SettingError(
             f"{scenario.name}: there is no built-in model of {join_words(unknown)}; "
-            "add a workload section to simulate it"
+            "add a workload section to simulate it\n"
+            f"{ADVICE_PREFIX}{add_models(unknown, scenario.source())}"
         )
     return true_values(scenario, workload, metrics, every)[0]
 

@@ -10,6 +10,7 @@ import re
 import sys
 import warnings
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -22,11 +23,12 @@ from priomon_core.config import CLASS_PATH
 from priomon_sim.scenario.bare_words import allow_bare_words, expand_bare_words
 from priomon_sim.scenario.classes import find_plugins
 from priomon_sim.scenario.consistency import find_conflicts
-from priomon_sim.scenario.error_messages import TAG_KEYS, explain_errors, fix_quotes_and_case
+from priomon_sim.scenario.error_messages import explain_errors, fix_quotes_and_case
 from priomon_sim.scenario.errors import Problem, ScenarioError, ScenarioWarning
+from priomon_sim.scenario.examples import TAG_KEYS
 from priomon_sim.scenario.model import Scenario as Scenario
 from priomon_sim.scenario.model import find_source_file as find_source_file
-from priomon_sim.scenario.repairs import PLACEHOLDERS
+from priomon_sim.scenario.repairs import PLACEHOLDERS, add_models
 from priomon_sim.scenario.yaml_source import Source, format_path, parse_scalar, read_yaml
 from priomon_sim.shipped import locate_scenario
 from priomon_sim.user_code.copies import offer_copies
@@ -143,7 +145,8 @@ def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = 
 
     scenario._set_origin(source, folder)
     for path, message in find_conflicts(scenario, invalid_keys):
-        problems.append(source.location_of(path).problem(path, message))
+        line = add_models([str(path[-1])], source) if path[:-1] == ("workload",) else ""
+        problems.append(replace(source.location_of(path).problem(path, message), example=line))
     if problems:
         raise ScenarioError(problems)
     return scenario

@@ -3,26 +3,36 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
-from priomon_sim.scenario.errors import Problem, describe_value, join_words, unknown_name_message
+from priomon_sim.scenario.errors import (
+    Problem,
+    ScenarioError,
+    describe_value,
+    join_words,
+    unknown_name_message,
+)
+from priomon_sim.scenario.examples import TAG_KEYS, correct_kind
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS
 from priomon_sim.scenario.repairs import (
+    add_unit,
     complete_metric,
+    find_errors,
     find_intended_key,
     repair_key,
     repair_value,
+    reshape,
     to_option,
 )
 from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path, parse_scalar
 
 Schema = Mapping[str, Any]
-TAG_KEYS = ("kind", "model")  # the keys that select one model of a tagged union
+MAX_CORRECTIONS = 4  # in a row, to find the mistakes behind one error
 
 # The text after "expected", by pydantic's error type.
 EXPECTED = {
@@ -46,16 +56,58 @@ EXPECTED = {
 
 
 def explain_errors(error: ValidationError, source: Source, schema: Schema) -> list[Problem]:
-    """Return one problem per validation error. `schema` is the JSON Schema of the model."""
-    problems = []
-    for detail in error.errors(include_url=False):
-        path = error_path(detail, source.data)
-        location = source.location_of(path, key=detail["type"] == "extra_forbidden")
-        message, line = _explain_error(detail, path, source, schema)
-        if location.file.startswith("--set "):
-            line = to_option(line)
-        problems.append(replace(location.problem(path, message), example=line))
-    return problems
+    """Return a problem for each validation error, and for each mistake that those errors hide.
+
+    `schema` is the JSON Schema of the model.
+    """
+    details = error.errors(include_url=False)
+    return [problem for each in details for problem in _list_problems(each, source, schema)]
+
+
+def _list_problems(
+    detail: ErrorDetails, source: Source, schema: Schema, depth: int = 0
+) -> Iterator[Problem]:
+    """Yield the problem of one error, and those that would appear once the user has fixed it.
+
+    pydantic does not look into the value of an unknown key, or into a section of an unknown kind or
+    the wrong shape. A copy of the settings is therefore corrected, and validated again.
+    """
+    path = error_path(detail, source.data)
+    location = source.location_of(path, key=detail["type"] == "extra_forbidden")
+    message, line = _explain_error(detail, path, source, schema)
+    if location.file.startswith("--set "):
+        line = "\n".join(map(to_option, line.splitlines()))
+    yield replace(location.problem(path, message), example=line)
+
+    if depth == MAX_CORRECTIONS:
+        return
+    try:
+        target, corrected = _correct(detail, path, source, schema)
+    except (LookupError, TypeError, ScenarioError):  # there is no likely correction
+        return
+    for hidden in find_errors(corrected.data):
+        if (detail["type"], hidden["type"]) == ("extra_forbidden", "missing"):
+            continue  # the line above has the required keys
+        if error_path(hidden, corrected.data)[: len(target)] == target:
+            yield from _list_problems(hidden, corrected, schema, depth + 1)
+
+
+def _correct(
+    detail: ErrorDetails, path: YamlPath, source: Source, schema: Schema
+) -> tuple[YamlPath, Source]:
+    """Return the setting that the user probably meant, and a copy of `source` that has it."""
+    if detail["type"].startswith("union_tag"):
+        section = path[:-1]
+        value = correct_kind(path, source.value_at(section))
+        return section, source.with_value(section, value, section)
+    value = source.value_at(path)
+    if detail["type"] == "extra_forbidden":
+        target, _ = repair_key(path, source, _properties_at(schema, source.data, path[:-1]))
+        if target:
+            return target, source.with_value(target, add_unit(str(path[-1]), value), path)
+    elif reshaped := reshape(path, value):
+        return path, source.with_value(path, reshaped, path)
+    raise LookupError(path)
 
 
 def _explain_error(
@@ -147,6 +199,9 @@ def _format_error(detail: ErrorDetails, path: YamlPath, source: Source, schema: 
     expected = detail["msg"].removeprefix("Input should be ")
     if error_type in EXPECTED:
         expected = EXPECTED[error_type].format(**context)
+    if error_type == "int_type":
+        field = _properties_at(schema, source.data, path[:-1]).get(str(path[-1]), {})
+        expected += f" of {field['x-unit']}" if "x-unit" in field else ""
     return f"found {describe_value(detail['input'])}, expected {expected}"
 
 
@@ -155,6 +210,7 @@ def _explain_unknown_key(path: YamlPath, source: Source, known: Collection[str])
     target, line = repair_key(path, source, known)
     if not target:
         advice = f"expected {join_words(sorted(known)) or 'none here'}"
+        advice += "" if line else "; otherwise remove it"
         return f"unknown key {describe_value(path[-1])}; {advice}", line
     name = target[-1] if target[:-1] == path[:-1] else format_path(target)
     if target == path[-1:]:

@@ -9,7 +9,7 @@ from typing import Any
 
 import yaml
 
-from priomon_sim.scenario.yaml_source import YamlPath
+from priomon_sim.scenario.yaml_source import Source, YamlPath
 
 # Of several lines that fit equally well, the first is shown. A comment has synonyms of the kind.
 LINES = """\
@@ -29,6 +29,8 @@ network: {latency: {kind: normal, mean: 50 ms, deviation: 10 ms}}
 network: {latency: {kind: lognormal, median: 30 ms, sigma: 0.5}}
 network: {loss: {kind: bursts, lasts: 2 s, apart: 30 s}}
 network: {loss: {kind: gilbert-elliott, to_bad: 1%, to_good: 20%}}
+network: {bandwidth: 1 Mbit/s, queue: 64 kB}
+network: {regions: {file: latencies.csv, nodes: {europe: 40%}}}
 network: {reorder: {share: 5%, extra: 50 ms}}
 network: {links: [{from: node0, to: node1, latency: 200 ms}]}
 network: {groups: [{nodes: 20%, bandwidth: 64 kbit/s}]}
@@ -61,6 +63,7 @@ faults: [{at: 10 s, kind: spike, nodes: 1, metric: cpu, value: 99, lasts: 5 s}] 
 sweep: {grid: {gossip.fanout: [1, 2, 3]}, seeds: 6}
 sweep: {grid: {network.loss: {from: 0%, to: 40%, points: 5}}}
 """.splitlines()
+TAG_KEYS = ("kind", "model")  # the keys that select one model of a tagged union
 TAG = re.compile(r"\b(?:kind|model): ([\w-]+)|# (.*)")
 
 
@@ -78,6 +81,14 @@ def find_example(path: YamlPath, written: object) -> dict[str, Any]:
 
     section = [line for line in LINES if line.startswith(f"{path[0]}:")]
     return yaml.safe_load(max(section, key=rank)) if section else {}
+
+
+def correct_kind(path: YamlPath, written: dict[str, Any]) -> dict[str, Any]:
+    """Return a section with the kind at `path` that its words suggest. Raises `LookupError`."""
+    example = Source(find_example(path, written))
+    section = example.value_at(tuple(0 if isinstance(step, int) else step for step in path[:-1]))
+    # The example's other keys are already shown, so they need not be reported as missing.
+    return {**section, **written, str(path[-1]): section[path[-1]]}
 
 
 def count_common_steps(first: YamlPath, second: YamlPath) -> int:

@@ -164,7 +164,11 @@ def _field_factory(core_class: Any) -> Callable[..., Any]:
         name: str, to_yaml: Callable[[Any], Any] = int, note: str = "", **limits: Any
     ) -> Any:
         default = to_yaml(settings[name].default)
-        description = f"{settings[name].metadata['reason']}{note} Default: {default}."
+        metadata = settings[name].metadata
+        if metadata["unit"] in ("rounds", "periods"):  # easily taken for a duration
+            note += " It counts gossip periods."
+            limits["json_schema_extra"] = {"x-unit": "gossip periods"}
+        description = f"{metadata['reason']}{note} Default: {default}."
         return Field(default, description=description, **limits)
 
     return make_field

@@ -18,9 +18,11 @@ from typing import Any
 
 import yaml
 from pydantic import ValidationError
+from pydantic_core import ErrorDetails
 
 from priomon_sim.scenario.bare_words import expand_bare_words
 from priomon_sim.scenario.examples import (
+    TAG_KEYS,
     count_common_steps,
     find_example,
     list_example_paths,
@@ -33,6 +35,7 @@ from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path, pars
 # These stand in for required settings, so that a part of a scenario can be validated.
 PLACEHOLDERS = {"nodes": 2, "duration": "1 s"}
 MAX_LINE_CHARS = 160
+EXAMPLE_MODEL = {"model": "random-walk", "deviation": 1}
 # For some keys, the words that other tools and papers use instead.
 OTHER_WORDS = {
     "after": "warmup",
@@ -86,10 +89,8 @@ def repair_key(path: YamlPath, source: Source, known: Collection[str]) -> tuple[
     `known` has the keys that are allowed beside it. A setting elsewhere counts only if the value is
     valid there.
     """
-    parent, key, value = path[:-1], str(path[-1]), source.value_at(path)
-    unit = key.rpartition("_")[2]
-    if unit in DURATION.units and isinstance(value, (int, float)):  # as in latency_ms
-        value = f"{value} {unit}"
+    parent, key = path[:-1], str(path[-1])
+    value = add_unit(key, source.value_at(path))
     sibling = find_intended_key(key, known)
     targets = _find_targets(path)
     if sibling:
@@ -121,12 +122,45 @@ def repair_value(path: YamlPath, source: Source) -> str:
     return _show_example(path, written)
 
 
+def add_unit(key: str, value: Any) -> Any:
+    """Return a value with the unit that its key names, as in `latency_ms: 20`."""
+    unit = key.rpartition("_")[2]
+    has_unit = unit in DURATION.units and isinstance(value, (int, float))
+    return f"{value} {unit}" if has_unit else value
+
+
+def reshape(path: YamlPath, value: Any) -> Any:
+    """Return a top-level section as the mapping or list that it should be, or else None."""
+    if path == ("faults",):
+        return [value] if isinstance(value, dict) else None
+    if path == ("metrics",):
+        with suppress(LookupError, TypeError):  # it is not a list of mappings with names
+            return {
+                each["name"]: {key: each[key] for key in each if key != "name"} for each in value
+            }
+    elif isinstance(value, str) and len(path) == 1:  # as in `detection: swim`
+        return next(({each[1]: value} for each in _list_settings() if each[:-1] == path), None)
+    return None
+
+
 def complete_metric(path: YamlPath, source: Source) -> str:
-    """Return a line that gives the custom metric at `path` its required keys, or ""."""
+    """Return lines that give the custom metric at `path` its required keys and its values."""
     required = {"unit": "%", "bound": 5}
-    return _write_value(path, required | source.value_at(path), None) or _write_value(
-        path, required, None
-    )
+    line = _write_value(path, required | source.value_at(path), None)
+    line = line or _write_value(path, required, None)
+    return f"{line}\n{add_models([str(path[-1])], source)}".strip()
+
+
+def add_models(metrics: Collection[str], source: Source) -> str:
+    """Return a line that adds models of custom metrics to the workload, or "" if it needs none."""
+    workload = source.data.get("workload")
+    if not isinstance(workload, dict):
+        workload = {"kind": "synthetic", "every": "1 s"}
+    missing = {name: EXAMPLE_MODEL for name in metrics if name not in workload}
+    if not missing or workload.get("kind") == "trace":
+        return ""
+    line = _write_value(("workload",), workload | missing, None)
+    return line or _format_line({"workload": {"kind": "synthetic"} | missing})
 
 
 def to_sweep_line(line: str) -> str:
@@ -211,10 +245,10 @@ def _respell(path: YamlPath, value: Any) -> Iterator[Any]:
         yield len(value)
     elif isinstance(value, list) and path[-1] in ("nodes", "peers"):
         yield [f"node{number}" for number in value]
+    elif reshaped := reshape(path, value):
+        yield reshaped
     elif isinstance(value, dict) and path == ("sweep",):
         yield {"grid": value}
-    elif isinstance(value, str) and len(path) == 1:  # as in `detection: swim`
-        yield from [{each[1]: value} for each in _list_settings() if each[:-1] == path][:1]
 
 
 def _place(path: YamlPath, value: Any, written: object) -> Iterator[dict[str, Any]]:
@@ -232,6 +266,8 @@ def _place(path: YamlPath, value: Any, written: object) -> Iterator[dict[str, An
 def _show_example(path: YamlPath, written: object) -> str:
     """Return a line with a usual value for the setting at `path`, or for its section."""
     example = find_example(path, written)
+    if example and path[-1] in TAG_KEYS:  # a kind is shown with its keys
+        return _format_line(example)
     for settings in (example, _list_defaults()):
         with suppress(LookupError, TypeError):
             alone = _nest(path, Source(settings).value_at(path))
@@ -248,10 +284,23 @@ def _nest(path: YamlPath, value: Any) -> Any:
     return value
 
 
+def find_errors(settings: dict[str, Any]) -> list[ErrorDetails]:
+    """Return the validation errors of a part of a scenario. Files need not exist."""
+    try:
+        _validate(settings)
+    except ValidationError as error:
+        return error.errors(include_url=False)
+    return []
+
+
+def _validate(settings: dict[str, Any]) -> Scenario:
+    return Scenario.model_validate(PLACEHOLDERS | settings, context={"folder": None})
+
+
 def _is_valid(settings: dict[str, Any]) -> bool:
     expand_bare_words(settings)
     try:
-        scenario = Scenario.model_validate(PLACEHOLDERS | settings, context={"folder": None})
+        scenario = _validate(settings)
     except ValidationError:
         return False
     axes = scenario.sweep.grid if scenario.sweep else {}

@@ -27,6 +27,7 @@ from priomon_sim.scenario.units import (
     sample_unit_cube,
     to_plain_value,
 )
+from priomon_sim.scenario.yaml_source import to_dotted
 
 # The top-level keys that a sweep cannot vary, with the reason.
 FIXED_KEYS = {
@@ -47,6 +48,7 @@ def _check_count(points: int) -> None:
 
 
 def _check_path(path: str) -> str:
+    path = to_dotted(path)
     keys = path.split(".")
     if not all(keys):
         raise SettingError(

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 import re
+from copy import deepcopy
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -111,7 +112,7 @@ class Source:
         Unless the text is `trusted`, its strings become `UntrustedText`. Raises `ScenarioError`.
         """
         location = Location(f"--set {name}")
-        path = tuple(name.split("."))
+        path = tuple(to_dotted(name).split("."))
         if not all(path):
             raise location.error("expected keys joined by dots, such as gossip.fanout=3")
         try:
@@ -151,11 +152,27 @@ class Source:
                 parent[steps[-1]] = value
             elif isinstance(parent, dict):
                 parent = parent.setdefault(name, {})
+                self.values.setdefault(steps, key_location)
             else:
                 parent = parent[int(name)]
         self._forget_locations(steps)
         self.keys[steps] = key_location
         self.values[steps] = location
+
+    def with_value(self, target: YamlPath, value: Any, origin: YamlPath) -> Source:
+        """Return a copy with `value` at `target`, located where the user wrote `origin`.
+
+        Raises `ScenarioError` as `put` does.
+        """
+        copy = Source(deepcopy(self.data), dict(self.keys), dict(self.values))
+        locations = self.location_of(origin, key=True), self.location_of(origin)
+        copy.put(tuple(map(str, target)), deepcopy(value), *locations)
+        expand_bare_words(copy.data)
+        for old, new in ((self.keys, copy.keys), (self.values, copy.values)):
+            for path, location in old.items():
+                if path[: len(origin)] == origin:
+                    new[target + path[len(origin) :]] = location
+        return copy
 
     def remove(self, key: str) -> None:
         """Remove a top-level key."""
@@ -173,6 +190,11 @@ def format_path(path: YamlPath) -> str:
     """Format a path for messages, such as `network.links[2].loss`."""
     parts = (f"[{step}]" if isinstance(step, int) else f".{step}" for step in path)
     return "".join(parts).removeprefix(".")
+
+
+def to_dotted(name: str) -> str:
+    """Convert a path as messages show it, such as `faults[0].at`, to `faults.0.at`."""
+    return re.sub(r"\[(\d+)\]", r".\1", name)
 
 
 def read_yaml(path: Path) -> Source:

@@ -28,7 +28,7 @@ from priomon_sim.scenario.errors import Problem, ScenarioError
 from priomon_sim.scenario.repairs import to_sweep_line
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.units import Values, to_plain_value
-from priomon_sim.scenario.yaml_source import Location, Source
+from priomon_sim.scenario.yaml_source import Location, Source, to_dotted
 from priomon_sim.sweeps.conditions import compile_condition
 from priomon_sim.sweeps.goals import available_measures, parse_goals
 from priomon_sim.user_code.sources import hash_notebook_data
@@ -92,10 +92,14 @@ class BaseScenario:
     ) -> Scenario:
         unswept = self._unswept
         source = Source(deepcopy(unswept.data), dict(unswept.keys), dict(unswept.values))
+        problems: list[Problem] = []
         for path, value in values.items():
-            source.put(tuple(path.split(".")), deepcopy(value), *locate(path, value))
+            try:
+                source.put(tuple(path.split(".")), deepcopy(value), *locate(path, value))
+            except ScenarioError as error:
+                problems += error.problems
         source.data["seed"] = seed
-        return validate_source(source, self.folder)
+        return validate_source(source, self.folder, problems)
 
     def _locate(self, path: str, value: Any) -> Locations:
         """Return the file locations of the setting `path` and of its `value` in the sweep section.
@@ -104,8 +108,9 @@ class BaseScenario:
         """
         fallback = IN_SWEEP
         for inner, location in self.source.values.items():
-            if inner[:1] == ("sweep",) and path in inner:
-                axis = inner[: inner.index(path) + 1]
+            steps = [to_dotted(str(step)) for step in inner]
+            if inner[:1] == ("sweep",) and path in steps:
+                axis = inner[: steps.index(path) + 1]
                 key_location = self.source.location_of(axis, key=True)
                 if self.source.value_at(inner) == value:
                     return key_location, location
@@ -221,7 +226,13 @@ def make_plan(
 
     `limit` is as for `load_plan`; `folder` and `problems` are as for `validate_source`.
     """
-    scenario = validate_source(source, folder, problems)
+    try:
+        scenario = validate_source(source, folder, problems)
+    except ScenarioError as error:
+        known = {(problem.line, problem.column) for problem in error.problems}
+        in_grid = _check_points(BaseScenario(source, folder), _cover_grid(source), seed=1)
+        hidden = [problem for problem in in_grid if (problem.line, problem.column) not in known]
+        raise ScenarioError([*error.problems, *hidden]) from None
     sweep = scenario.sweep or Sweep()
     paths = tuple(dict.fromkeys(sweep.paths()))
 
@@ -249,7 +260,8 @@ def make_plan(
     plan = Plan(
         BaseScenario(source, folder, sweep.time_limit), scenario, paths, points, seeds, goals
     )
-    _validate_points(plan)
+    if invalid := _check_points(plan.base, points, scenario.seed):
+        raise ScenarioError(invalid)
     return plan
 
 
@@ -345,21 +357,34 @@ def _point_key(values: Values) -> str:
     return json.dumps(values, sort_keys=True)
 
 
-def _validate_points(plan: Plan) -> None:
-    """Raise `ScenarioError` if a value in the sweep is invalid.
+def _cover_grid(source: Source) -> list[Point]:
+    """Return points that have each listed value of the grid, even if the scenario is invalid."""
+    sweep = source.data.get("sweep")
+    grid = sweep.get("grid") if isinstance(sweep, dict) else None
+    if not isinstance(grid, dict):
+        return []
+    axes = {to_dotted(path): axis for path, axis in grid.items() if axis and isinstance(axis, list)}
+    return [
+        Point(index + 1, {path: axis[index % len(axis)] for path, axis in axes.items()})
+        for index in range(max(map(len, axes.values()), default=0))
+    ]
+
+
+def _check_points(base: BaseScenario, points: Iterable[Point], seed: int) -> list[Problem]:
+    """Return the problems of the values in a sweep.
 
     To save time, a point is checked only if it has a value that no earlier point had. An invalid
     combination of valid values can therefore go unnoticed until its run fails.
     """
     problems: dict[tuple[int, int, str], Problem] = {}
     seen: set[tuple[str, str]] = set()
-    for point in plan.points:
+    for point in points:
         values = {(path, repr(value)) for path, value in point.values.items()}
         if values <= seen:
             continue
         seen |= values
         try:
-            plan.base.variant(point.values, plan.scenario.seed)
+            base.variant(point.values, seed)
         except ScenarioError as error:
             for problem in error.problems:
                 with_point = replace(
@@ -368,8 +393,7 @@ def _validate_points(plan: Plan) -> None:
                     example=to_sweep_line(problem.example),
                 )
                 problems.setdefault((problem.line, problem.column, problem.message), with_point)
-    if problems:
-        raise ScenarioError(problems.values())
+    return list(problems.values())
 
 
 def saving_sweep(scenario: Scenario) -> tuple[str, str]:

@@ -1,12 +1,15 @@
 """An error in a scenario ends with a line that works."""
 
 import json
+import re
 
 import pytest
 import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from priomon_core.errors import PriomonError
+from priomon_sim.runner.build import build_simulation
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.scenario.examples import LINES, walk_paths
@@ -18,6 +21,7 @@ def read(tmp_path_factory):
     """Return a function that loads a small scenario or sweep with one more line."""
     file = tmp_path_factory.mktemp("repairs") / "guess.yaml"
     file.with_name("recording.csv").write_text("time_s,cpu\n0,1\n1,2\n")
+    file.with_name("latencies.csv").write_text(",europe\neurope,5\n")
 
     def read(line, *overrides):
         data = {"nodes": 16, "duration": "60 s"} | yaml.safe_load(line)
@@ -67,7 +71,9 @@ def test_example_is_valid(read, line):
         ("detection: phi", "detection: {detector: phi}"),
         ("topology: watts_strogatz", "topology: {kind: watts-strogatz, degree: 4, rewire: 10%}"),
         ("metrics: {disk: {priority: high}}", "metrics: {storage: {priority: high}}"),
-        ("metrics: {fan: low}", "metrics: {fan: {unit: '%', bound: 5, priority: low}}"),
+        ("metrics: [{name: cpu, bound: 3}]", "metrics: {cpu: {bound: 3}}"),
+        ("faults: {kind: leave, at: 5, nodes: 2}", "faults: [{kind: leave, at: 5, nodes: 2}]"),
+        ("workload: idle", "workload: {kind: synthetic, cpu: {model: constant, value: 10}}"),
         ("gossip: {fanout: [1, 4]}", "sweep: {grid: {gossip.fanout: [1, 4]}}"),
         ("gossip: {fanout: [few, many]}", "gossip: {fanout: 2}"),
         ("sweep: {fanout: [1, 4]}", "sweep: {grid: {gossip.fanout: [1, 4]}}"),
@@ -79,6 +85,41 @@ def test_error_ends_with_what_the_user_meant(read, guess, line):
         read(guess)
     assert str(caught.value).splitlines()[-1] == f"    try  {line}"
     read(line)
+
+
+@pytest.mark.parametrize(
+    ("guess", "hidden"),
+    [
+        ("protocol: flooding", "gossip.strategy: expected scuttlebutt, rumor, tree"),
+        ("gossip: {anti_entropy: 10 s}", "repair: .* a whole number of gossip periods"),
+        ("failures: [{type: leave, time: soon}]", r"faults\[0\].at: found 'soon'"),
+        ("topology: {kind: watts_strogatz, k: 4}", "topology.k: unknown key"),
+        ("metrics: [{name: fan, bound: 1}]", "metrics.fan.unit: missing"),
+        ("sweep: {grid: {gossip.fanout: [1, 0]}, workers: 2}", "gossip.fanout: found 0"),
+        ("{sede: 1, sweep: {grid: {gossip.fanout: [1, 0]}}}", "gossip.fanout: found 0"),
+        ("sweep: {grid: {nodes.count: [4], gossip.fanout: [0]}}", "gossip.fanout: found 0"),
+    ],
+)
+def test_one_mistake_does_not_hide_another(read, guess, hidden):
+    with pytest.raises(ScenarioError, match=hidden):
+        read(guess)
+
+
+@pytest.mark.parametrize("workload", ["none", "synthetic"])
+@pytest.mark.parametrize("metric", ["low", "{unit: rpm, bound: 50}"])
+def test_custom_metric_can_be_simulated_after_one_error(read, metric, workload):
+    guess = f"metrics: {{fan: {metric}}}\nworkload: {workload}\n"
+    with pytest.raises(PriomonError) as caught:
+        build_simulation(read(guess))
+    lines = re.findall("try  (.*)", str(caught.value))
+    assert build_simulation(read(guess + "\n".join(lines))).plan.metrics[-1].name == "fan"
+
+
+def test_path_can_be_written_as_messages_show_it(read):
+    fault = "faults: [{at: 5, kind: crash, nodes: 1}]\n"
+    assert read(fault, ("faults[0].nodes", "3")).faults[0].nodes == "3"
+    plan = read(fault + "sweep: {grid: {'faults[0].nodes': [2, 4]}}")
+    assert [each.faults[0].nodes for each in plan.sample_variants()] == ["2", "4"]
 
 
 def test_mistake_in_an_option_ends_with_an_option(read):
