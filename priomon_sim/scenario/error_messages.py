@@ -86,8 +86,8 @@ def _list_problems(
     except (LookupError, TypeError, ScenarioError):  # there is no likely correction
         return
     for hidden in find_errors(corrected.data):
-        if (detail["type"], hidden["type"]) == ("extra_forbidden", "missing"):
-            continue  # the line above has the required keys
+        if hidden["type"] == "missing" and target != path:
+            continue  # the line for a wrong key or kind has the required keys
         if error_path(hidden, corrected.data)[: len(target)] == target:
             yield from _list_problems(hidden, corrected, schema, depth + 1)
 

@@ -87,8 +87,7 @@ def correct_kind(path: YamlPath, written: dict[str, Any]) -> dict[str, Any]:
     """Return a section with the kind at `path` that its words suggest. Raises `LookupError`."""
     example = Source(find_example(path, written))
     section = example.value_at(tuple(0 if isinstance(step, int) else step for step in path[:-1]))
-    # The example's other keys are already shown, so they need not be reported as missing.
-    return {**section, **written, str(path[-1]): section[path[-1]]}
+    return written | {str(path[-1]): section[path[-1]]}
 
 
 def count_common_steps(first: YamlPath, second: YamlPath) -> int:

@@ -12,6 +12,7 @@ import re
 import shlex
 from collections.abc import Collection, Iterator
 from contextlib import suppress
+from copy import deepcopy
 from difflib import get_close_matches
 from functools import cache
 from typing import Any
@@ -202,7 +203,8 @@ def _find_targets(path: YamlPath) -> list[YamlPath]:
     """Return the settings that an unknown key may stand for, the most likely first."""
     meanings = _find_meanings(str(path[-1]))
     if "." in str(path[-1]):
-        return [tuple(str(path[-1]).split("."))]
+        is_axis = path[:-1] == ("sweep",)
+        return [("sweep", "grid", path[-1]) if is_axis else tuple(str(path[-1]).split("."))]
     if any(count_common_steps(path, each) == len(path) for each in _list_settings()):
         return []  # the key is in the right section, but belongs to another kind
     # A key does not move into or out of a list, or out of a section within a section.
@@ -298,6 +300,7 @@ def _validate(settings: dict[str, Any]) -> Scenario:
 
 
 def _is_valid(settings: dict[str, Any]) -> bool:
+    settings = deepcopy(settings)  # it shares values with the user's settings
     expand_bare_words(settings)
     try:
         scenario = _validate(settings)

@@ -42,6 +42,10 @@ KEYWORDS = {
 # Clearer replacements for the PyYAML errors that contain these substrings.
 SYNTAX_HINTS = {
     "\\t": "found a tab; indent with spaces",
+    "or '}', but got '['": (
+        "found a bracket after a key; put a colon before a list, "
+        "and write a path such as faults[0].at as faults.0.at"
+    ),
     "mapping values": (
         "found a second colon; put a space after a key's colon (nodes: 10), "
         "and quote text that contains a colon"

@@ -77,6 +77,7 @@ def test_example_is_valid(read, line):
         ("gossip: {fanout: [1, 4]}", "sweep: {grid: {gossip.fanout: [1, 4]}}"),
         ("gossip: {fanout: [few, many]}", "gossip: {fanout: 2}"),
         ("sweep: {fanout: [1, 4]}", "sweep: {grid: {gossip.fanout: [1, 4]}}"),
+        ("sweep: {gossip.fanout: [1, 4]}", "sweep: {grid: {gossip.fanout: [1, 4]}}"),
         ("sweep: {grid: {fanout: [4]}}", "sweep: {grid: {gossip.fanout: [4]}}"),
     ],
 )
