@@ -33,6 +33,7 @@ from priomon_core.failure.swim import Awareness
 from priomon_core.state.identity import Address
 from priomon_core.state.messages import Claim, Message
 from priomon_core.strategy import Outbox
+from priomon_results.measure.names import DETECTION_TIME
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.render import save_chart
 from priomon_results.stats.quantiles import median
@@ -389,7 +390,7 @@ def _table_sizes(members: Sequence[CoreMember]) -> dict[str, int]:
 # Detectors side by side
 
 MEASURES = {  # the name in the sweep's database, and the axis label
-    "99 % hold it dead": "detected by 99% after (s)",
+    DETECTION_TIME: "detected by 99% after (s)",
     "false deaths": "false deaths",
     "bytes per node": "traffic per node (B/s)",
 }

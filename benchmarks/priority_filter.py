@@ -14,7 +14,7 @@ from typing import Any
 import priomon_sim as sim
 from benchmarks.tables import format_table
 from priomon_core.metrics import BUILT_IN
-from priomon_results.measure.catalog import PRIORITIES
+from priomon_results.measure.built_in import PRIORITIES
 from priomon_results.stats.quantiles import median
 
 SCENARIOS = Path(__file__).parent.parent / "scenarios"

@@ -27,14 +27,10 @@ from priomon_results.formatting import (
     format_number,
     with_unit,
 )
-from priomon_results.measure.catalog import (
-    Measure,
-    Summary,
-    measure_label,
-    spreads_metrics,
-    warmup_mismatch_warning,
-)
+from priomon_results.measure.catalog import spreads_metrics, warmup_mismatch_warning
+from priomon_results.measure.entry import Measure, Summary
 from priomon_results.measure.headlines import read_figures
+from priomon_results.measure.names import measure_label
 from priomon_results.measure.overload import overload_reason
 from priomon_results.plots.run import draw_comparison
 from priomon_results.run_settings import differing_paths, find_changes, flatten_settings

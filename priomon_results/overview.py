@@ -21,12 +21,9 @@ from priomon_results.formatting import (
     short_class_name,
 )
 from priomon_results.measure.bottleneck import is_congested
-from priomon_results.measure.catalog import (
-    BYTES_KEY,
-    Summary,
-    describe_warmup,
-    spreads_metrics,
-)
+from priomon_results.measure.built_in import BYTES_KEY
+from priomon_results.measure.catalog import describe_warmup, spreads_metrics
+from priomon_results.measure.entry import Summary
 from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.saving import (
     explain_missing_factors,

@@ -18,14 +18,9 @@ from priomon_results.formatting import (
     format_seconds,
 )
 from priomon_results.measure.bottleneck import is_congested
-from priomon_results.measure.catalog import (
-    MESSAGES_KEY,
-    PRIORITIES,
-    Summary,
-    custom_entries,
-    headline_parts,
-    spreads_metrics,
-)
+from priomon_results.measure.built_in import MESSAGES_KEY, PRIORITIES
+from priomon_results.measure.catalog import custom_entries, headline_parts, spreads_metrics
+from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import (
     ACCURACY,
     CONVERGENCE,

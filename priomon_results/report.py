@@ -24,18 +24,17 @@ from priomon_results.formatting import (
 )
 from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.catalog import (
-    Measure,
-    Summary,
     common_entries,
     custom_entries,
-    measure_label,
     measures_in,
     metric_measures,
     metrics_of,
     reported_entries,
     spreads_metrics,
 )
+from priomon_results.measure.entry import Measure, Summary
 from priomon_results.measure.headlines import read_figures
+from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import run_saving_findings, with_saving_runs
 from priomon_results.overview import describe_scope, introduce, list_details, list_warnings
 from priomon_results.overview import sentences as sentences

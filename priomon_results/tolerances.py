@@ -5,12 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from priomon_results.measure.built_in import PRIORITIES
 from priomon_results.measure.catalog import (
-    PRIORITIES,
-    CatalogEntry,
-    Measure,
-    Summary,
-    Tolerance,
     common_entries,
     main_custom_measures,
     measures_in,
@@ -18,6 +14,7 @@ from priomon_results.measure.catalog import (
     metrics_of,
 )
 from priomon_results.measure.delivery import MIN_UPDATES_PER_PRIORITY
+from priomon_results.measure.entry import CatalogEntry, Measure, Summary, Tolerance
 from priomon_results.measure.headlines import ACCURACY, DETECTION, REACTION, read_figures
 
 PRIORITY_LATENCY = Tolerance(0.25, min_seconds=0.1)

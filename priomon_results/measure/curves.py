@@ -11,7 +11,7 @@ from typing import Literal, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_results.measure.catalog import Summary
+from priomon_results.measure.entry import Summary
 from priomon_results.schema import Rows
 
 CURVE_TABLES = ("sample", "distribution", "custom_sample", "custom_distribution")

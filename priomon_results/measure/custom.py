@@ -20,7 +20,8 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from priomon_core.errors import SettingError
-from priomon_results.measure.catalog import HEADLINE_PARTS, built_in_identifiers, measure_identifier
+from priomon_results.measure.catalog import HEADLINE_PARTS, built_in_identifiers
+from priomon_results.measure.names import measure_identifier
 from priomon_results.stats.frequencies import Frequencies
 
 MAX_MEASURES = 100

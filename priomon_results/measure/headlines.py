@@ -17,16 +17,11 @@ from priomon_results.formatting import (
     format_percent,
     format_seconds,
 )
-from priomon_results.measure.catalog import (
-    COMPUTED_SAVING_ENTRY,
-    PRIORITIES,
-    Summary,
-    common_entries,
-    measure_label,
-    measures_in,
-    metrics_of,
-)
+from priomon_results.measure.built_in import COMPUTED_SAVING_ENTRY, PRIORITIES
+from priomon_results.measure.catalog import common_entries, measures_in, metrics_of
 from priomon_results.measure.delivery import MIN_UPDATES_PER_PRIORITY
+from priomon_results.measure.entry import Summary
+from priomon_results.measure.names import DETECTION_TIME, measure_label
 from priomon_results.stats.quantiles import median
 
 CONVERGENCE = "convergence time"
@@ -111,7 +106,7 @@ def select_headlines(names: Collection[str], metrics: Iterable[str]) -> list[Hea
         Headline(TRAFFIC, "bytes per node"),
         # A sweep can have a baseline of its own.
         Headline(SAVING, "saving" if "saving" in names else COMPUTED_SAVING_ENTRY.name),
-        Headline(DETECTION, "99 % hold it dead"),
+        Headline(DETECTION, DETECTION_TIME),
     ]
     return [headline for headline in headlines if headline.name in names]
 

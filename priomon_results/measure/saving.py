@@ -44,14 +44,9 @@ from priomon_results.formatting import (
     short_class_name,
 )
 from priomon_results.measure.bottleneck import is_congested
-from priomon_results.measure.catalog import (
-    BYTES_KEY,
-    COMMON_ENTRIES,
-    TRUE_ERROR_ENTRY,
-    Summary,
-    describe_yardstick,
-    spreads_metrics,
-)
+from priomon_results.measure.built_in import BYTES_KEY, COMMON_ENTRIES, TRUE_ERROR_ENTRY
+from priomon_results.measure.catalog import describe_yardstick, spreads_metrics
+from priomon_results.measure.entry import Summary
 from priomon_results.measure.every_update_once import (
     AGE_BYTES,
     MAX_PAYLOAD_BYTES,

@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_results.formatting import format_bytes
-from priomon_results.measure.catalog import BYTES_KEY
+from priomon_results.measure.built_in import BYTES_KEY
 from priomon_results.measure.dissemination import SHARES
 from priomon_results.plots.chart import (
     MUTED,

@@ -24,13 +24,13 @@ from statistics import fmean
 from priomon_results.compare import CompareError
 from priomon_results.formatting import Findings, Section
 from priomon_results.measure.catalog import (
-    Summary,
     custom_entries,
-    measure_label,
     measures_in,
     truth_entries,
     warmup_mismatch_warning,
 )
+from priomon_results.measure.entry import Summary
+from priomon_results.measure.names import measure_label
 from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, holm_correction, t_test_p_value
 from priomon_results.store import Store
 from priomon_results.sweep.store import Sweep, find_sweep, parse_axes

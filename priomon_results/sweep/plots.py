@@ -13,11 +13,8 @@ from collections.abc import Callable, Iterable, Sequence
 import numpy as np
 
 from priomon_results.formatting import format_count, format_number, with_unit
-from priomon_results.measure.catalog import (
-    measure_identifier,
-    measure_label,
-    resolve_measure_name,
-)
+from priomon_results.measure.catalog import resolve_measure_name
+from priomon_results.measure.names import measure_identifier, measure_label
 from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel, share_axes
 from priomon_results.plots.colours import assign_colours
 from priomon_results.stats.quantiles import interval_name

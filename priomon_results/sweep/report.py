@@ -9,7 +9,7 @@ import yaml
 
 from priomon_results.files import replace_file
 from priomon_results.formatting import NO_FINDINGS, PLACEHOLDER, Findings, Section, format_count
-from priomon_results.measure.catalog import measure_label
+from priomon_results.measure.names import measure_label
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.render import render_svg, save_chart
 from priomon_results.store import Store

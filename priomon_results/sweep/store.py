@@ -16,13 +16,15 @@ from typing import Any, Literal, NamedTuple
 import numpy as np
 
 from priomon_core.errors import PriomonError
-from priomon_results.measure.catalog import (
+from priomon_results.measure.built_in import (
     CHURN_ENTRY,
     COLD_START_ENTRIES,
     COMMON_ENTRIES,
     COMPUTED_SAVING_ENTRY,
     OPTIONAL_ENTRIES,
     PRIORITIES,
+)
+from priomon_results.measure.catalog import (
     common_entries,
     custom_entries,
     main_custom_measures,

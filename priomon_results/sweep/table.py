@@ -23,8 +23,9 @@ from priomon_results.formatting import (
     with_finished_runs,
 )
 from priomon_results.formatting import with_unit as with_unit
-from priomon_results.measure.catalog import CHURN_ENTRY, measure_label
+from priomon_results.measure.built_in import CHURN_ENTRY
 from priomon_results.measure.headlines import select_headlines
+from priomon_results.measure.names import measure_label
 from priomon_results.stats.quantiles import (
     MIN_VALUES_FOR_INTERVAL,
     Estimate,

@@ -19,7 +19,7 @@ from math import exp, inf, log
 from typing import Any, NamedTuple
 
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_number, with_unit
-from priomon_results.measure.catalog import Goal
+from priomon_results.measure.entry import Goal
 from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.sweep.store import SweepError
 from priomon_results.sweep.table import (

@@ -16,12 +16,8 @@ from rich.table import Table
 from priomon_results import overview
 from priomon_results.compare import differing_settings
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_less_or_more
-from priomon_results.measure.catalog import (
-    describe_warmup,
-    measure_label,
-    metrics_of,
-    reported_entries,
-)
+from priomon_results.measure.catalog import describe_warmup, metrics_of, reported_entries
+from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import with_saving_runs
 from priomon_results.overview_tables import error_section, metric_section, overview_rows
 from priomon_results.schema import Run

@@ -11,14 +11,10 @@ from collections.abc import Mapping, Sequence
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
-from priomon_results.measure import catalog
-from priomon_results.measure.catalog import (
-    SINGULAR_UNITS,
-    Goal,
-    Measure,
-    measure_identifier,
-    resolve_measure_name,
-)
+from priomon_results.measure import built_in, catalog
+from priomon_results.measure.catalog import resolve_measure_name
+from priomon_results.measure.entry import SINGULAR_UNITS, Goal, Measure
+from priomon_results.measure.names import measure_identifier
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.units import DURATION, NUMBER, RATE, SIZE, Quantity
 
@@ -42,20 +38,20 @@ QUANTITIES: dict[str, tuple[Quantity, int]] = {
 def available_measures(scenario: Scenario) -> dict[str, Measure]:
     """Return the measures that goals for this scenario can use, keyed by identifier."""
     metrics = scenario.enabled_metrics()
-    entries = [*catalog.COMMON_ENTRIES, *catalog.DELIVERY_ENTRIES, *catalog.ACCURACY_ENTRIES]
+    entries = [*built_in.COMMON_ENTRIES, *built_in.DELIVERY_ENTRIES, *built_in.ACCURACY_ENTRIES]
     if scenario.start == "cold":
-        entries = [*catalog.COLD_START_ENTRIES, *entries]
+        entries = [*built_in.COLD_START_ENTRIES, *entries]
     for priority in sorted({metric.priority for metric in metrics}):
         entries += catalog.priority_entries(priority.name.lower())
         entries.append(catalog.reaction_entry(priority.name.lower()))
     has_alarms = any(metric.alarm is not None for metric in metrics)
     entries += catalog.truth_entries_for({each.name: each.unit for each in metrics}, has_alarms)
     if has_alarms:
-        entries += catalog.ALARM_ENTRIES
+        entries += built_in.ALARM_ENTRIES
     if scenario.detection.detector != "none":
-        entries += catalog.DETECTION_ENTRIES
+        entries += built_in.DETECTION_ENTRIES
     if scenario.queries is not None:
-        entries += catalog.QUERY_ENTRIES
+        entries += built_in.QUERY_ENTRIES
     measures = list(catalog.measures_in(entries))
     measures += [catalog.metric_error_measure(metric.name, metric.unit) for metric in metrics]
     return {measure_identifier(measure.name): measure for measure in measures}

@@ -16,7 +16,7 @@ from random import Random
 from typing import Any, TypeVar
 
 from priomon_core.errors import SettingError
-from priomon_results.measure.catalog import Goal
+from priomon_results.measure.entry import Goal
 from priomon_results.measure.saving import DIGEST_STRATEGY, PROTOTYPE_FANOUT, PROTOTYPE_STRATEGY
 from priomon_results.workload_speed import note_different_speeds
 from priomon_sim.runner.build import require_replicas

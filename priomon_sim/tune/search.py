@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import PriomonError, SettingError
-from priomon_results.measure.catalog import Goal, Measure
+from priomon_results.measure.entry import Goal, Measure
 from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points, reset_failed_points

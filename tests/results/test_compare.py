@@ -24,13 +24,9 @@ from priomon_results.compare import (
     latest_group,
     select_groups,
 )
-from priomon_results.measure.catalog import (
-    COLD_START_ENTRIES,
-    COMMON_ENTRIES,
-    DETECTION_ENTRIES,
-    Tolerance,
-    measures_in,
-)
+from priomon_results.measure.built_in import COLD_START_ENTRIES, COMMON_ENTRIES, DETECTION_ENTRIES
+from priomon_results.measure.catalog import measures_in
+from priomon_results.measure.entry import Tolerance
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.colours import PRIORITY_COLOURS
 from priomon_results.plots.delivery import plot_priorities

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from priomon_core.metrics import CPU
-from priomon_results.measure.catalog import COMMON_ENTRIES
+from priomon_results.measure.built_in import COMMON_ENTRIES
 from priomon_results.measure.detection import DetectionTracker
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.staleness import Publications

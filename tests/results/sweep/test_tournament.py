@@ -11,7 +11,9 @@ from typing import Any
 import numpy as np
 import pytest
 
-from priomon_results.measure.catalog import COMMON_ENTRIES, DETECTION_ENTRIES, Goal, measures_in
+from priomon_results.measure.built_in import COMMON_ENTRIES, DETECTION_ENTRIES
+from priomon_results.measure.catalog import measures_in
+from priomon_results.measure.entry import Goal
 from priomon_results.store import Store
 from priomon_results.sweep.frontier import plot_frontier, plot_growth, tournament_charts
 from priomon_results.sweep.report import write_sweep_report

@@ -10,7 +10,8 @@ from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from priomon_core.errors import SettingError
-from priomon_results.measure.catalog import COLD_START_ENTRIES, COMMON_ENTRIES, measures_in
+from priomon_results.measure.built_in import COLD_START_ENTRIES, COMMON_ENTRIES
+from priomon_results.measure.catalog import measures_in
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.sweeps.goals import (
     Goal,
