@@ -189,7 +189,7 @@ class WithoutLifeguard(FailureDetection):
         self.awareness = NoAwareness()
 
     def accuse(self, key: int, now: int, rule: str) -> None:
-        """See `Means.accuse`."""
+        """See `DetectorActions.accuse`."""
         self.membership.suspect(key, now, rule)
 
     def _accusation_against(self, key: int | None) -> tuple[Claim, ...]:

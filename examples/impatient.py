@@ -6,7 +6,7 @@ Unlike SWIM, it does not ask other nodes to probe first.
         --set detection.detector=examples.impatient:Impatient
 """
 
-from priomon.plugins import NEVER, DetectionSettings, Means
+from priomon.plugins import NEVER, DetectionSettings, DetectorActions
 
 
 class Impatient:
@@ -14,8 +14,8 @@ class Impatient:
 
     probes = True  # every contacted node must answer
 
-    def __init__(self, means: Means, settings: DetectionSettings, period: int) -> None:
-        self._means = means
+    def __init__(self, actions: DetectorActions, settings: DetectionSettings, period: int) -> None:
+        self._actions = actions
         self._timeout = 2 * period
         self._due: dict[int, int] = {}  # by node key: the deadline for its answer
         self.deadline = NEVER
@@ -35,7 +35,7 @@ class Impatient:
         """
         for key in [key for key, due in self._due.items() if due <= now]:
             del self._due[key]
-            self._means.accuse(key, now, "it did not answer within two periods")
+            self._actions.accuse(key, now, "it did not answer within two periods")
 
     def stalled(self, late: int) -> None:
         """Cancel all timeouts, because this node was paused and may have missed the answers."""

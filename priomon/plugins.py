@@ -4,7 +4,7 @@ docs/reference/api.md lists them, and docs/reference/plugins.md shows how to use
 """
 
 from priomon_core.config import NEVER, SECOND, DetectionSettings, GossipSettings
-from priomon_core.failure.swim import Detector, Means
+from priomon_core.failure.swim import Detector, DetectorActions
 from priomon_core.filter import Filter
 from priomon_core.metrics import Metric, Priority
 from priomon_core.repair import Scuttlebutt
@@ -16,12 +16,15 @@ if installed_features():  # only channels need the monitor
     from priomon_monitor.alerts import ChannelError
     from priomon_monitor.alerts.delivery.channel import Message
 
+Means = DetectorActions  # its name before 0.7.0
+
 __all__ = [
     "NEVER",
     "SECOND",
     "ChannelError",
     "DetectionSettings",
     "Detector",
+    "DetectorActions",
     "Filter",
     "GossipSettings",
     "Means",

@@ -157,7 +157,8 @@ class Agent(asyncio.DatagramProtocol):
         self.before_leaving: Callable[[], None] = lambda: None
         """Called while the agent can still write to the stores for the last time."""
         self.before_sampling: Callable[[], None] = lambda: None
-        """Called when a new description would not leave the node without values."""
+        """Called just before each sample. Change the node's metrics here, because a change clears
+        its values until the next sample."""
         self.after_sampling: Callable[[Sequence[float], int], None] = lambda values, now: None
         """Called with each unfiltered sample and its time."""
         self.start_deferred = False

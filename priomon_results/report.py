@@ -8,6 +8,7 @@ from typing import Any
 
 import yaml
 
+from priomon_core.deprecation import renamed_keyword
 from priomon_results.compare import Comparison
 from priomon_results.files import replace_file
 from priomon_results.formatting import (
@@ -51,6 +52,7 @@ MAIN_PLOTS = ("reaction", "convergence", "delivery", "saving")  # shown right be
 MAX_SEED_COLUMNS = 6  # with more seeds, only the median is shown; --json has them all
 
 
+@renamed_keyword("film", "player")
 def write_report(
     store: Store,
     runs: Sequence[int],
@@ -58,13 +60,13 @@ def write_report(
     *,
     pictures: Sequence[Path],
     command: str,
-    film: Path | None = None,
+    player: Path | None = None,
     comparison: Comparison | None = None,
 ) -> None:
     """Write the HTML report for the last run in `runs` to `path`.
 
     `pictures` are the files that `draw_all` wrote for the same runs, `command` reproduces the run,
-    and `film` is the player page in the same folder. The `comparison` of a live run adds its
+    and `player` is the replay page in the same folder. The `comparison` of a live run adds its
     verdict, and its plots replace those with fewer seeds.
 
     Raises `StoreError` if a run is missing, and `OutputError` if `path` cannot be written.
@@ -110,7 +112,7 @@ def write_report(
         parameters=yaml.safe_dump(dict(run.parameters), sort_keys=False, allow_unicode=True),
         machine=run.machine,
         command=command,
-        player=film.name if film else None,
+        player=player.name if player else None,
     )
     replace_file(path, html.encode())
 

@@ -327,7 +327,7 @@ def run(
             scenario,
             store,
             progress,
-            witness=ReplayRecorder(),
+            recorder=ReplayRecorder(),
             processes=user_processes,
             keep_state=states.append if keep_state else None,
         )

@@ -8,7 +8,7 @@ limit declares the peer dead and informs all other nodes.
 from __future__ import annotations
 
 from priomon_core.config import NEVER, DetectionSettings
-from priomon_core.failure.swim import Means
+from priomon_core.failure.swim import DetectorActions
 
 MAX_TRACKED_NODES = 4096  # beyond this, the oldest failure counts are dropped
 
@@ -16,11 +16,11 @@ MAX_TRACKED_NODES = 4096  # beyond this, the oldest failure counts are dropped
 class Count:
     """A detector that declares a node dead after `failures` consecutive failed exchanges."""
 
-    __slots__ = ("_deadlines", "_failures", "_max_failures", "_means", "_timeout", "deadline")
+    __slots__ = ("_actions", "_deadlines", "_failures", "_max_failures", "_timeout", "deadline")
     probes = True
 
-    def __init__(self, means: Means, settings: DetectionSettings, period: int) -> None:
-        self._means = means
+    def __init__(self, means: DetectorActions, settings: DetectionSettings, period: int) -> None:
+        self._actions = means
         self._timeout = max(period, 2 * settings.probe_timeout)
         self._max_failures = settings.failures
         self._deadlines: dict[int, int] = {}  # by key: when its pending exchange times out
@@ -45,7 +45,7 @@ class Count:
             del self._deadlines[key]
             failures = self._failures.pop(key, 0) + 1
             if failures >= self._max_failures:
-                self._means.condemn(key, now, f"{failures} exchanges with it failed in a row")
+                self._actions.condemn(key, now, f"{failures} exchanges with it failed in a row")
                 continue
             self._failures[key] = failures
             if len(self._failures) > MAX_TRACKED_NODES:

@@ -16,7 +16,7 @@ from __future__ import annotations
 from math import erfc, sqrt
 
 from priomon_core.config import NEVER, DetectionSettings
-from priomon_core.failure.swim import Means
+from priomon_core.failure.swim import DetectorActions
 from priomon_core.state.table import LongRow, Row, long_row_of
 
 SIGMA_PER_MEAN_DEVIATION = 1.2533  # for a normal distribution: sqrt(pi / 2)
@@ -26,11 +26,11 @@ class Phi:
     """A detector that suspects a node once its heartbeat is improbably late."""
 
     __slots__ = (
+        "_actions",
         "_factor",
         "_heartbeat",
         "_keys",
         "_layout",
-        "_means",
         "_period",
         "_replica",
         "_rows",
@@ -39,8 +39,8 @@ class Phi:
     probes = False
     deadline = NEVER  # `wake` is called once a round anyway
 
-    def __init__(self, means: Means, settings: DetectionSettings, period: int) -> None:
-        self._means = means
+    def __init__(self, means: DetectorActions, settings: DetectionSettings, period: int) -> None:
+        self._actions = means
         self._replica = means.replica
         self._period = period
         self._heartbeat = settings.heartbeat
@@ -73,7 +73,7 @@ class Phi:
                 silence = (now - last[slot]) / 1e9
                 usual = mean[slot] / 1e9
                 reason = f"silent for {silence:.1f} s, usually for {usual:.1f} s: {self._rule}"
-                self._means.accuse(replica.values.keys[slot], now, reason)
+                self._actions.accuse(replica.values.keys[slot], now, reason)
         if replica.versions[own] and now - last[own] >= self._heartbeat - self._period // 2:
             seen[own] = replica.publish((), now)
             last[own] = now

@@ -555,7 +555,7 @@ class FailureDetection(Receiver):
         goodbye = self._ack.with_claims((self.membership.leave(),))
         self.outbox += [(peer, goodbye) for peer in self.random_live_peers(GOODBYE_FANOUT)]
 
-    # The `Means` interface, for the detector
+    # The `DetectorActions` interface, for the detector
 
     def ping(self, key: int) -> None:
         """Send a ping to a node, with the accusation against it if there is one."""

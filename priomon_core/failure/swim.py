@@ -39,7 +39,7 @@ INDIRECT_ROUNDS = 3  # how often helpers are asked during one probe
 SLOW_PROBE_FACTOR = 5  # on a slow link, a probe lasts this many expected response times
 
 
-class Means(Protocol):
+class DetectorActions(Protocol):
     """The actions that are available to a detector. Nodes are identified by their keys."""
 
     awareness: Awareness
@@ -69,7 +69,7 @@ class Means(Protocol):
 
 
 class Detector(Protocol):
-    """A failure detector, created as `YourClass(means, settings, period)`. All times are in ns."""
+    """A failure detector, created as `YourClass(actions, settings, period)`. Times are in ns."""
 
     probes: bool
     """Whether the partner of an exchange must reply even if it has nothing to send."""
@@ -156,7 +156,7 @@ class Swim:
 
     probes = True
 
-    def __init__(self, means: Means, settings: DetectionSettings, period: int) -> None:
+    def __init__(self, means: DetectorActions, settings: DetectionSettings, period: int) -> None:
         self.deadline = NEVER
         self.congestion: Congestion | None = None  # set by detection.py
         self._means = means

@@ -42,7 +42,12 @@ from priomon_sim.planning.plan import create_plan
 from priomon_sim.runner.build import ClusterPlan
 from priomon_sim.runner.events import fault_rows, max_suspicion_time
 from priomon_sim.runner.experiment import code_version
-from priomon_sim.runner.probes import create_observer, line_bandwidths, make_ending, narrowest_line
+from priomon_sim.runner.probes import (
+    collect_run_facts,
+    create_observer,
+    line_bandwidths,
+    narrowest_line,
+)
 from priomon_sim.runner.replay import create_recorder, replay_header
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.levels import LEVEL_NAMES
@@ -317,7 +322,9 @@ class LiveRun:
         }
         summary = summarise(
             self.observer,
-            make_ending(self._scenario, now=self.now, traffic=self.traces.traffic(), **details),
+            collect_run_facts(
+                self._scenario, now=self.now, traffic=self.traces.traffic(), **details
+            ),
         )
         endings = [ending for _, ending in self.traces.endings.values() if ending]
         hop_delays = [ending["hop_delay"] for ending in endings if "hop_delay" in ending]

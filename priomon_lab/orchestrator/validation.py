@@ -102,7 +102,7 @@ def validate(
                     store,
                     progress,
                     series=series,
-                    witness=ReplayRecorder(),
+                    recorder=ReplayRecorder(),
                     known_as=scenario,
                     for_live_run=True,
                 )

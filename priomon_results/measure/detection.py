@@ -21,6 +21,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
+from priomon_core.deprecation import renamed_keyword
 from priomon_results.stats.quantiles import percentiles
 
 Accusation = Literal["suspicion", "death"]
@@ -111,20 +112,21 @@ class DetectionTracker:
     """Tracks failure detection times and false positives in one run.
 
     An instance is one lifetime of a node, from start to stop. The argument `nodes` maps each
-    instance number to its node, and `first` lists the instances that run from the start. `lately`
-    (ns) is how long a suspicion can persist after the pause or partition that caused it. The caller
-    empties the list attribute `false_positives`, while the attribute `counts` keeps the totals by
-    kind and circumstances.
+    instance number to its node, and `first` lists the instances that run from the start. A
+    suspicion can persist for `suspicion_lifetime` (ns) after the pause or partition that caused it.
+    The caller empties the list attribute `false_positives`, while the attribute `counts` keeps the
+    totals by kind and circumstances.
     """
 
-    def __init__(self, nodes: Sequence[int], first: Sequence[int], lately: int) -> None:
+    @renamed_keyword("lately", "suspicion_lifetime")
+    def __init__(self, nodes: Sequence[int], first: Sequence[int], suspicion_lifetime: int) -> None:
         self.false_positives: list[FalsePositive] = []
         self.counts: Counter[tuple[Accusation, Circumstances]] = Counter()
         self._accused: dict[Accusation, set[int]] = {"suspicion": set(), "death": set()}
         self._nodes = nodes
         self._current: dict[int, int] = dict(enumerate(first))  # running node -> its instance
         self._running = set(first)
-        self._suspicion_lifetime = lately
+        self._suspicion_lifetime = suspicion_lifetime
         self._down_since: dict[int, int] = {}  # by node
         self._past_downtime = 0
         self.healed_at: int | None = None  # when the latest partition ended

@@ -34,7 +34,11 @@ def _class_attribute(subclass: type, name: str) -> object:
 
 @cache
 def _adds_to(subclass: type, name: str) -> bool:
-    """Return whether a method of `subclass` adds items to the list in the attribute `name`."""
+    """Return whether a method of `subclass` adds items to the list in the attribute `name`.
+
+    Nothing else tells the two uses of `self.neighbours = []` apart. Both kinds of protocol may read
+    the list before they change it, so the decision cannot wait for the first `append`.
+    """
     return any(
         first.argval == name and second.argval in ("append", "extend", "insert")
         for _, method in getmembers(subclass, isfunction)

@@ -27,6 +27,7 @@ from uuid import uuid4
 import yaml
 
 from priomon_core import IS_COMPILED, __version__
+from priomon_core.deprecation import renamed_keyword
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.formatting import YAML_NUMBER
 from priomon_results.files import replace_file
@@ -136,7 +137,7 @@ def _execute_with_progress(
     begun: Callable[[], None],
 ) -> tuple[int, Summary]:
     with display(scenario) as progress, seeded_like_a_sweep(scenario):
-        return execute(scenario, store, progress, baseline, begun=begun, witness=ReplayRecorder())
+        return execute(scenario, store, progress, baseline, begun=begun, recorder=ReplayRecorder())
 
 
 def seeded_like_a_sweep(scenario: Scenario) -> AbstractContextManager[None]:
@@ -149,6 +150,7 @@ def seeded_like_a_sweep(scenario: Scenario) -> AbstractContextManager[None]:
     return nullcontext()
 
 
+@renamed_keyword("witness", "recorder")
 @gc_disabled()
 def execute(
     scenario: Scenario,
@@ -157,7 +159,7 @@ def execute(
     baseline: Summary | None = None,
     series: Series | None = None,
     begun: Callable[[], None] = lambda: None,
-    witness: ReplayRecorder | None = None,
+    recorder: ReplayRecorder | None = None,
     known_as: Scenario | None = None,
     processes: Processes | None = None,
     keep_state: Callable[[Any], None] | None = None,
@@ -169,7 +171,7 @@ def execute(
     - `baseline`: the summary of a run to compute the bandwidth saving against.
     - `series`: values that replace the workload; see `plan_cluster`.
     - `begun`: called once the simulation is built and the store has accepted the run.
-    - `witness`: records the run, so that it can be replayed. This needs replicas.
+    - `recorder`: records the run, so that it can be replayed. This needs replicas.
     - `known_as`: the scenario under whose name and hash the run is stored.
     - `processes`: the user's SimPy processes.
     - `keep_state`: called at the end with the state of the protocol; see `Run.state`.
@@ -186,8 +188,8 @@ def execute(
     simulation: Simulation | LeanSimulation
     if scenario.level == "replica":
         simulation = build_simulation(scenario, series, processes.restarts if processes else 0)
-        if witness is not None:
-            witness.attach(simulation)
+        if recorder is not None:
+            recorder.attach(simulation)
     else:
         simulation = build_lean_simulation(scenario)
     notes = [*chain(simulation.plan.notes, *map(describe_mistakes, scenario.classes.values()))]
@@ -199,7 +201,7 @@ def execute(
 
     with store.begin(header) as writer:
         begun()
-        conclude = _start_measuring(simulation, writer, progress, witness, processes)
+        conclude = _start_measuring(simulation, writer, progress, recorder, processes)
         try:
             run_to(simulation, scenario.duration)
         except KeyboardInterrupt:
@@ -414,7 +416,7 @@ def write_outputs(
         report,
         pictures=pictures,
         command=shlex.join(command),
-        film=player,
+        player=player,
         comparison=comparison,
     )
     return report

@@ -195,7 +195,7 @@ def write_ending(simulation: Simulation, observer: Observer) -> list[tuple[float
     return positions
 
 
-def make_ending(scenario: Scenario, **counted: Any) -> RunFacts:
+def collect_run_facts(scenario: Scenario, **counted: Any) -> RunFacts:
     """Return the `RunFacts` for a run's summary: scenario settings plus the totals in `counted`."""
     return RunFacts(
         scenario=scenario.name,
@@ -263,7 +263,7 @@ def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
         for node, budget in enumerate(traffic.budgets)
         if budget and driver.now
     ]
-    facts = make_ending(
+    facts = collect_run_facts(
         simulation.scenario,
         now=driver.now,
         traffic=_total_traffic(simulation),

@@ -159,7 +159,7 @@ class _Worker:
         path = self.path_of(point.number)
         path.parent.mkdir()
         with Store(path) as store, self._watch(scenario) as progress:
-            execute(scenario, store, report, witness=ReplayRecorder())
+            execute(scenario, store, report, recorder=ReplayRecorder())
         self._shares_done[point.number] = 1
         return Outcome(point.id, "complete")
 

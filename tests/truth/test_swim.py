@@ -25,7 +25,7 @@ from numpy.typing import NDArray
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.events import Suspected
 from priomon_core.failure.detection import FailureDetection
-from priomon_core.failure.swim import Means, Probe, Swim
+from priomon_core.failure.swim import DetectorActions, Probe, Swim
 from priomon_core.metrics import Metric
 from priomon_core.repair import Scuttlebutt
 from priomon_core.state.messages import Claim, State
@@ -87,7 +87,7 @@ def members(
 class RecordingSwim(Swim):
     """A detector that records each probe in `probed`, as (time in ns, key)."""
 
-    def __init__(self, means: Means, settings: DetectionSettings, period: int) -> None:
+    def __init__(self, means: DetectorActions, settings: DetectionSettings, period: int) -> None:
         super().__init__(means, settings, period)
         self.probed: list[tuple[int, int]] = []
 

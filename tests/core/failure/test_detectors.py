@@ -20,7 +20,7 @@ HALF = SECOND // 2
 
 
 class RecordingMeans:
-    """`Means` that record the detector's actions, with four helpers that are used in turn."""
+    """`DetectorActions` that record the detector's actions, with four helpers that are used in turn."""
 
     def __init__(self) -> None:
         self.awareness = Awareness()

@@ -58,7 +58,7 @@ def test_recording_does_not_change_the_run(scenario: Make, tmp_path: Path) -> No
     with Store(tmp_path / "runs.db") as store:
         number, unrecorded = execute(chosen, store, ignore)
         assert store.recording(number) is None
-        again, recorded = execute(chosen, store, ignore, witness=ReplayRecorder())
+        again, recorded = execute(chosen, store, ignore, recorder=ReplayRecorder())
         assert store.recording(again) is not None
     changing = {"wall_seconds", "events"}  # each snapshot is an event
     assert {name: value for name, value in unrecorded.items() if name not in changing} == {
