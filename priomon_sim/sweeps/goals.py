@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
@@ -58,9 +59,12 @@ def available_measures(scenario: Scenario) -> dict[str, Measure]:
 
 
 def find_measure(text: str, known: Mapping[str, Measure]) -> Measure:
-    """Return the measure named `text`. Raises `SettingError`, which lists the valid names."""
-    try:
+    """Return the measure with this name or label. Raises `SettingError`, which lists the labels."""
+    with suppress(SettingError):
         return known[resolve_measure_name(text, known)]
+    by_label = {measure_identifier(measure.label): measure for measure in known.values()}
+    try:
+        return by_label[resolve_measure_name(text, by_label)]
     except SettingError as error:
         raise SettingError(f"{error}. {CUSTOM_MEASURE_HINT}") from None
 

@@ -153,8 +153,10 @@ def test_available_measures_depend_on_the_scenario(scenario: Callable[..., Scena
         )
     )
     assert {"false_deaths", "99_hold_it_dead", "query_success"} <= more.keys()
+    assert find_measure("detection_time", more) is find_measure("99_hold_it_dead", more)
     assert "cpu_error_p99" not in more
 
 
 def test_bytes_is_short_for_bytes_per_node() -> None:
     assert find_measure("bytes", KNOWN).name == "bytes per node"
+    assert find_measure("traffic", KNOWN).name == "bytes per node"
