@@ -213,7 +213,10 @@ class Keyring:
         )
 
     def all_decrypt(self, encrypted: str) -> bool:
-        """Return whether each cluster key in this keyring can decrypt the text on its own."""
+        """Return whether each cluster key in this keyring can decrypt the text on its own.
+
+        Only programs written for 0.2.0 call this; that release documented the class.
+        """
         return key_names_in(encrypted).issuperset(key.name for key in self.keys)
 
 

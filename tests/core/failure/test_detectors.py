@@ -19,8 +19,8 @@ TARGET = 99
 HALF = SECOND // 2
 
 
-class RecordingMeans:
-    """`DetectorActions` that record the detector's actions, with four helpers that are used in turn."""
+class RecordingActions:
+    """Records what a detector does. It has four helpers that are used in turn."""
 
     def __init__(self) -> None:
         self.awareness = Awareness()
@@ -52,109 +52,109 @@ def pass_time(detector: Detector, end: int) -> None:
         detector.wake(detector.deadline)
 
 
-def swim(**settings: int) -> tuple[Swim, RecordingMeans]:
-    means = RecordingMeans()
-    return Swim(means, DetectionSettings(**settings), SECOND), means
+def swim(**settings: int) -> tuple[Swim, RecordingActions]:
+    actions = RecordingActions()
+    return Swim(actions, DetectionSettings(**settings), SECOND), actions
 
 
 def test_swim_retries_direct_and_indirect_probes_three_times_before_suspecting() -> None:
-    detector, means = swim()
+    detector, actions = swim()
     detector.contacted(TARGET, 0)
     pass_time(detector, HALF // 2 - 1)
-    assert means.done == []
+    assert actions.done == []
     pass_time(detector, HALF - 1)
-    assert means.done == [("ping", TARGET)]
+    assert actions.done == [("ping", TARGET)]
     pass_time(detector, HALF)
-    assert means.done[1:] == [
+    assert actions.done[1:] == [
         ("ping", TARGET),
         ("ask", 4, TARGET),
         ("ask", 1, TARGET),
         ("ask", 2, TARGET),
     ]
     pass_time(detector, SECOND - 1)
-    assert len(means.done) == 13 and means.accused == []
+    assert len(actions.done) == 13 and actions.accused == []
     pass_time(detector, SECOND)
-    assert means.accused == [(TARGET, SECOND)] and detector.deadline == NEVER
+    assert actions.accused == [(TARGET, SECOND)] and detector.deadline == NEVER
 
 
 @pytest.mark.parametrize("heard_at", [1, HALF, SECOND - 1])
 def test_swim_accepts_any_message_from_the_target_as_a_probe_reply(heard_at: int) -> None:
-    detector, means = swim()
+    detector, actions = swim()
     detector.contacted(TARGET, 0)
     pass_time(detector, heard_at - 1)
     detector.heard(TARGET, heard_at)
     assert detector.deadline == NEVER
     pass_time(detector, 10 * SECOND)
-    assert means.accused == []
+    assert actions.accused == []
 
 
 @pytest.mark.parametrize(("spoke", "score"), [((), 1), ((1, 4), 1), ((1, 2, 4), 0)])
 def test_swim_worsens_local_health_when_most_indirect_probers_do_not_reply(
     spoke: tuple[int, ...], score: int
 ) -> None:
-    detector, means = swim()
+    detector, actions = swim()
     detector.contacted(TARGET, 0)
     pass_time(detector, HALF)
     for helper in spoke:
         detector.heard(helper, HALF + 1)
     pass_time(detector, SECOND)
-    assert means.awareness.score == score and {
-        helper for what, helper, *_ in means.done if what == "ask"
+    assert actions.awareness.score == score and {
+        helper for what, helper, *_ in actions.done if what == "ask"
     } == {1, 2, 3, 4}
 
 
 def test_swim_lengthens_its_timeouts_when_local_health_is_poor() -> None:
-    detector, means = swim()
-    means.awareness.worsen(3)
+    detector, actions = swim()
+    actions.awareness.worsen(3)
     detector.contacted(TARGET, 0)
     assert detector.deadline == 4 * HALF // 2
     pass_time(detector, 4 * SECOND - 1)
-    assert means.accused == []
+    assert actions.accused == []
     detector.heard(TARGET, 4 * SECOND)
-    assert means.awareness.score == 2
+    assert actions.awareness.score == 2
 
 
 def test_swim_suspects_a_silent_node_when_indirect_probes_are_disabled() -> None:
-    detector, means = swim(indirect_probes=0)
+    detector, actions = swim(indirect_probes=0)
     detector.contacted(TARGET, 0)
     pass_time(detector, SECOND)
-    assert means.accused == [(TARGET, SECOND)] and means.done == [("ping", TARGET)] * 4
+    assert actions.accused == [(TARGET, SECOND)] and actions.done == [("ping", TARGET)] * 4
 
 
 def test_swim_suspects_no_node_if_its_timer_fired_too_late_to_retry() -> None:
-    detector, means = swim()
+    detector, actions = swim()
     detector.contacted(TARGET, 0)
     detector.wake(SECOND)
-    assert means.accused == [] and means.done == []
+    assert actions.accused == [] and actions.done == []
 
 
 @pytest.mark.parametrize("kind", [Swim, Count])
 def test_process_stall_cancels_pending_probes(kind: type[Swim] | type[Count]) -> None:
-    means = RecordingMeans()
-    detector = kind(means, DetectionSettings(failures=1), SECOND)
+    actions = RecordingActions()
+    detector = kind(actions, DetectionSettings(failures=1), SECOND)
     detector.contacted(TARGET, 0)
     detector.stalled(SECOND)
     pass_time(detector, 10 * SECOND)
-    assert means.accused == means.condemned == []
+    assert actions.accused == actions.condemned == []
 
 
 def test_swim_does_not_reset_the_timeout_of_a_pending_probe() -> None:
-    detector, means = swim()
+    detector, actions = swim()
     detector.contacted(TARGET, 0)
     detector.contacted(TARGET, SECOND - 1)
     pass_time(detector, SECOND)
-    assert means.accused == [(TARGET, SECOND)]
+    assert actions.accused == [(TARGET, SECOND)]
 
 
 def test_count_detector_declares_a_node_dead_after_consecutive_failures() -> None:
-    means = RecordingMeans()
-    detector = Count(means, DetectionSettings(failures=3), SECOND)
+    actions = RecordingActions()
+    detector = Count(actions, DetectionSettings(failures=3), SECOND)
     for i in range(6):
         detector.contacted(TARGET, 10 * i * SECOND)
         if i == 2:
             detector.heard(TARGET, 10 * i * SECOND + 1)
         pass_time(detector, (10 * i + 5) * SECOND)
-    assert means.condemned == [(TARGET, 51 * SECOND)]
+    assert actions.condemned == [(TARGET, 51 * SECOND)]
 
 
 @given(st.floats(0.5, 300))
@@ -163,7 +163,7 @@ def test_z_score_matches_the_normal_distribution(phi: float) -> None:
     assert -log10(erfc(z / sqrt(2)) / 2) == pytest.approx(phi, rel=1e-6)
 
 
-def phi(**settings: object) -> tuple[Phi, RecordingMeans, Replica]:
+def phi(**settings: object) -> tuple[Phi, RecordingActions, Replica]:
     """Return a phi detector for the node in slot 1, with peers in slots 0 and 2."""
     others = sorted(
         (Identity(f"n{i}", 1, Address("10.0.0.1", 7946)) for i in range(3)), key=lambda one: one.key
@@ -171,26 +171,26 @@ def phi(**settings: object) -> tuple[Phi, RecordingMeans, Replica]:
     replica = AgentReplica(others[1], BUILT_IN)
     for other in (others[0], others[2]):
         replica.introduce(other)
-    means = RecordingMeans()
-    means.replica = replica
-    return Phi(means, DetectionSettings(**settings), SECOND), means, replica
+    actions = RecordingActions()
+    actions.replica = replica
+    return Phi(actions, DetectionSettings(**settings), SECOND), actions, replica
 
 
 def test_phi_adapts_to_the_observed_update_interval() -> None:
     """After 100 updates at one per second, a silence becomes suspicious much sooner."""
     silences = []
     for versions in (1, 100):
-        detector, means, replica = phi(heartbeat=5 * SECOND)
+        detector, actions, replica = phi(heartbeat=5 * SECOND)
         now = 0
         for version in range(1, versions + 1):
             replica.versions[0] = version
             detector.wake(now)
             now += SECOND
         last = now - SECOND
-        while not means.accused:
+        while not actions.accused:
             detector.wake(now)
             now += SECOND
-        silences.append((means.accused[0][1] - last) // SECOND)
+        silences.append((actions.accused[0][1] - last) // SECOND)
     assert silences[0] > 5 + 5 // 2 * 7
     assert 5 < silences[1] < silences[0] // 2
 
@@ -198,10 +198,10 @@ def test_phi_adapts_to_the_observed_update_interval() -> None:
 def test_phi_waits_longer_with_a_higher_threshold() -> None:
     first = []
     for threshold in (1.0, 4.0, 8.0, 16.0):
-        detector, means, replica = phi(phi_threshold=threshold)
+        detector, actions, replica = phi(phi_threshold=threshold)
         replica.versions[0] = 1
         now = 0
-        while not means.accused:
+        while not actions.accused:
             detector.wake(now)
             now += SECOND
         first.append(now)
@@ -209,19 +209,19 @@ def test_phi_waits_longer_with_a_higher_threshold() -> None:
 
 
 def test_phi_detector_ignores_nodes_that_have_published_nothing() -> None:
-    detector, means, _ = phi()
+    detector, actions, _ = phi()
     for now in range(0, 1000 * SECOND, SECOND):
         detector.wake(now)
-    assert means.accused == []
+    assert actions.accused == []
 
 
 def test_phi_detector_does_not_count_a_local_stall_as_silence_of_its_peers() -> None:
-    detector, means, replica = phi()
+    detector, actions, replica = phi()
     replica.versions[0] = replica.versions[2] = 1
     detector.wake(0)
     detector.stalled(500 * SECOND)
     detector.wake(501 * SECOND)
-    assert means.accused == []
+    assert actions.accused == []
 
 
 def test_phi_detector_publishes_a_heartbeat_when_the_node_has_been_idle() -> None:
@@ -238,7 +238,7 @@ def test_phi_detector_publishes_a_heartbeat_when_the_node_has_been_idle() -> Non
 
 
 def test_phi_detector_suspects_the_right_node_after_slots_are_renumbered() -> None:
-    detector, means, replica = phi()
+    detector, actions, replica = phi()
     assert isinstance(replica, AgentReplica)
     watched = replica.values.keys[2]
     replica.versions[2] = 1
@@ -246,10 +246,10 @@ def test_phi_detector_suspects_the_right_node_after_slots_are_renumbered() -> No
     for i in range(10, 30):
         replica.introduce(Identity(f"n{i}", 1, Address("10.0.0.1", 7946)))
     now = SECOND
-    while not means.accused:
+    while not actions.accused:
         detector.wake(now)
         now += SECOND
-    assert {key for key, _ in means.accused} == {watched}
+    assert {key for key, _ in actions.accused} == {watched}
 
 
 @pytest.mark.parametrize(

@@ -279,3 +279,9 @@ def test_malformed_key_gives_a_one_line_error_and_exit_code_1() -> None:
         shown.stderr == "Error: PRIOMON_KEYS, key 1: expected 32 bytes, found 5; "
         "`priomon keygen` creates a key\n"
     )
+
+
+def test_keyring_knows_whether_each_of_its_keys_decrypts_a_text() -> None:
+    both = Keyring((ONE, TWO))
+    assert both.all_decrypt(both.encrypt("text", "entry"))
+    assert not both.all_decrypt(Keyring((ONE,)).encrypt("text", "entry"))
