@@ -17,7 +17,7 @@ from __future__ import annotations
 import sys
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager, nullcontext
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from html import escape
 from inspect import isclass
@@ -314,12 +314,10 @@ def run(
             "and restarts as an integer of at least 0"
         )
     scenario = file if isinstance(file, Scenario) and not settings else load(file, **settings)
-    # The global generators belong to the caller, which may have seeded them for this run.
-    may_seed = "shared_state" in scenario.model_fields_set
     with (
         _open_store(folder, f"{scenario.name}.db") as store,
         run_progress(scenario, quiet) as progress,
-        seeded_like_a_sweep(scenario) if may_seed else nullcontext(),
+        seeded_like_a_sweep(scenario),
     ):
         user_processes = Processes(processes, restarts) if processes else None
         states: list[Any] = []

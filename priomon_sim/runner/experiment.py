@@ -141,11 +141,16 @@ def _execute_with_progress(
 
 
 def seeded_like_a_sweep(scenario: Scenario) -> AbstractContextManager[None]:
-    """Seed the global generators for a single run of the user's code, and restore them after it.
+    """Seed the global generators for a single run, if its scenario says `shared_state: false`.
 
-    A run in a thread leaves them alone, because other threads may be using them.
+    By default they are left alone, because the user's code may have seeded them. The same holds in
+    a thread, because other threads may be using them.
     """
-    if scenario.has_user_code and not scenario.shared_state and current_thread() is main_thread():
+    if (
+        scenario.has_user_code
+        and scenario.shared_state is False
+        and current_thread() is main_thread()
+    ):
         return seeded_globally(scenario.seed)
     return nullcontext()
 

@@ -172,11 +172,12 @@ class Scenario(Settings):
 
     The summary compares the run with it. Default: none.
     """
-    shared_state: bool = False
+    shared_state: OrAuto[bool] = yaml_default("auto")
     """Whether the runs of a sweep keep their changes to your global variables and class attributes.
 
-    Runs in the calling process then also leave your random number generators as they are. Results
-    can depend on the order of the runs. Default: false.
+    true: they do, and runs in the calling process leave your random number generators as they are,
+    so results can depend on the order of the runs; auto: they do not; false: they do not, and a
+    single run also seeds `random` and `np.random` as a sweep does. Default: auto.
     """
     plots: dict[PlotName, Plot] = yaml_default({})
     """Your own plots, by file name. Changing them does not repeat a sweep's runs. Default: none."""
@@ -187,7 +188,7 @@ class Scenario(Settings):
     A single run ignores this section. Default: none.
     """
 
-    _omit_unused = omit_if_empty("filter_parameters", "measured", "shared_state")
+    _omit_unused = omit_if_empty("filter_parameters", "measured", shared_state="auto")
     _folder: Path = PrivateAttr(default=Path())
     _origin: _Origin = PrivateAttr(default=_Origin(Source({}), {}))
 

@@ -6,11 +6,18 @@ import math
 from abc import abstractmethod
 from collections.abc import Callable, Mapping
 from itertools import accumulate
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, Self
 
 import numpy as np
 from numpy.typing import NDArray
-from pydantic import BeforeValidator, Field, ValidationInfo, field_validator, model_validator
+from pydantic import (
+    BeforeValidator,
+    Field,
+    TypeAdapter,
+    ValidationInfo,
+    field_validator,
+    model_validator,
+)
 
 from priomon_core.errors import SettingError
 from priomon_sim.scenario.fields import (
@@ -299,12 +306,23 @@ class Synthetic(Settings, extra="allow"):
     """
     __pydantic_extra__: dict[str, Model]
 
-    _omit_unused = omit_if_empty("every")
+    _omit_unused = omit_if_empty(every="sample")
 
     @model_validator(mode="before")
     @classmethod
     def _add_default_models(cls, data: Any) -> Any:
         return {**DEFAULT_MODELS, **data} if isinstance(data, dict) else data
+
+    @model_validator(mode="wrap")
+    @classmethod
+    def _accept_metric_named_every(cls, data: Any, validate: Callable[[Any], Self]) -> Self:
+        """Read a mapping under `every` as the model of a metric, as before that setting existed."""
+        if not (isinstance(data, dict) and isinstance(data.get("every"), dict)):
+            return validate(data)
+        workload = validate({key: value for key, value in data.items() if key != "every"})
+        models = TypeAdapter(dict[str, Model]).validate_python({"every": data["every"]})
+        workload.__pydantic_extra__.update(models)
+        return workload
 
     @property
     def metrics(self) -> Mapping[str, MetricModel]:

@@ -31,6 +31,7 @@ from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.scenario.measured import read_exported
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.units import DURATION
+from priomon_sim.scenario.workload import Trace
 from priomon_sim.sweeps.goals import available_measures, find_measure, parse_goals
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point, fill_missing_values
 from priomon_sim.sweeps.run import ProgressCallback, SweepPool, run_sweep, store_plan
@@ -129,7 +130,8 @@ def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
     sample_interval = scenario.sample_every or scenario.gossip.period
     probe_interval = scenario.measure.every
     pinned = {"sample_every": sample_interval}
-    if scenario.workload and (step := find_implied_step(scenario)):
+    # Synthetic models follow the sampling interval, but a trace follows the gossip period.
+    if isinstance(scenario.workload, Trace) and (step := find_implied_step(scenario)):
         pinned["workload.every"] = step
     if sample_interval % probe_interval == 0 or probe_interval % sample_interval == 0:
         pinned["measure.every"] = round(GOLDEN_RATIO * probe_interval)

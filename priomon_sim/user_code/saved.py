@@ -6,6 +6,7 @@ are compared by identity, and are saved separately; see state.py.
 
 from __future__ import annotations
 
+import os
 import pickle
 import warnings
 from collections.abc import Callable, Mapping
@@ -14,6 +15,7 @@ from copy import copy
 from io import BytesIO
 from itertools import chain
 from operator import is_not
+from pathlib import Path
 from types import CellType, FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
 
@@ -91,6 +93,16 @@ class SavedEnvironment(Saved):
         self.value.update(self.content)
 
 
+class SavedDirectory(Saved):
+    """The working directory."""
+
+    def _read(self) -> str:
+        return str(Path.cwd())
+
+    def restore(self, replacements: Replacements) -> None:
+        os.chdir(self.content)
+
+
 class SavedAttributes(Saved):
     """The attributes of a module, class, function or instance, or the variable of a closure."""
 
@@ -134,6 +146,18 @@ class SavedAttributes(Saved):
         wanted = {key: replacements.get(id(item), item) for key, item in self.content.items()}
         for key in self._differences(wanted):
             self._write(key, wanted.get(key, MISSING))
+
+
+class SavedLibrary(SavedAttributes):
+    """The attributes `keys` of a library's module or class."""
+
+    def __init__(self, library: ModuleType | type, keys: set[str]) -> None:
+        self._keys = keys
+        super().__init__(library.__name__, library)
+
+    def _read(self) -> dict[str, Any]:
+        attributes = vars(self.value)
+        return {key: attributes[key] for key in self._keys if key in attributes}
 
 
 class SavedGlobals(SavedAttributes):

@@ -2,6 +2,8 @@
 
 The state is everything that the user's classes and imported modules lead to. Of a script or a
 notebook, only the variables that the classes' code names count: the others belong to the caller.
+Of a library, only the attributes that the user's code assigns count, because a library also sets
+its own, for example when it is first used.
 Files, connections, threads and the objects that own them are never touched.
 """
 
@@ -16,7 +18,8 @@ from array import array
 from collections import Counter, deque
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
-from functools import cached_property, partial
+from dis import get_instructions
+from functools import cached_property, lru_cache, partial
 from io import IOBase
 from pathlib import Path
 from queue import Queue
@@ -44,9 +47,11 @@ from priomon_sim.user_code.saved import (
     SavedArray,
     SavedAttributes,
     SavedCache,
+    SavedDirectory,
     SavedEnvironment,
     SavedGlobals,
     SavedItems,
+    SavedLibrary,
     SavedPickle,
 )
 
@@ -89,7 +94,12 @@ class Snapshot:
         self.iterators: set[str] = set()
         self._modules = {*modules, *(SCRIPTS if "__main__" in modules else ())}
         self._files: list[IOBase] = []
-        self._restored: list[Saved] = [SavedEnvironment("os.environ", os.environ)]
+        self._restored: list[Saved] = [
+            SavedEnvironment("os.environ", os.environ),
+            SavedDirectory("the working directory", None),
+        ]
+        self._libraries: list[ModuleType | type] = []
+        self._assigned: set[str] = set()
         self._watched: list[Saved] = []
         self._generator_counts: Counter[str] = Counter()
         self._seen: dict[int, object] = dict(earlier._seen) if earlier else {}
@@ -99,6 +109,7 @@ class Snapshot:
             self._follow([root], _Route(""))
             while self._queue:
                 self._visit(*self._queue.popleft())
+        self._restored += [SavedLibrary(library, self._assigned) for library in self._libraries]
 
     def restore(self) -> Changes:
         """Undo all changes. If there were any, the next run needs a new snapshot."""
@@ -133,12 +144,16 @@ class Snapshot:
     def _visit(self, value: Any, route: _Route) -> None:
         match value:
             case ModuleType():
-                if value.__name__ in self._modules and value.__name__ not in SCRIPTS:
+                if value.__name__ not in self._modules:
+                    self._libraries.append(value)
+                elif value.__name__ not in SCRIPTS:
                     self._save(SavedAttributes(value.__name__, value))
             case type():
                 if value.__module__ in self._modules:
                     self._save(SavedAttributes(value.__qualname__, value))
                     self._follow([*value.__bases__, type(value)], route)
+                else:
+                    self._libraries.append(value)
             case FunctionType():
                 self._visit_function(value, route)
             case cached_property():
@@ -167,6 +182,7 @@ class Snapshot:
             module = Path(namespace.get("__file__") or module).stem
         self._save(SavedGlobals(module, namespace, [*find_names(function.__code__)]))
         self._save(SavedAttributes(route.name, function))
+        self._assigned |= _find_assigned_attributes(function.__code__)
         inner = [function.__defaults__, function.__kwdefaults__, *(function.__closure__ or ())]
         self._follow(inner, route)
 
@@ -209,6 +225,14 @@ def _holds_any(saved: Saved, ids: Collection[int]) -> bool:
     if isinstance(saved, SavedAttributes):
         return any(id(item) in ids for item in saved.content.values())
     return isinstance(saved, SavedItems) and any(id(item) in ids for item in saved.content)
+
+
+@lru_cache(maxsize=1024)
+def _find_assigned_attributes(code: CodeType) -> frozenset[str]:
+    """Return each `name` for which a function or its inner functions have `x.name = ...`."""
+    own = (each.argval for each in get_instructions(code) if each.opname == "STORE_ATTR")
+    inner = (each for each in code.co_consts if isinstance(each, CodeType))
+    return frozenset(own).union(*map(_find_assigned_attributes, inner))
 
 
 def find_names(code: CodeType) -> Iterator[str]:

@@ -1,5 +1,6 @@
 """Workloads: determinism, the statistics of each model, and the replay of recordings."""
 
+import json
 import math
 from pathlib import Path
 from typing import Any
@@ -286,3 +287,16 @@ def test_replay_note_reports_reuse_repetition_and_gaps(
     trace: Trace, nodes: int, steps: int, note: str
 ) -> None:
     assert replay_note(trace, nodes, steps) == note
+
+
+def test_metric_named_every_has_a_model_that_survives_saving(tmp_path: Path) -> None:
+    file = tmp_path / "every.yaml"
+    file.write_text(
+        "nodes: 2\nduration: 2 s\nmetrics: {every: {bound: 1}}\n"
+        "workload: {kind: synthetic, every: {model: constant, value: 7}}"
+    )
+    scenario = load(file)
+    assert scenario.workload.every is None
+    assert scenario.workload.metrics["every"] == model("constant", value=7.0)
+    file.write_text(json.dumps(scenario.dump()))
+    assert load(file).workload == scenario.workload

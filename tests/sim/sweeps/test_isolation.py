@@ -6,6 +6,7 @@ import random
 import shutil
 import subprocess
 import sys
+import tempfile
 from contextlib import closing
 from importlib import import_module
 from importlib.util import find_spec
@@ -14,9 +15,11 @@ from random import Random
 
 import psutil
 import pytest
+from click.testing import CliRunner
 
 import priomon_sim as sim
 from priomon_results.sweep.store import Point
+from priomon_sim.cli.main import main
 from priomon_sim.runner.pools import RunTimeoutError, WorkerDiedError
 from priomon_sim.sweeps.isolation import IsolatedRunner
 from priomon_sim.sweeps.plan import load_plan
@@ -47,6 +50,9 @@ VARIABLES = {
     "library's object": ("C = {'ids': iter(range(1, 9))}", "n = next(C['ids'])"),
     "beside a lock": ("import threading; C = [threading.Lock()]", "n = len(C); C.append(0)"),
     "environment": ("import os", "n = 1 + ('SEEN' in os.environ); os.environ['SEEN'] = ''"),
+    "library": ("import json", "n = json.n = getattr(json, 'n', 0) + 1"),
+    "library's class": ("from csv import excel", "excel.quoting += 1; n = excel.quoting"),
+    "directory": ("import os; D = os.getcwd()", "n = 1 + (os.getcwd() != D); os.chdir('..')"),
     "new global": ("", "global m; n = m = globals().get('m', 0) + 1"),
     "closure": ("f = (lambda a: lambda: a)([])", "f().append(0); n = len(f())"),
     "default": ("def f(a=[]): return a", "f().append(0); n = len(f())"),
@@ -143,6 +149,25 @@ def test_single_run_keeps_the_callers_seed_by_default(user_folder):
         random.seed(7)
         run = sim.run("study.yaml", quiet=True)
     assert run.custom_measures["answer"]["max"] == Random(7).random()
+
+
+def test_command_keeps_the_seed_of_the_users_module_by_default(user_folder):
+    user_folder.write_protocol("random.random()", "import random; random.seed(7)")
+
+    def answer(*arguments):
+        result = CliRunner().invoke(main, ["run", *arguments, "--json"], catch_exceptions=False)
+        return json.loads(result.stdout)["custom_measures"]["answer"]["max"]
+
+    with seeded_globally(0):
+        assert answer("study.yaml") == Random(7).random()
+        assert [answer("study.yaml", "--set", "shared_state=false")] == sweep()
+
+
+def test_library_keeps_what_it_sets_itself(user_folder, monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", None)
+    user_folder.write_protocol("len(tempfile.gettempdir())", "import tempfile")
+    assert not IsolatedRunner(load_plan(Path("study.yaml")).base)(POINT).notes
+    assert tempfile.tempdir
 
 
 def test_shared_state_keeps_variables_and_generators(user_folder):
