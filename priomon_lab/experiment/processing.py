@@ -13,7 +13,7 @@ MAX_DELAY_NS = 100_000_000  # a longer delay is a pause or a stall, and not proc
 
 
 class ProcessingTimes:
-    """How long after its due time each datagram was sent, and how long each took to handle (ns)."""
+    """The delays (ns) in sending datagrams that are due, and in handling those that arrive."""
 
     def __init__(self) -> None:
         self.sending: deque[int] = deque(maxlen=MAX_DATAGRAMS)

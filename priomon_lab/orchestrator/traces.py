@@ -63,7 +63,7 @@ class TraceMerger:
 
     Agents report their known versions every `follow_every` ns and their full state every
     `probe_every` ns. Membership events go to `dispatcher`, snapshots to `history`, and known
-    versions to `recorder`. `workload` is told when the agents sample.
+    versions to `recorder`. `workload` gets the times of the agents' samples.
     """
 
     def __init__(

@@ -29,7 +29,7 @@ CRASH_RUN_PERIODS = 50
 
 
 class Quality(NamedTuple):
-    """What one choice of settings achieves."""
+    """The results of one choice of settings."""
 
     metrics: dict[str, dict[str, Any]]
     """The unit, bound, priority, accuracy, mean_error and true_error_p99 of each metric."""

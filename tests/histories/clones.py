@@ -82,7 +82,7 @@ class Player:
         self._db_names = {"db", f"db@{self._db.address}"}
         self._open = set()  # the rule and node of each alert, as the channel knows them
         self._broken_since = {}  # by rule
-        self._last_told = {}  # when each rule last had an open alert
+        self._last_open = {}  # when each rule last had an open alert
         self._last_boot = 0.0
         self._set_up()
         self._configuration = self._read_configuration()
@@ -185,9 +185,9 @@ class Player:
             if alert["node"] in self._db_names:
                 self._receive(alert)
         channel.messages.clear()
-        self._last_told |= {rule: self._now for rule, _ in self._open}
+        self._last_open |= {rule: self._now for rule, _ in self._open}
         for rule, since in self._broken_since.items():
-            if self._now - max(since, self._last_told.get(rule, 0)) > DUE_SECONDS:
+            if self._now - max(since, self._last_open.get(rule, 0)) > DUE_SECONDS:
                 self._report("lost alert", rule)
 
     def _receive(self, alert):

@@ -71,7 +71,7 @@ class Alert:
 
     @property
     def resolve_condition(self) -> str | None:
-        """Where a firing alert about a threshold ends, such as "at 85%"."""
+        """The value at which a firing alert about a threshold ends, such as "at 85%"."""
         return self.resolves if self.resolves and self.state == "firing" else None
 
     @property

@@ -45,7 +45,7 @@ class Holds(NamedTuple):
     has_waited: bool = False
     """Whether the condition is known to have held for the rule's wait time."""
     resolves: str = ""
-    """Where the alert ends, such as "at 85%", if it is about a threshold."""
+    """The value at which the alert ends, such as "at 85%", if it is about a threshold."""
 
 
 class Clear(NamedTuple):

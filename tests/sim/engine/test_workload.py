@@ -292,7 +292,7 @@ def test_replay_note_reports_reuse_repetition_and_gaps(
 def test_metric_named_every_has_a_model_that_survives_saving(tmp_path: Path) -> None:
     file = tmp_path / "every.yaml"
     file.write_text(
-        "nodes: 2\nduration: 2 s\nmetrics: {every: {bound: 1}}\n"
+        "nodes: 2\nduration: 2 s\nmetrics: {every: {unit: x, bound: 1}}\n"
         "workload: {kind: synthetic, every: {model: constant, value: 7}}"
     )
     scenario = load(file)

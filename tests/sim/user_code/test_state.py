@@ -1,4 +1,4 @@
-"""What a snapshot restores, what it leaves to the caller, and what it reports."""
+"""Snapshots restore the user's variables, leave resources alone, and report changes."""
 
 import sys
 from types import ModuleType

@@ -1,6 +1,6 @@
 """Hides what macOS lacks from every process that has this folder in PYTHONPATH.
 
-PrioMon and its tests are told that they run on macOS. Libraries still see Linux, and psutil still
+PrioMon and its tests see macOS as their platform. Libraries still see Linux, and psutil still
 reads /proc, because they were built for Linux.
 """
 
