@@ -109,7 +109,7 @@ def omit_if_empty(*keys: str, **words: str) -> Any:
 
     def serialize(self: Settings, handler: SerializerFunctionWrapHandler) -> dict[str, Any]:
         values = handler(self)
-        off = {key for key in keys if not getattr(self, key)}
+        off = {key for key in values if key in keys and not getattr(self, key)}
         off |= {key for key, word in words.items() if values.get(key) in (None, word)}
         return {key: value for key, value in values.items() if key not in off}
 

@@ -316,11 +316,12 @@ class Synthetic(Settings, extra="allow"):
     @model_validator(mode="wrap")
     @classmethod
     def _accept_metric_named_every(cls, data: Any, validate: Callable[[Any], Self]) -> Self:
-        """Read a mapping under `every` as the model of a metric, as before that setting existed."""
-        if not (isinstance(data, dict) and isinstance(data.get("every"), dict)):
+        """Read a model under `every` as that of a metric, as before that setting existed."""
+        every = data.get("every") if isinstance(data, dict) else None
+        if not (isinstance(every, dict) and "model" in every):
             return validate(data)
         workload = validate({key: value for key, value in data.items() if key != "every"})
-        models = TypeAdapter(dict[str, Model]).validate_python({"every": data["every"]})
+        models = TypeAdapter(dict[str, Model]).validate_python({"every": every})
         workload.__pydantic_extra__.update(models)
         return workload
 
