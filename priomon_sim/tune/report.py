@@ -103,7 +103,7 @@ class TuningResult:
             "files": [str(file) for file in files],
         }
         headings = ["", *(axis.name for axis in self.problem.space.axes)]
-        headings += [with_unit(measure.name, measure.unit) for measure in self._measures()]
+        headings += [with_unit(measure.label, measure.unit) for measure in self._measures()]
         headings.append("seeds")
         rows = [
             self._to_row(trial) for trial in dict.fromkeys([*frontier, self.best, self.original])
@@ -247,8 +247,8 @@ class TuningResult:
             f"Tuning of {plan.scenario.name}",
             f"{len(self.trials)} trials · up to {len(plan.seeds)} seeds · PrioMon {code_version()}",
             {"": points},
-            f"{with_unit(goal.measure.name, goal.measure.unit)}, worst seed",
-            f"{with_unit(objective.name, objective.unit)}, median over the seeds",
+            f"{with_unit(goal.measure.label, goal.measure.unit)}, worst seed",
+            f"{with_unit(objective.label, objective.unit)}, median over the seeds",
         )
         frontier = self.frontier()
         for panel in chart.panels:

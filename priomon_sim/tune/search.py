@@ -234,7 +234,7 @@ def search(
     if not math.isfinite(trials[0].cost):
         reason = trials[0].error or "no run failed, but the measured event never occurred"
         raise TuneError(
-            f"none of the {len(trials)} trials produced a value for {problem.objective.name}; "
+            f"none of the {len(trials)} trials produced a value for {problem.objective.label}; "
             f"{reason}"
         )
     return trials, runs

@@ -60,7 +60,7 @@ def test_tune_writes_a_database_a_plot_and_settings_files(
     assert (
         "small: best trade-offs" in result.stdout
         and "chosen" in result.stdout
-        and "bytes per node" in result.stdout
+        and "traffic" in result.stdout
     )
     assert len(re.findall(r"^\W*chosen\s", result.stdout, re.MULTILINE)) == 1  # in the table
     assert "chosen: strategy=" in result.stdout and "4 trials" in result.stdout

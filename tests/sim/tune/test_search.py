@@ -224,7 +224,7 @@ def test_failed_trial_loses_and_is_retried_in_the_next_search(
 def test_search_reports_the_cause_if_all_trials_fail(problem: TuningProblem, store: Store) -> None:
     with pytest.raises(
         TuneError,
-        match="none of the 9 trials produced a value for bytes per node; the script says so",
+        match="none of the 9 trials produced a value for traffic; the script says so",
     ):
         search(problem, store, ScriptedPool(lambda period, seed: (None, 0.0)))
 
