@@ -21,11 +21,19 @@ except ModuleNotFoundError as error:
         "Run `make test`, or `pip install --editable '.[test]'`."
     ) from None
 
-pytest_plugins = ["pytester", "tests.support.quick", "tests.support.skips"]
+pytest_plugins = [
+    "pytester",
+    "tests.support.bytecode",
+    "tests.support.quick",
+    "tests.support.skips",
+]
 
 # No agent that inherits this environment inspects the test machine. A test of the health collectors
 # uses `FakeHost` or `start_inspecting_agent`, which inspect a directory instead.
 os.environ.update(NO_INSPECTION)
+
+# Otherwise, each process that imports numpy starts a busy thread for every core.
+os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 
 # No deadline, so that slow machines pass. No randomness, so that results are reproducible.
 settings.register_profile("priomon", deadline=None, derandomize=True)
@@ -38,13 +46,14 @@ gc.disable()
 def pytest_collection_finish() -> None:
     gc.freeze()
     gc.enable()
+    gc.unfreeze = lambda: None  # an agent that runs in this process calls it when it stops
 
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_auto_num_workers() -> int:
     from priomon_sim.runner.host import usable_cores
 
-    return usable_cores()
+    return int(os.environ.get("PYTEST_XDIST_AUTO_NUM_WORKERS") or usable_cores())
 
 
 # `make test &` and nohup start us with signals ignored, and the programs that tests start would

@@ -23,9 +23,9 @@ HEADER = (
     "# CPU seconds per case; see support/quick.py. To renew: pytest -n logical --record-times\n"
 )
 STATISTICAL_TESTS = "tests/truth/"
-SECONDS_PER_TEST = 0.3  # a test keeps the cases that fit, and at least one
-MAX_CASE_SECONDS = 1.0  # unless that one takes longer than this
-QUICK_EXAMPLES = 20
+SECONDS_PER_TEST = 0.2  # a test keeps the cases that fit, and at least one
+MAX_CASE_SECONDS = 0.5  # unless that one takes longer than this
+QUICK_EXAMPLES = 10
 OTHER_TARGET = re.compile(
     r"(?m)^pytestmark = .*mark\.(verify|journeys|answers|browser|containers|packages)\b"
 )
@@ -37,9 +37,6 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
-    if config.getoption("quick"):
-        settings.register_profile("quick", settings(), max_examples=QUICK_EXAMPLES)
-        settings.load_profile("quick")
     if config.getoption("record_times"):
         config.pluginmanager.register(Recorder())
 
@@ -61,12 +58,21 @@ def pytest_collection_modifyitems(config, items):
         cases[name] += not item.get_closest_marker("verify")
         if is_hypothesis_test(item.obj):
             item.add_marker("thorough")
+            if config.getoption("quick"):
+                limit_examples(item.function)
         elif name.startswith(STATISTICAL_TESTS) or not fits(cases[name], times.get(name, 0)):
             item.add_marker("thorough")
             left_out.add(item)
     if config.getoption("quick"):
         config.hook.pytest_deselected(items=list(left_out))
         items[:] = [item for item in items if item not in left_out]
+
+
+def limit_examples(test):
+    """Lower a property test's number of examples. A profile would not override its `@settings`."""
+    own = test._hypothesis_internal_use_settings
+    if own.max_examples > QUICK_EXAMPLES:
+        test._hypothesis_internal_use_settings = settings(own, max_examples=QUICK_EXAMPLES)
 
 
 def fits(cases, seconds_per_case):
