@@ -20,7 +20,9 @@ from priomon_lab.orchestrator.validation import RANGE_SEEDS, execute_live
 from priomon_results.compare import compare_groups
 from priomon_results.measure.overload import is_overloaded
 from priomon_results.schema import Run
+from priomon_results.stats.quantiles import quartiles
 from priomon_results.store import Store
+from priomon_results.tolerances import compared_measures
 from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
 
@@ -29,7 +31,7 @@ MODELS = {
     "the same scenario": {},
     "twice the latency": {"network.latency.low": "10 ms", "network.latency.high": "100 ms"},
     "no filter": {"filter": "none"},
-    "twice the detection time": {"detection.suspicion": "12"},
+    "twice the detection time": {"detection.suspicion": "10"},
 }
 
 
@@ -47,6 +49,16 @@ def run_live(store: Store) -> Run:
         return store.run(execute_live(scenario, agents, store, lambda now: None, Event())[0])
 
 
+def describe_medians(runs: list[Run]) -> str:
+    """Return the medians of the measures that the wrong models are meant to change."""
+    summaries = [run.summary for run in runs]
+    return ", ".join(
+        f"{each.label} {quartiles([*map(each.read, summaries)]).median:.4g} {each.unit}"
+        for each in compared_measures(summaries)
+        if each.label in ("critical latency p50", "traffic", "detection time")
+    )
+
+
 @click.command(help=__doc__)
 @click.option("--runs", default=10, show_default=True, help="Number of live runs.")
 def main(runs: int) -> None:
@@ -55,6 +67,7 @@ def main(runs: int) -> None:
         live = [run_live(store) for _ in range(runs)]
         overloaded = sum(is_overloaded(run.summary["timers"]) for run in live)
         click.echo(f"the host was overloaded in {overloaded} of {runs} runs")
+        click.echo(f"  {describe_medians(live)}")
         for name, settings in MODELS.items():
             model = simulate(settings, store)
             verdicts = [compare_groups(model, [run], strict=True) for run in live]
@@ -63,6 +76,7 @@ def main(runs: int) -> None:
             ]
             causes = Counter(label for labels in outside for label in labels)
             click.echo(f"{name}: {outside.count([])} of {runs} pass; outside: {dict(causes)}")
+            click.echo(f"  {describe_medians(model)}")
 
 
 if __name__ == "__main__":
