@@ -96,7 +96,9 @@ def true_values(
         trace, start = draw_window(trace, scenario.seed, steps)
     else:
         reading.append(coverage_note(trace, scenario.nodes, steps))
-    notes = [replay_note(trace, scenario.nodes, steps, start), "; ".join(filter(None, reading))]
+    notes = [replay_note(trace, scenario.nodes, steps, start)]
+    if any(reading):
+        notes.append("; ".join(filter(None, reading)))
     return replay_series(trace, scenario.nodes, scenario.seed, steps), step, notes
 
 

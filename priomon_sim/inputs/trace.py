@@ -32,6 +32,7 @@ from priomon_sim.inputs.csv_table import ZONE_NAME, CsvFile, CsvTable, column_ke
 from priomon_sim.inputs.csv_table import TraceError as TraceError
 from priomon_sim.inputs.trace_columns import (
     EXPORT_COLUMNS,
+    RECORDED_COLUMNS,
     Column,
     Columns,
     ExportColumns,
@@ -289,7 +290,9 @@ def _describe_columns(
         low, high = (format_number(each.reduce(values)) for each in (np.fmin, np.fmax))
         suffix = unit if unit in ("", "%") else f" {unit}"
         parts.append(f"{metric} = {sources[metric]} ({low} to {high}{suffix})")
-    yield "columns: " + ", ".join(parts)
+    # PrioMon's own recordings leave nothing to guess, and so nothing for the user to check.
+    if any(str(sources[metric]) != RECORDED_COLUMNS.get(metric) for metric in units):
+        yield "columns: " + ", ".join(parts)
     if names := [name for name in dict.fromkeys(unused) if name]:
         yield f"unused columns: {list_names(names)}"
 

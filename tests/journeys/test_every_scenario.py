@@ -113,6 +113,12 @@ def test_scenario_runs_or_is_refused_with_advice(clone, command, scenario):
         read_report(output)
 
 
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_summary_fits_a_small_terminal(clone, scenario):
+    lines = CliRunner().invoke(main, f"sim run scenarios/{scenario}").stdout.splitlines()
+    assert len(lines) <= 24 and max(map(len, lines)) <= 80
+
+
 def test_shipped_scenario_is_found_from_any_folder_and_names_its_download(empty_folder, command):
     exit_code, output = invoke(command, "scenarios/traces/nezha.yaml", ["node000", "node001"])
     assert exit_code != 0
