@@ -3,7 +3,7 @@
 Each live run is judged against simulations of that scenario, which should pass, and against
 simulations of three wrong models, which should not. Run it on an idle machine:
 
-    python benchmarks/live_verdict.py --runs 10
+    python -m benchmarks.live_verdict --runs 10
 """
 
 from __future__ import annotations
@@ -15,9 +15,11 @@ from threading import Event
 
 import click
 
+from benchmarks.tables import format_table
 from priomon_lab.orchestrator.fleet import start_agents
 from priomon_lab.orchestrator.validation import RANGE_SEEDS, execute_live
 from priomon_results.compare import compare_groups
+from priomon_results.formatting import format_number
 from priomon_results.measure.overload import is_overloaded
 from priomon_results.schema import Run
 from priomon_results.stats.quantiles import quartiles
@@ -27,6 +29,7 @@ from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
 
 SCENARIO = Path(__file__).parents[1] / "scenarios/live-alarms.yaml"
+CHANGED_MEASURES = ("critical latency p50", "traffic", "detection time")
 MODELS = {
     "the same scenario": {},
     "twice the latency": {"network.latency.low": "10 ms", "network.latency.high": "100 ms"},
@@ -49,34 +52,41 @@ def run_live(store: Store) -> Run:
         return store.run(execute_live(scenario, agents, store, lambda now: None, Event())[0])
 
 
-def describe_medians(runs: list[Run]) -> str:
+def format_medians(runs: list[Run]) -> list[str]:
     """Return the medians of the measures that the wrong models are meant to change."""
     summaries = [run.summary for run in runs]
-    return ", ".join(
-        f"{each.label} {quartiles([*map(each.read, summaries)]).median:.4g} {each.unit}"
-        for each in compared_measures(summaries)
-        if each.label in ("critical latency p50", "traffic", "detection time")
-    )
+    measures = {each.label: each for each in compared_measures(summaries)}
+    return [
+        f"{format_number(quartiles([*map(each.read, summaries)]).median)} {each.unit}"
+        for each in (measures[label] for label in CHANGED_MEASURES)
+    ]
+
+
+def judge(live: list[Run], model: list[Run]) -> list[str]:
+    """Return how many live runs pass against a model, and the measures that were outside."""
+    verdicts = [compare_groups(model, [run], strict=True) for run in live]
+    outside = [[row.measure.label for row in rows if row.inside is False] for rows in verdicts]
+    causes = Counter(label for labels in outside for label in labels).most_common()
+    return [
+        f"{outside.count([])} of {len(live)}",
+        ", ".join(f"{label} ({count})" for label, count in causes),
+    ]
 
 
 @click.command(help=__doc__)
 @click.option("--runs", default=10, show_default=True, help="Number of live runs.")
 def main(runs: int) -> None:
-    """Print the number of passes, and the measures that failed, for each model."""
+    """Print a table with a row for the live runs, and one for each model."""
     with TemporaryDirectory() as folder, Store(Path(folder, "runs.db")) as store:
-        live = [run_live(store) for _ in range(runs)]
-        overloaded = sum(is_overloaded(run.summary["timers"]) for run in live)
-        click.echo(f"the host was overloaded in {overloaded} of {runs} runs")
-        click.echo(f"  {describe_medians(live)}")
+        live = [run_live(store) for _ in range(runs)]  # the store keeps only the last repetition
+        rows = [["live", *format_medians(live), "", ""]]
         for name, settings in MODELS.items():
             model = simulate(settings, store)
-            verdicts = [compare_groups(model, [run], strict=True) for run in live]
-            outside = [
-                [row.measure.label for row in rows if row.inside is False] for rows in verdicts
-            ]
-            causes = Counter(label for labels in outside for label in labels)
-            click.echo(f"{name}: {outside.count([])} of {runs} pass; outside: {dict(causes)}")
-            click.echo(f"  {describe_medians(model)}")
+            rows.append([f"simulated, {name}", *format_medians(model), *judge(live, model)])
+    headings = ["Runs", *map(str.capitalize, CHANGED_MEASURES), "Live runs that pass", "Outside"]
+    click.echo(format_table(headings, rows))
+    overloaded = sum(is_overloaded(run.summary["timers"]) for run in live)
+    click.echo(f"\nThe host was overloaded in {overloaded} of {runs} live runs.")
 
 
 if __name__ == "__main__":

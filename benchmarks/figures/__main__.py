@@ -81,7 +81,11 @@ GROUPS: dict[str, dict[str, Part]] = {
         "slow-peers": table_from("slow_peers"),
         "experiment": guides.experiment,
     },
-    "live": {"live-alarms": live.alarms, "sockets": live.sockets},
+    "live": {
+        "live-alarms": live.alarms,
+        "live-verdict": table_from("live_verdict"),
+        "sockets": live.sockets,
+    },
     "kernel": {
         "live-priorities": live.priorities,
         "live-sites": live.sites,
