@@ -40,10 +40,12 @@ def format_bit_rate(value: float) -> str:
     return format_bytes(value).replace("B", "bit/s")
 
 
-def format_estimate(median: float | None, interval: tuple[float, float]) -> str:
+def format_estimate(
+    median: float | None, interval: tuple[float, float], missing: str = "never"
+) -> str:
     """Format a median and its interval, such as "12 [10 14]". Omit a zero-width interval."""
     middle, low, high = (
-        "never" if value is None or math.isinf(value) else format_number(value)
+        missing if value is None or math.isinf(value) else format_number(value)
         for value in (median, *interval)
     )
     return middle if low == high else f"{middle} [{low} {high}]"

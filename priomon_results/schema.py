@@ -282,20 +282,22 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
                     (8, 'detection time', 's', 1, '$.detection.seconds.t99.p50')),
             of_metric (measure, unit, factor, path) AS (
                 VALUES ('reaction time', 's', 1, '$.reaction_seconds.p50'), ('accuracy', '%', 100, '$.accuracy')),
-            figure (run, position, measure, priority, value, unit) AS (
-                SELECT id, position, measure, NULL, factor * json_extract(summary, path), unit
+            figure (run, position, measure, priority, value, unit, missed_percent) AS (
+                SELECT id, position, measure, NULL, factor * json_extract(summary, path), unit,
+                    CASE measure WHEN 'alarm reaction time' THEN 100.0 * json_extract(summary, '$.truth.alarms.missed') / json_extract(summary, '$.truth.alarms.count') END
                 FROM run, of_run WHERE json_type(summary, path) IS NOT NULL
                     AND NOT (measure = 'convergence time' AND json_extract(summary, '$.start') IS 'known')
                 UNION ALL
                 SELECT run.id, 3, m.key || ': ' || measure, json_extract(m.value, '$.priority'),
-                    factor * json_extract(m.value, of_metric.path), unit
+                    factor * json_extract(m.value, of_metric.path), unit,
+                    CASE measure WHEN 'reaction time' THEN 100.0 * json_extract(m.value, '$.missed') / json_extract(m.value, '$.changes') END
                 FROM run, json_each(summary, '$.truth.metrics') AS m, of_metric
                 UNION ALL
                 SELECT id, 7, 'bandwidth saving', NULL,
-                    1.0 * json_extract(summary, '$.prototype_bytes_per_node_per_second') / json_extract(summary, '$.bytes_per_node_per_second'), 'times'
+                    1.0 * json_extract(summary, '$.prototype_bytes_per_node_per_second') / json_extract(summary, '$.bytes_per_node_per_second'), 'times', NULL
                 FROM run WHERE json_extract(summary, '$.prototype_bytes_per_node_per_second')
                     AND json_extract(summary, '$.bottleneck.saturated') IS NOT 1)
-            SELECT figure.run, measure, priority, value, unit FROM figure JOIN run ON id = figure.run
+            SELECT figure.run, measure, priority, value, unit, missed_percent FROM figure JOIN run ON id = figure.run
             WHERE measure = 'traffic' OR json_extract(summary, '$.spreads_metrics') IS NOT 0
             ORDER BY figure.run, position, measure""",
         """CREATE VIEW changed_settings AS
@@ -346,7 +348,10 @@ TABLES = {
 """Maps each table that holds a run's data to a description of what one row represents."""
 
 VIEWS = {
-    "headlines": "a run and headline measure: its value, as the summary shows it",
+    "headlines": (
+        "a run and headline measure: its value, as the summary shows it, and for a reaction time "
+        "the share of the changes that it leaves out because they were missed"
+    ),
     "changed_settings": "a run and setting, for the settings that differ between the runs",
     "runs": "a run: its scenario, seed and main results",
     "node_timeline": (

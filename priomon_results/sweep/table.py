@@ -23,8 +23,8 @@ from priomon_results.formatting import (
     with_finished_runs,
 )
 from priomon_results.formatting import with_unit as with_unit
-from priomon_results.measure.built_in import CHURN_ENTRY
-from priomon_results.measure.headlines import select_headlines
+from priomon_results.measure.built_in import CHURN_ENTRY, QUANTILE_PARTS
+from priomon_results.measure.headlines import REACTION, select_headlines
 from priomon_results.measure.names import measure_label
 from priomon_results.stats.quantiles import (
     MIN_VALUES_FOR_INTERVAL,
@@ -56,6 +56,7 @@ class SweepRow:
 
     These statistics cover `seeds` runs. Of the point's `runs`, which include the failed ones,
     `finished` have a value. `is_congested` says whether a line was saturated in any of them.
+    `lacks_changes` says that the runs without a reaction time had no change to react to.
     """
 
     point: int
@@ -71,9 +72,13 @@ class SweepRow:
     finished: int = 0
     runs: int = 0
     is_congested: bool = False
+    lacks_changes: bool = False
 
     def __str__(self) -> str:
-        estimate = format_estimate(self.median, self.interval)
+        if self.lacks_changes and not self.finished:
+            return "no changes"
+        missing = PLACEHOLDER if self.lacks_changes else "never"
+        estimate = format_estimate(self.median, self.interval, missing)
         return with_finished_runs(estimate, self.finished, self.runs)
 
 
@@ -176,6 +181,7 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
         "SELECT number, measure, value FROM point_measure WHERE sweep = ?", sweep.id
     ):
         values[point, measure].append(value)
+    unchanged = _count_unchanged(store, sweep.id)
     attempts = {
         point: (runs, bool(is_congested))
         for point, runs, is_congested in store.each(
@@ -207,9 +213,25 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
             finished=seeds - values[point, measure].count(None),
             runs=runs,
             is_congested=is_congested,
+            lacks_changes=unchanged.get((point, measure)) == values[point, measure].count(None),
         )
         rows.append(row)
     return SweepTable(sweep, rows, custom_measure_names(store, sweep.id))
+
+
+def _count_unchanged(store: Store, sweep: int) -> dict[tuple[int, str], int]:
+    """Count the runs that had no change to react to, by point and name of a reaction time."""
+    counts = store.each(
+        "SELECT number, metric.key, count(*)"
+        " FROM point, json_each(summary, '$.truth.metrics') AS metric"
+        " WHERE sweep = ? AND json_extract(metric.value, '$.changes') = 0 GROUP BY 1, 2",
+        sweep,
+    )
+    return {
+        (point, f"{metric}: {REACTION} {part}"): runs
+        for point, metric, runs in counts
+        for part in QUANTILE_PARTS
+    }
 
 
 def read_runs(store: Store, number: int | None = None) -> dict[str, list[Any]]:

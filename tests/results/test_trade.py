@@ -47,6 +47,11 @@ def test_sql_view_has_the_same_headlines(result):
     figures = read_figures([result.summary])
     expected = {headline.label: figure.median for headline, figure in figures.items()}
     assert dict(zip(table["measure"], table["value"], strict=True)) == pytest.approx(expected)
+    missed = dict(zip(table["measure"], table["missed_percent"], strict=True))
+    assert missed["storage: reaction time"] > 50
+    for headline, figure in figures.items():
+        if headline.kind == "reaction time":
+            assert missed[headline.label] == pytest.approx(100 * figure.missed)
 
 
 @pytest.mark.parametrize(

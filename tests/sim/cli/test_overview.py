@@ -150,6 +150,14 @@ def test_delivery_rate_depends_on_the_deadline(tmp_path):
     assert [summary["delivery"]["rate"] for summary in summaries] == [0, 1]
 
 
+@pytest.mark.usefixtures("empty_pictures")
+def test_sweep_does_not_say_never_for_a_metric_without_changes(tmp_path):
+    models = "[{model: constant, value: 5}, {model: random-walk, deviation: 9}]"
+    scenario = f"{SMALL}sweep: {{seeds: 1, grid: {{workload.cpu: {models}}}}}"
+    screen = run(tmp_path, scenario, "--on", "serial", command="sweep")
+    assert re.search(r"cpu: reaction time \(s\)\W+no changes\W+\d", screen)
+
+
 def test_sweep_output_shows_percentages_and_reaction_times(tmp_path):
     # The plot omits a measure that does not vary, and loss alone does not delay critical updates.
     grid = "network.loss: [20%], network.latency: [30 ms, 60 ms], metrics.cpu.priority: [critical]"
@@ -160,10 +168,18 @@ def test_sweep_output_shows_percentages_and_reaction_times(tmp_path):
 
 
 @pytest.mark.verify
-def test_summary_with_all_headlines_fits_a_small_terminal(tmp_path, monkeypatch):
+@pytest.mark.usefixtures("empty_pictures")
+@pytest.mark.parametrize(
+    ("arguments", "text"),
+    [
+        ("live-alarms.yaml", "Detection time"),
+        ("loss20.yaml --set nodes=40 --set measure.spread_origins=32", "the values of 32 nodes"),
+    ],
+)
+def test_long_summary_fits_a_small_terminal(tmp_path, monkeypatch, arguments, text):
     monkeypatch.chdir(tmp_path)
-    screen = CliRunner().invoke(main, "scenarios/live-alarms.yaml").stdout
-    assert "Detection time" in screen and "alarms " in screen
+    screen = CliRunner().invoke(main, f"scenarios/{arguments}").stdout
+    assert text in " ".join(screen.split()) and "alarms " in screen
     lines = screen.splitlines()
     assert len(lines) <= 24 and max(map(len, lines)) <= 80
 
