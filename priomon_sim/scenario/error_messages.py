@@ -20,10 +20,10 @@ from priomon_sim.scenario.errors import (
 from priomon_sim.scenario.examples import TAG_KEYS, correct_kind
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS
 from priomon_sim.scenario.repairs import (
-    add_unit,
     complete_metric,
     find_errors,
     find_intended_key,
+    read_with_key,
     repair_key,
     repair_value,
     reshape,
@@ -95,17 +95,19 @@ def _list_problems(
 def _correct(
     detail: ErrorDetails, path: YamlPath, source: Source, schema: Schema
 ) -> tuple[YamlPath, Source]:
-    """Return the setting that the user probably meant, and a copy of `source` that has it."""
+    """Return the setting that the user probably meant, and a copy of `source` that has it.
+
+    Raises `LookupError` if there is no likely one.
+    """
     if detail["type"].startswith("union_tag"):
         section = path[:-1]
         value = correct_kind(path, source.value_at(section))
         return section, source.with_value(section, value, section)
-    value = source.value_at(path)
     if detail["type"] == "extra_forbidden":
         target, _ = repair_key(path, source, _properties_at(schema, source.data, path[:-1]))
         if target:
-            return target, source.with_value(target, add_unit(str(path[-1]), value), path)
-    elif reshaped := reshape(path, value):
+            return target, source.with_value(target, read_with_key(path, source), path)
+    elif reshaped := reshape(path, source.value_at(path)):
         return path, source.with_value(path, reshaped, path)
     raise LookupError(path)
 

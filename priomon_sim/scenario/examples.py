@@ -55,8 +55,8 @@ faults: [{at: 10 s, kind: leave, nodes: 1}]
 faults: [{at: 10 s, kind: restart, nodes: 1}]
 faults: [{at: 10 s, kind: pause, nodes: 1, lasts: 5 s}]
 faults: [{at: 10 s, kind: starve, nodes: 1, blocked: 2 s, running: 100 ms}]
-faults: [{at: 10 s, kind: partition, nodes: 50%, lasts: 20 s}]  # disconnect heal split
-faults: [{at: 10 s, kind: degrade, nodes: all, lasts: 20 s, conditions: {loss: 30%}}]
+faults: [{at: 10 s, kind: partition, nodes: 50%, lasts: 20 s}]  # disconnect heal split link
+faults: [{at: 10 s, kind: degrade, nodes: all, lasts: 20 s, conditions: {loss: 30%}}]  # slow
 faults: [{at: 10 s, kind: churn, per_minute: 2}]
 faults: [{at: 10 s, kind: skew, nodes: 1, rate: 1.1}]
 faults: [{at: 10 s, kind: spike, nodes: 1, metric: cpu, value: 99, lasts: 5 s}]  # alarm
@@ -87,7 +87,12 @@ def correct_kind(path: YamlPath, written: dict[str, Any]) -> dict[str, Any]:
     """Return a section with the kind at `path` that its words suggest. Raises `LookupError`."""
     example = Source(find_example(path, written))
     section = example.value_at(tuple(0 if isinstance(step, int) else step for step in path[:-1]))
-    return written | {str(path[-1]): section[path[-1]]}
+    kind = section[path[-1]]
+    names = [TAG.findall(line) for line in LINES if f"{path[-1]}: {kind}" in line]
+    # The keys of an unrelated kind would mislead.
+    if not _split_words(written) & _split_words(names):
+        raise LookupError(path)
+    return written | {str(path[-1]): kind}
 
 
 def count_common_steps(first: YamlPath, second: YamlPath) -> int:

@@ -29,6 +29,7 @@ from priomon_sim.scenario.examples import (
     list_example_paths,
     walk_paths,
 )
+from priomon_sim.scenario.gossip import BUILT_IN_METRICS
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path, parse_scalar
@@ -81,6 +82,7 @@ def find_intended_key(key: str, known: Collection[str]) -> str | None:
     matches = get_close_matches(key, alike, cutoff=0.7) or [
         name for name in _find_meanings(key) if name in known
     ]
+    matches += [name for name in known if name.endswith(f"_{key}")]
     return matches[0] if matches else None
 
 
@@ -91,7 +93,7 @@ def repair_key(path: YamlPath, source: Source, known: Collection[str]) -> tuple[
     valid there.
     """
     parent, key = path[:-1], str(path[-1])
-    value = add_unit(key, source.value_at(path))
+    value = read_with_key(path, source)
     sibling = find_intended_key(key, known)
     targets = _find_targets(path)
     if sibling:
@@ -123,8 +125,11 @@ def repair_value(path: YamlPath, source: Source) -> str:
     return _show_example(path, written)
 
 
-def add_unit(key: str, value: Any) -> Any:
-    """Return a value with the unit that its key names, as in `latency_ms: 20`."""
+def read_with_key(path: YamlPath, source: Source) -> Any:
+    """Return a value with the meaning that its unknown key adds, as in `latency_ms: 20`."""
+    key, value = str(path[-1]), source.value_at(path)
+    if (path[0], key) == ("faults", "node") and isinstance(value, int):
+        return f"node{value}"  # under `nodes`, a number is a count
     unit = key.rpartition("_")[2]
     has_unit = unit in DURATION.units and isinstance(value, (int, float))
     return f"{value} {unit}" if has_unit else value
@@ -149,7 +154,10 @@ def complete_metric(path: YamlPath, source: Source) -> str:
     required = {"unit": "%", "bound": 5}
     line = _write_value(path, required | source.value_at(path), None)
     line = line or _write_value(path, required, None)
-    return f"{line}\n{add_models([str(path[-1])], source)}".strip()
+    custom = [
+        name for name in source.data["metrics"] if not find_intended_key(name, BUILT_IN_METRICS)
+    ]
+    return f"{line}\n{add_models(custom, source)}".strip()
 
 
 def add_models(metrics: Collection[str], source: Source) -> str:

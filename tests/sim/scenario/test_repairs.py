@@ -73,6 +73,8 @@ def test_example_is_valid(read, line):
         ("metrics: {disk: {priority: high}}", "metrics: {storage: {priority: high}}"),
         ("metrics: [{name: cpu, bound: 3}]", "metrics: {cpu: {bound: 3}}"),
         ("faults: {kind: leave, at: 5, nodes: 2}", "faults: [{kind: leave, at: 5, nodes: 2}]"),
+        ("detection: {threshold: 9}", "detection: {phi_threshold: 9}"),
+        ("faults: [{kind: leave, at: 5, node: 0}]", "faults: [{kind: leave, at: 5, nodes: node0}]"),
         ("workload: idle", "workload: {kind: synthetic, cpu: {model: constant, value: 10}}"),
         ("gossip: {fanout: [1, 4]}", "sweep: {grid: {gossip.fanout: [1, 4]}}"),
         ("gossip: {fanout: [few, many]}", "gossip: {fanout: 2}"),
@@ -114,6 +116,12 @@ def test_custom_metric_can_be_simulated_after_one_error(read, metric, workload):
         build_simulation(read(guess))
     lines = re.findall("try  (.*)", str(caught.value))
     assert build_simulation(read(guess + "\n".join(lines))).plan.metrics[-1].name == "fan"
+
+
+def test_keys_are_not_checked_against_an_unrelated_kind(read):
+    with pytest.raises(ScenarioError) as caught:
+        read("faults: [{at: 5, kind: meteor, size: 3}]")
+    assert [problem.path for problem in caught.value.problems] == ["faults[0].kind"]
 
 
 def test_path_can_be_written_as_messages_show_it(read):
