@@ -362,7 +362,8 @@ class Comparison:
         if trade := _find_trade(*self.groups):
             found = trade.findings()
             sections = [*found.sections, *(sections if details else ())]
-            sentences = [*found.sentences, f"For the exit code, {self.verdict}."]
+            exit_note = f"The exit code only says whether the runs agree ({self.verdict})."
+            sentences = [*found.sentences, exit_note]
             document["trade"] = found.document
         warning = warmup_mismatch_warning(
             *([run.summary for run in group] for group in self.groups)

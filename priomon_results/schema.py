@@ -285,7 +285,8 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             figure (run, position, measure, priority, value, unit, missed_percent) AS (
                 SELECT id, position, measure, NULL, factor * json_extract(summary, path), unit,
                     CASE measure WHEN 'alarm reaction time' THEN 100.0 * json_extract(summary, '$.truth.alarms.missed') / json_extract(summary, '$.truth.alarms.count') END
-                FROM run, of_run WHERE json_type(summary, path) IS NOT NULL
+                FROM run, of_run
+                WHERE (json_type(summary, path) IS NOT NULL OR measure = 'detection time' AND json_extract(summary, '$.detection.crashes'))
                     AND NOT (measure = 'convergence time' AND json_extract(summary, '$.start') IS 'known')
                 UNION ALL
                 SELECT run.id, 3, m.key || ': ' || measure, json_extract(m.value, '$.priority'),

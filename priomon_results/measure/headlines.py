@@ -138,7 +138,7 @@ def _results_of(headline: Headline, summary: Summary) -> Any:
 def _was_awaited(headline: Headline, summary: Summary) -> bool:
     """Return whether a missing value means never, as opposed to nothing to measure."""
     if headline.kind == DETECTION:
-        return bool(summary["detection"]["seconds"]["t99"])
+        return bool(summary["detection"]["crashes"])
     if headline.kind == REACTION:
         results = _results_of(headline, summary)
         return not results or bool(results["reaction_seconds"]["count"])

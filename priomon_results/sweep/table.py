@@ -19,13 +19,14 @@ from priomon_results.formatting import (
     Section,
     format_count,
     format_estimate,
+    format_number,
     short_class_name,
     with_finished_runs,
 )
 from priomon_results.formatting import with_unit as with_unit
 from priomon_results.measure.built_in import CHURN_ENTRY, QUANTILE_PARTS
 from priomon_results.measure.headlines import REACTION, select_headlines
-from priomon_results.measure.names import measure_label
+from priomon_results.measure.names import DETECTION_TIME, measure_label
 from priomon_results.stats.quantiles import (
     MIN_VALUES_FOR_INTERVAL,
     Estimate,
@@ -327,6 +328,8 @@ def headline_measures(table: SweepTable) -> list[str]:
     measured = {row.measure for row in table.rows if row.finished}
     if "convergence time" in table.measures:
         measured.add("convergence time")  # no value means never
+    if any(row.median for row in table.rows_of("unnoticed crashes")):
+        measured.add(DETECTION_TIME)
     names = [headline.name for headline in select_headlines(measured, _main_metrics(table))]
     for missed in (f"{metric}: missed changes" for metric in _main_metrics(table)):
         if any((row.median or 0) >= MIN_MISSED_PERCENT for row in table.rows_of(missed)):
@@ -394,15 +397,25 @@ def point_section(table: SweepTable, limit: int | None = None) -> Section:
             for path in table.paths
         ]
         rows.append(axes + [str(figures.get(name, PLACEHOLDER)) for name in measures])
-    omitted = len(points) - len(rows)
-    note = (
-        f"{omitted:,} more points are in the store: python -m priomon_sim points."
-        if omitted
-        else ""
-    )
-    return Section(
-        title_with_seeds("Points", table), headings, rows, note, text_columns=len(table.paths)
-    )
+    notes = []
+    constant = [
+        f"{measure_label(name)} {_format_median(row)}"
+        for name in headline_measures(table)
+        if name not in measures
+        for row in table.rows_of(name)[:1]
+    ]
+    if constant:
+        notes.append(f"The same at every point: {', '.join(constant)}.")
+    if omitted := len(points) - len(rows):
+        notes.append(f"{omitted:,} more points are in the store: python -m priomon_sim points.")
+    title = title_with_seeds("Points", table)
+    return Section(title, headings, rows, " ".join(notes), text_columns=len(table.paths))
+
+
+def _format_median(row: SweepRow) -> str:
+    if row.median is None:
+        return "no changes" if row.lacks_changes else "never"
+    return f"{format_number(row.median)} {row.unit}".replace(" %", "%")
 
 
 def transpose_if_narrower(section: Section) -> Section:

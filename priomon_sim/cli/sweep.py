@@ -219,9 +219,10 @@ def _run_and_report(
         sentences = [*findings.sentences, describe_counts(counts)]
         sentences += [f"plot: {file}" for file in pictures if file.suffix != ".svg"]
         sentences.append(f"report: {report}")
-        sections = findings.sections or [
-            transpose_if_narrower(point_section(table, MAX_LISTED_POINTS))
-        ]
+        sections = findings.sections
+        if not sections:
+            sections = [transpose_if_narrower(point_section(table, MAX_LISTED_POINTS))]
+            sentences = [*filter(None, [sections[0].note, *sentences])]
         print_findings(Findings(sentences, sections, document | findings.document), as_json)
     if failures:
         click.echo(

@@ -158,6 +158,18 @@ def test_sweep_does_not_say_never_for_a_metric_without_changes(tmp_path):
     assert re.search(r"cpu: reaction time \(s\)\W+no changes\W+\d", screen)
 
 
+@pytest.mark.verify
+@pytest.mark.usefixtures("empty_pictures")
+def test_every_view_shows_that_a_crash_was_never_detected(tmp_path):
+    scenario = SMALL + "faults: [{at: 19.5 s, kind: crash, nodes: 1}]\n"
+    assert re.search("Detection time +never", run(tmp_path, scenario))
+    with Store(next(tmp_path.glob("*.db")), readonly=True) as store:
+        assert ("detection time", None) in store.each("SELECT measure, value FROM headlines")
+    scenario += "sweep: {seeds: 1, grid: {network.loss: [0%, 20%]}}"
+    screen = run(tmp_path, scenario, "--on", "serial", command="sweep")
+    assert re.search("The same at every point: .*detection time never", screen)
+
+
 def test_sweep_output_shows_percentages_and_reaction_times(tmp_path):
     # The plot omits a measure that does not vary, and loss alone does not delay critical updates.
     grid = "network.loss: [20%], network.latency: [30 ms, 60 ms], metrics.cpu.priority: [critical]"
