@@ -142,7 +142,8 @@ def reshape(path: YamlPath, value: Any) -> Any:
     if path == ("metrics",):
         with suppress(LookupError, TypeError):  # it is not a list of mappings with names
             return {
-                each["name"]: {key: each[key] for key in each if key != "name"} for each in value
+                str(each["name"]): {key: each[key] for key in each if key != "name"}
+                for each in value
             }
     elif isinstance(value, str) and len(path) == 1:  # as in `detection: swim`
         return next(({each[1]: value} for each in _list_settings() if each[:-1] == path), None)
