@@ -137,8 +137,9 @@ def _explain(kind: str, summary: Summary) -> str:
         return f"of the updates reach a node within {deadline}"
     if kind == DETECTION:
         crashes, unnoticed = (summary["detection"][key] for key in ("crashes", "unnoticed"))
-        text = "until 99% of the nodes know of a crash"
-        return f"{text}; {unnoticed:,} of {crashes:,} went unnoticed" if unnoticed else text
+        if unnoticed:
+            return f"until 99% know; {unnoticed:,} of {crashes:,} crashes went unnoticed"
+        return "until 99% of the nodes know of a crash"
     if kind == TRAFFIC and is_congested(summary):
         return "sent by each node; limited by the network"
     return MEANINGS[kind]

@@ -384,6 +384,13 @@ def title_with_seeds(title: str, table: SweepTable) -> str:
 def point_section(table: SweepTable, limit: int | None = None) -> Section:
     """Return a table of the main measures at each point, with at most `limit` rows."""
     measures = main_measures(table) or headline_measures(table)
+    # A measure that only some points have, such as the detection time, is not constant either.
+    count = len({row.point for row in table.rows if not row.is_baseline})
+    measures += [
+        name
+        for name in headline_measures(table)
+        if name not in measures and len(table.rows_of(name)) < count
+    ]
     always = [CHURN_ENTRY.name, *table.custom] if table.rows_of(CHURN_ENTRY.name) else table.custom
     measures = [name for name in measures if name not in always] + [*always]
     points = table.points()

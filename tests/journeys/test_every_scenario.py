@@ -90,6 +90,9 @@ def invoke(command, path, nodes):
     """Run a command in this process, and return its exit code and its output in one line."""
     line = f"{command} {path} {OPTIONS.get(command, '').format(nodes=nodes)}"
     result = CliRunner().invoke(main, shlex.split(line), catch_exceptions=False)
+    if command == "sim run":  # its summary fits a small terminal
+        lines = result.stdout.splitlines()
+        assert len(lines) <= 24 and all(len(each) <= 80 for each in lines), result.stdout
     return result.exit_code, " ".join(result.output.split())
 
 
@@ -111,12 +114,6 @@ def test_scenario_runs_or_is_refused_with_advice(clone, command, scenario):
     assert exit_code in (ANY_VERDICT if command.startswith("lab") else [0]), output
     if "report: " in output:
         read_report(output)
-
-
-@pytest.mark.parametrize("scenario", SCENARIOS)
-def test_summary_fits_a_small_terminal(clone, scenario):
-    lines = CliRunner().invoke(main, f"sim run scenarios/{scenario}").stdout.splitlines()
-    assert len(lines) <= 24 and max(map(len, lines)) <= 80
 
 
 def test_shipped_scenario_is_found_from_any_folder_and_names_its_download(empty_folder, command):

@@ -326,7 +326,7 @@ CRASHES = {"crashes": 2, "unnoticed": 1, "seconds": {"t99": {"p50": 6.0}}}
             {"detection": CRASHES | {"false_deaths": {"healthy": 0}}},
             "Detection time",
             "6 s",
-            "1 of 2 went unnoticed",
+            "1 of 2 crashes went unnoticed",
         ),
     ],
 )

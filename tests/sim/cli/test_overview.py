@@ -168,6 +168,9 @@ def test_every_view_shows_that_a_crash_was_never_detected(tmp_path):
     scenario += "sweep: {seeds: 1, grid: {network.loss: [0%, 20%]}}"
     screen = run(tmp_path, scenario, "--on", "serial", command="sweep")
     assert re.search("The same at every point: .*detection time never", screen)
+    scenario = scenario.replace("network.loss: [0%, 20%]", "detection.detector: [none, swim]")
+    screen = run(tmp_path, scenario, "--on", "serial", command="sweep")
+    assert "detection time (s)" in screen and "detection time never" not in screen
 
 
 def test_sweep_output_shows_percentages_and_reaction_times(tmp_path):
