@@ -106,12 +106,15 @@ test-clang: .venv/test.stamp
 	$(call compile-copy,CC=no-such-compiler)
 	cd .venv/$@ && PYTHONPATH=. ../../$(PYTEST) $(SAME_TRACES)
 
+# This Python cannot compile from a path with a space, so it is installed outside the checkout.
 test-newest:
 	rm -rf .venv/$@
-	git clone --quiet . .venv/$@/priomon
-	micromamba create --yes --quiet --prefix "$(CURDIR)/.venv/$@/python" --channel conda-forge python
-	.venv/$@/python/bin/python --version
-	$(MAKE) -C .venv/$@/priomon demo test PYTHON=../python/bin/python
+	git clone --quiet . .venv/$@
+	prefix=$$(mktemp -d)/python && \
+		micromamba create --yes --quiet --prefix "$$prefix" --channel conda-forge python && \
+		"$$prefix/bin/python" --version && \
+		$(MAKE) -C .venv/$@ demo test PYTHON="$$prefix/bin/python" && \
+		rm -r "$$prefix"
 
 # Runs the quick tests and the README's uses while the features that macOS lacks are hidden.
 WITHOUT_LINUX = PYTHONPATH="$(CURDIR)/tests/support/without_linux"
