@@ -340,6 +340,9 @@ class Controller:
         self.paths.expire(now)
         self.sharing.expire(now)
         self.backlogs.expire(now)
+        for key in self.sharing.neighbours:
+            if self.backlogs.of(key) and not self.sharing.link_rate(key):
+                self.sharing.path_limits.take_over(key)
         self._update_activity()
 
     def add_report(self, report: LineReport, now: int) -> bool:

@@ -19,7 +19,7 @@ from priomon_core.congestion.paths import BURST_DELAY_NS, TARGET_DELAY_NS
 QUEUED_BYTES = 1000
 MIN_PATH_RATE = 50  # enough for a link's keepalives
 INCREASE_FACTOR = 1.25  # per echo
-AMPLE_RATE = 4000  # a limit ends at this rate, unless updates are still waiting
+AMPLE_RATE = 12_000  # five timely echoes above any late one's rate; an unneeded limit ends here
 
 
 class PathLimits:
@@ -36,6 +36,10 @@ class PathLimits:
         """Limit the link to a tree neighbour if its delay is too long for a harmless burst."""
         if delay > BURST_DELAY_NS:
             self.rates.setdefault(key, rate_at(delay))
+
+    def take_over(self, key: int) -> None:
+        """Limit a link whose other limits have ended, so that it speeds up gradually."""
+        self.rates[key] = rate_at(BURST_DELAY_NS)
 
     def adjust(self, key: int, delay: int, has_backlog: bool) -> None:
         """Adjust any limit towards a tree neighbour to the queueing delay of its last echo."""

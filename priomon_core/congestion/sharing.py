@@ -185,7 +185,7 @@ class RateSharing:
         """
         path_rate = self.path_limits.rates.get(key, NO_LIMIT)
         # Hearsay counts until the path is measured: a node's own report may wait in its full queue.
-        is_measured = path_rate < NO_LIMIT
+        is_measured = path_rate < NO_LIMIT or key in self._budget.local
         report = self.reports.confirmed(key) if is_measured else self.reports.limited.get(key)
         rate = min(self._link_share(report), path_rate, self._budget.drain_rate(key) or NO_LIMIT)
         return rate if rate < NO_LIMIT else 0

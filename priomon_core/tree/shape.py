@@ -150,8 +150,11 @@ class Shape:
         return self._search_at
 
     def _may_search(self, now: int) -> bool:
-        """Return whether the node's rate limit and data budget allow it to contact another peer."""
-        if self._congestion.is_active and not self._congestion.has_room(None, now):
+        """Return whether the node's line and data budget allow it to contact another peer.
+
+        A line that is merely full does not stop the search, because a nearer parent may relieve it.
+        """
+        if self._congestion.is_active and self._congestion.is_blocked(now):
             return False
         return self._intervals.may_search(now)
 

@@ -76,9 +76,13 @@ class EchoSender:
         return echo
 
     def has_room(self, key: int, now: int) -> bool:
-        """Return whether the budget for control traffic allows a request to the node `key`."""
+        """Return whether the budget for control traffic allows a request to the node `key`.
+
+        It allows any to a local peer, whose answer alone can clear this node's own network link.
+        """
+        budget = self._controller.budget
         is_linked = key in self._sharing.neighbours
-        return self._controller.budget.has_room(Kind.ECHO, key, is_linked, now)
+        return key in budget.local or budget.has_room(Kind.ECHO, key, is_linked, now)
 
     def _spend(self, key: int, echo: Echo, now: int) -> None:
         is_linked = key in self._sharing.neighbours

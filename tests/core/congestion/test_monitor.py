@@ -3,6 +3,7 @@
 import pytest
 
 from priomon_core.config import SECOND
+from priomon_core.congestion.budget import Kind
 from priomon_core.congestion.controller import State
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
 from priomon_core.state.description import Release
@@ -36,6 +37,15 @@ def test_timely_answer_of_the_nearest_peer_ends_a_check(node):
     assert recipients(node, sent) == [0]
     assert node.answer(sent, after=0.1) == []
     assert node.congestion.state is State.OPEN
+
+
+def test_local_peer_is_asked_even_if_the_budget_is_used_up(node):
+    key = node.keys[0]
+    node.measure(key, SECOND // 1000)
+    node.congestion.back_off(4 * SECOND, node.now)
+    node.congestion.budget.note_round_trip(key, SECOND)
+    node.congestion.budget.spend(Kind.ECHO, key, False, 10_000, node.now)
+    assert recipients(node, node.round()) == [0]
 
 
 def test_unanswered_echo_is_followed_by_several_to_random_peers_and_the_nearest(node):

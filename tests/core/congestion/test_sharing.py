@@ -52,6 +52,14 @@ def test_measured_path_limit_overrides_a_guess_about_the_neighbour(node):
     assert sharing.link_rate(key) == 1500
 
 
+@pytest.mark.parametrize(("number", "rate"), [(HEARSAY, 0), (1, 240)])
+def test_link_on_the_local_network_is_limited_by_a_report_but_not_by_a_guess(node, number, rate):
+    key = node.keys[0]
+    node.measure(key, SECOND // 1000)
+    node.sharing.reports.add(report_of(key, rate=300, number=number, links=1), node.now)
+    assert node.sharing.link_rate(key) == rate
+
+
 @pytest.mark.parametrize(("own_rate", "link_rate"), [(500, 400), (10_000, 250)])
 def test_path_limit_also_applies_to_a_node_whose_own_limit_is_high(node, own_rate, link_rate):
     node.sharing.rate = own_rate

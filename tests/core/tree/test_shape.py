@@ -329,3 +329,13 @@ def test_parent_that_sends_pulses_but_acknowledges_nothing_is_probed(node, is_de
         node.push(PARENT, got=got, pulse=Pulse(ROOT, number, 3, busy=True))
         node.run(1)
     assert node.tree.silent == [node.keys[PARENT]] * is_deaf
+
+
+def test_node_on_a_full_line_still_looks_for_a_better_parent():
+    node = LoneTree()
+    node.follow(0)
+    node.tree.choose = lambda: [5]
+    node.congestion.note_trouble(node.now)
+    node.congestion.sharing.received.count(10_000, 1000, node.now)
+    assert not node.congestion.has_room(None, node.now + SECOND)
+    assert (5, "offer") in node.run(1)

@@ -83,6 +83,14 @@ def test_critical_updates_rarely_queue_on_shaped_lines():
     assert sum(row.critical > 3 or row.false_deaths > 0 for row in rows) <= 1, rows
 
 
+@pytest.mark.verify
+def test_overloaded_line_between_two_sites_usually_keeps_them_seconds_apart():
+    scenarios = [networks.scenario_of("overloaded", seed) for seed in range(9201, 9205)]
+    row = networks.summarize(list(map(networks.measure, scenarios)))
+    assert row.lag <= 3
+    assert row.false_deaths == 0
+
+
 @pytest.mark.parametrize(
     ("change", "bad"),
     [({"lag": 5}, 0), ({"lag": 5.1}, 1), ({"critical": math.inf}, 1), ({"false_deaths": 2}, 1)],
