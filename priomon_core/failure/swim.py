@@ -159,7 +159,7 @@ class Swim:
     def __init__(self, means: DetectorActions, settings: DetectionSettings, period: int) -> None:
         self.deadline = NEVER
         self.congestion: Congestion | None = None  # set by detection.py
-        self._means = means
+        self._actions = means
         self._ack_timeout = settings.probe_timeout
         self._probe_duration = max(period, 2 * settings.probe_timeout)
         self._helper_count = settings.indirect_probes
@@ -169,7 +169,7 @@ class Swim:
         """Start a probe of a node, unless one is already open."""
         if key in self._open:
             return
-        scale = self._means.awareness.scale
+        scale = self._actions.awareness.scale
         timeout = scale(self._ack_timeout)
         probe = Probe(now + timeout // 2, now + timeout, now + scale(self._probe_duration), now)
         self._open[key] = probe
@@ -180,7 +180,7 @@ class Swim:
         if self.deadline == NEVER:  # no probe is open
             return
         if self._open.pop(key, None) is not None:
-            self._means.awareness.improve()
+            self._actions.awareness.improve()
             if not self._open:
                 self.deadline = NEVER
         for probe in self._open.values():
@@ -220,7 +220,7 @@ class Swim:
         # After the timeout, an echo takes the place of one ping, to show whether the path is slow.
         congestion = self.congestion if now >= probe.ask_at and not probe.rounds else None
         if congestion is None or not congestion.measure_late_peer(key, now):
-            self._means.ping(key)
+            self._actions.ping(key)
         probe.pings += 1
         if now < probe.ask_at:
             probe.ping_at = probe.ask_at
@@ -235,9 +235,9 @@ class Swim:
         count = self._helper_count
         if probe.is_slow:
             count = min(count, 1)
-        for helper in self._means.helpers(key, count):
+        for helper in self._actions.helpers(key, count):
             probe.helpers.setdefault(helper, False)
-            self._means.ask(helper, key)
+            self._actions.ask(helper, key)
 
     def _fail(self, key: int, probe: Probe, now: int) -> None:
         """Suspect the target of an expired probe, unless a local problem explains the failure."""
@@ -248,9 +248,9 @@ class Swim:
         asked = len(probe.helpers)
         reached = sum(probe.helpers.values())
         if 2 * reached <= asked:
-            self._means.awareness.worsen()
+            self._actions.awareness.worsen()
         rule = (
             f"no answer to {probe.pings} pings, "
             f"nor through helpers ({asked} asked, {reached} reached)"
         )
-        self._means.accuse(key, now, rule)
+        self._actions.accuse(key, now, rule)
