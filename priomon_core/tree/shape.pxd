@@ -29,6 +29,7 @@ cdef class Shape:
     cdef long long _exploring_since, _search_at, _search_pause
     cdef int _next_link_index
     cdef bint _is_slow_minority, _is_repair_due
+    cdef dict _full_peers
 
     # The root
     @cython.locals(was_root=bint)

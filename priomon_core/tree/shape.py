@@ -64,6 +64,7 @@ class Shape:
         self._search_pause = neighbours.period // FIRST_SEARCH_DIVISOR
         self._is_slow_minority = False  # this node has a rate limit, and most others have none
         self._is_repair_due = False  # the next answer to an offer decides with whom
+        self._full_peers: dict[Peer, int] = {}  # with their roots; see `_bridge_trees`
 
     # The root
 
@@ -119,6 +120,8 @@ class Shape:
         """Look for a better parent among the round's partners, and among more peers if urgent."""
         self._sites.forget_unanswered(now)
         self.offer_to(partners, now)
+        if self._full_peers and self._is_running(self._pulses.pulse):
+            self._bridge_trees(now)
         nearby = self._sites.peers_to_ask(now)
         if not nearby and not self._intervals.own and self.needs_parent(now):
             nearby = self._sites.near_candidates()  # they answer before the partners do
@@ -135,6 +138,18 @@ class Shape:
         elif self._intervals.own and self.needs_parent(now):
             # The next search is far off, so try several peers at once.
             self.offer_to([*self._strategy.choose(), *self._strategy.choose()], now, compares=False)
+
+    def _bridge_trees(self, now: int) -> None:
+        """Repair with the peers in better trees that had no free link, and ask them again.
+
+        In a sparse topology, such a peer may be the only connection between the two trees.
+        """
+        for peer, root in self._full_peers.items():
+            is_better = self._pulses.precedes(root, self._pulses.pulse.root)
+            if is_better and not self._congestion.is_backing_off():
+                self._neighbours.repair.compare(peer, forced=True)
+                self.offer_to((peer,), now, compares=False)
+        self._full_peers.clear()
 
     def search_if_due(self, now: int) -> None:
         """Look for a parent between rounds, if the time from `schedule_search` has come."""
@@ -249,6 +264,8 @@ class Shape:
                 # The peer has no free link, so asking it again at once would not help.
                 others = [other for other in self._strategy.choose() if other != peer]
                 self.offer_to(others, now)
+            elif not self.needs_parent(now):
+                self._full_peers[peer] = offered.root
         elif message.asks:
             self._answer_offer(message, peer)
 

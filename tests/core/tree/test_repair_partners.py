@@ -4,6 +4,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.state.messages import Pulse, Summary
+from priomon_core.tree.links import NO_FREE_LINK_HOPS
 from tests.support.lone_tree import ROOT, LoneTree
 
 PARENT, STRANGER = 0, 7
@@ -47,3 +48,13 @@ def test_node_without_pulses_repairs_with_any_peer_unless_a_queue_explains_that(
     node.congestion.controller.back_off(queue, node.now)
     assert (STRANGER, "offer") in node.run(5)
     assert node.last(STRANGER, "offer").forced == (not queue)
+
+
+@pytest.mark.parametrize(("root", "repairs"), [(ROOT - 1, True), (ROOT, False)])
+def test_node_repairs_in_each_round_with_a_full_peer_of_a_better_tree(node, root, repairs):
+    def refuse_link():
+        pulse()
+        node.offer(STRANGER, Pulse(root, 1, NO_FREE_LINK_HOPS), asks=True)
+
+    pulse = node.pulses_from(PARENT)
+    assert len(node.times_of(STRANGER, "comparison", 5, refuse_link)) == 5 * repairs
