@@ -37,7 +37,7 @@ from typing import Any
 from priomon_core.activity import Activity
 from priomon_core.config import NEVER, SECOND
 from priomon_core.congestion.backlogs import Backlogs
-from priomon_core.congestion.budget import PROMPT_DELAY_NS, ControlBudget
+from priomon_core.congestion.budget import ControlBudget
 from priomon_core.congestion.capacity import Capacity
 from priomon_core.congestion.line_reports import (
     HEARSAY,
@@ -437,13 +437,11 @@ class Controller:
         """Lower the rate after late echoes."""
         if self.rate == MIN_RATE:
             self.backlogs.overloaded_at = now
-        # Lowering only the unused part of the limit would not shorten the queue.
-        used = min(max(self._throughput(now), self.rate / 2), self.rate)
-        self._set_lower_rate(DECREASE_FACTOR * used, now)
+        self._set_lower_rate(DECREASE_FACTOR * self.rate, now)
 
     def _allow_harmless_rate(self, delay: int) -> None:
         """Raise a limit that is too low to have caused the delay. Other nodes fill that queue."""
-        harmless = HARMLESS_BYTES * SECOND // max(delay, PROMPT_DELAY_NS)
+        harmless = HARMLESS_BYTES * SECOND // max(delay, TARGET_DELAY_NS)
         self.sharing.rate = max(self.rate, min(harmless, int(CAPACITY_SHARE * self.capacity.rate)))
 
     def _set_lower_rate(self, rate: float, now: int) -> None:
