@@ -109,7 +109,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "orchestrator": script("tools.draw_orchestrator"),
     },
     "congestion": {
-        "networks": table_from("networks --seeds 201..208"),
+        "networks": table_from("networks --seeds 301..304"),
         "sick-root": table_from("sick_root --seeds 911..913"),
         "random-networks": transcript("fuzz --bandwidth --seeds 8001..8200"),
     },
