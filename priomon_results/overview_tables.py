@@ -134,7 +134,7 @@ def _describe_accuracy(truth: Summary) -> str:
 def _explain(kind: str, summary: Summary) -> str:
     if kind == DELIVERY:
         deadline = format_seconds(summary["delivery"]["deadline"])
-        return f"of the updates reach a node within {deadline}"
+        return f"of the sent updates reach a node within {deadline}"
     if kind == DETECTION:
         crashes, unnoticed = (summary["detection"][key] for key in ("crashes", "unnoticed"))
         if unnoticed:

@@ -57,7 +57,9 @@ export function showLatencies({ truth, priorities }) {
       subjects: [name],
       share: time ? time / slowest : 0,
       value: time == null ? "-" : prefix + formatLatency(time),
-      detail: formatCount(result.updates, "change"),
+      detail: result.missed
+        ? `${formatNumber(result.missed)} of ${formatNumber(result.changes)} missed`
+        : formatCount(result.changes, "change"),
     });
     bar.classList.toggle("uncertain", isUncertain);
     return bar;
@@ -77,7 +79,7 @@ function compareLatencies(entries) {
 }
 
 export function showSamples({ priorities }) {
-  const entries = Object.entries(priorities ?? {}).filter(([, { sent }]) => sent);
+  const entries = Object.entries(priorities ?? {}).filter(([, each]) => each.sent + each.skipped);
   const bars = entries.map(([priority, { metrics, sent, skipped }]) => {
     const share = sent / (sent + skipped);
     const value = `${Math.round(100 * (1 - share))}% skipped`;
