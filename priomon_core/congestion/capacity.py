@@ -11,8 +11,9 @@ on the way back can also narrow a train's gap, so the median is used there.
 
 A token bucket, such as `tc tbf`, lets a burst pass at the speed of the wire, so pairs overestimate
 it by far. Its queue still drains at exactly the shaped rate. Datagrams of different sizes that
-arrive in a row at the same rate reveal that rate. A much faster pair after that means either a
-burst or a link that has become faster. If a queue then forms again, it was a burst.
+arrive in a row at the same rate reveal that rate, and so do two trains that wait in the uplink's
+queue. A much faster pair after that means either a burst or a link that has become faster. If a
+queue then forms again, it was a burst.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ AMPLE_RATIO = 8
 TRAIN_INTERVAL_NS = 20 * SECOND
 STEADY_GAPS = 4  # this many gaps in a row with the same rate show a draining queue
 STEADY_SPREAD = 1.1  # rates within this factor count as the same
+TRAIN_SPREAD = 1.02  # the same for two trains, which jitter must not make agree by chance
 MIN_STEADY_GAP_NS = SECOND // 500  # shorter gaps may show the speed of the processor instead
 SHAPER_TTL_NS = 600 * SECOND  # after this long without a queue, the shaper may be gone
 MIN_BURST_RATIO = 2  # a pair that is this much faster than the steady rate may be a burst
@@ -103,6 +105,11 @@ class Capacity:
         if self._has_faster_pair:
             self._shaped_until = now + SHAPER_TTL_NS
 
+    def doubt_trains(self, throughput: float) -> None:
+        """Measure the uplink again if it looks ample, although this throughput has filled it."""
+        if self.is_ample(throughput) and not self._may_be_asymmetric():
+            self._uplink_samples = []
+
     def needs_train(self, now: int) -> bool:
         """Return whether it is time to measure the uplink."""
         interval = TRAIN_INTERVAL_NS
@@ -128,7 +135,9 @@ class Capacity:
             sample = self._train_bytes * SECOND // max(last - first, 1)
             self._uplink_samples = [*self._uplink_samples[1 - MAX_TRAINS :], sample]
             self._answered_at = {}
+            if self.uplink < NO_LIMIT and _are_similar(self._uplink_samples[-2:], TRAIN_SPREAD):
+                self._steady_rate = self._steady_rate or sample
 
 
-def _are_similar(numbers: Sequence[int]) -> bool:
-    return max(numbers) < STEADY_SPREAD * min(numbers)
+def _are_similar(numbers: Sequence[int], spread: float = STEADY_SPREAD) -> bool:
+    return max(numbers) < spread * min(numbers)

@@ -437,6 +437,8 @@ class Controller:
         """Lower the rate after late echoes."""
         if self.rate == MIN_RATE:
             self.backlogs.overloaded_at = now
+        if min(self._late) > MAX_JITTER_NS:
+            self.capacity.doubt_trains(self._throughput(now))
         self._set_lower_rate(DECREASE_FACTOR * self.rate, now)
 
     def _allow_harmless_rate(self, delay: int) -> None:

@@ -67,3 +67,29 @@ def test_capacity_is_confirmed_once_the_four_fastest_pairs_agree(gaps, is_confir
     for now in accumulate([1000, *gaps]):
         capacity.note_arrival(100, now * MS)
     assert capacity.is_confirmed is is_confirmed
+
+
+def after_trains(*gaps):
+    """Return the capacity of a link with a fast downlink, after trains with these gaps in ms."""
+    capacity = Capacity()
+    for gap in gaps:
+        capacity.note_arrival(100, capacity.received_at + SECOND)
+        capacity.note_arrival(100, capacity.received_at + MS)
+        capacity.note_train(first=7, last=9, size=200, now=0)
+        capacity.note_answer(7, SECOND)
+        capacity.note_answer(9, SECOND + gap * MS)
+    return capacity
+
+
+@pytest.mark.parametrize(("gaps", "rate"), [((201, 200, 1), 1000), ((210, 200, 1), 100_000)])
+def test_two_equal_trains_reveal_a_token_bucket_on_the_uplink(gaps, rate):
+    capacity = after_trains(*gaps)
+    capacity.note_queue(capacity.received_at)
+    assert capacity.rate == rate
+
+
+@pytest.mark.parametrize(("throughput", "is_due"), [(1000, True), (50_000, False)])
+def test_uplink_is_measured_again_if_it_fills_far_below_its_estimate(throughput, is_due):
+    capacity = after_trains(1, 1)
+    capacity.doubt_trains(throughput)
+    assert capacity.needs_train(5 * SECOND) is is_due

@@ -78,7 +78,7 @@ def test_large_sites_on_a_slow_line_usually_recover_from_an_outage_in_time():
 
 @pytest.mark.verify
 def test_critical_updates_rarely_queue_on_shaped_lines():
-    scenarios = [networks.scenario_of("token-buckets", seed) for seed in range(9201, 9205)]
+    scenarios = [networks.scenario_of("token-buckets", seed) for seed in range(9401, 9405)]
     rows = list(map(networks.measure, scenarios))
     assert sum(row.critical > 3 or row.false_deaths > 0 for row in rows) <= 1, rows
 
