@@ -17,7 +17,7 @@ import click
 
 from benchmarks.tables import format_table
 from priomon_lab.orchestrator.fleet import start_agents
-from priomon_lab.orchestrator.validation import RANGE_SEEDS, execute_live
+from priomon_lab.orchestrator.validation import MAX_EXTRA_SEEDS, RANGE_SEEDS, execute_live
 from priomon_results.compare import compare_groups
 from priomon_results.formatting import format_number
 from priomon_results.measure.overload import is_overloaded
@@ -39,8 +39,8 @@ MODELS = {
 
 
 def simulate(settings: dict[str, str], store: Store) -> list[Run]:
-    """Simulate the range of seeds with which a live run is compared."""
-    seeds = range(1, RANGE_SEEDS + 1)
+    """Simulate the widest range of seeds with which a live run is compared."""
+    seeds = range(1, RANGE_SEEDS + MAX_EXTRA_SEEDS + 1)
     scenarios = [load(SCENARIO, [*settings.items(), ("seed", str(seed))]) for seed in seeds]
     return [store.run(execute(each, store, lambda now: None)[0]) for each in scenarios]
 

@@ -175,7 +175,7 @@ def check_the_first_run(project: Project) -> None:
         "log"
     ]
     with Store(results / "live-alarms.db", readonly=True) as store:
-        assert [(run.mode, run.nodes, run.status) for run in store.runs()] == [
+        assert [(run.mode, run.nodes, run.status) for run in store.runs()[: 1 + RANGE_SEEDS]] == [
             ("live", 4, "complete"),
             *[("sim", 4, "complete")] * RANGE_SEEDS,
         ]
@@ -245,7 +245,7 @@ def read_the_report(project: Project, visitor: Visitor) -> None:
     done = ["crash node1", "crash node2", "restart node1", "spike node4"]
     assert sorted(f"{fault['kind']} {fault['nodes']}" for fault in faults) == done
     with Store(project.results / "live-alarms.db", readonly=True) as store:
-        live, *simulated = store.runs()[1 + RANGE_SEEDS :]
+        live, *simulated = [each for each in store.runs() if each.nodes == 6]
         stops = {tuple(store.rows(each.id, "detection")["t"]) for each in (live, *simulated)}
         sample, alive_counts = store.rows(live.id, "sample"), store.rows(live.id, "belief")
     assert (live.mode, live.parameters["faults"]) == ("live", faults)
@@ -285,7 +285,7 @@ def kill_the_orchestrator(project: Project) -> None:
     (orchestrator,) = project.containers("orchestrator")
     run("docker", "kill", orchestrator["Id"])
     with Store(results / "live-alarms.db") as store:  # the next writer finds what was abandoned
-        assert [run.status for run in store.runs()] == ["complete"] * 2 * (1 + RANGE_SEEDS) + [
-            "interrupted"
-        ]
+        *earlier, last = (run.status for run in store.runs())
+        assert (set(earlier), last) == ({"complete"}, "interrupted")
+        assert len(earlier) >= 2 * (1 + RANGE_SEEDS)
         assert store.rows(store.runs()[-1].id, "sample")["coverage"].max() == 1

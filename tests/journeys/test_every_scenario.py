@@ -82,6 +82,7 @@ def command(request, monkeypatch):
         monkeypatch.setattr("priomon_lab.cli.cluster._isolate_process", Mock())
         monkeypatch.setattr("priomon_node.web.server.serve", AsyncMock())
     monkeypatch.setattr("priomon_lab.orchestrator.validation.RANGE_SEEDS", 3)
+    monkeypatch.setattr("priomon_lab.orchestrator.validation.MAX_EXTRA_SEEDS", 0)
     monkeypatch.setattr("priomon_lab.sockets.validation.RANGE_SEEDS", 3)
     return request.param
 

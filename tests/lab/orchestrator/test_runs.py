@@ -93,7 +93,7 @@ def test_run_is_executed_simulated_and_compared(scenario: Path, tmp_path: Path) 
     assert any(line.startswith("checkers: ok: ") for line in lines)
     folder = tmp_path / "results" / "three"
     with Store(folder / "three.db", readonly=True) as store:
-        assert [(run.mode, run.status) for run in store.runs()] == [
+        assert [(run.mode, run.status) for run in store.runs()[: 1 + RANGE_SEEDS]] == [
             ("live", "complete"),
             *[("sim", "complete")] * RANGE_SEEDS,
         ]

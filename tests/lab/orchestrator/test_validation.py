@@ -96,3 +96,29 @@ def test_every_live_run_keeps_its_row_and_its_report(tmp_path, monkeypatch):
     (folder / "runs/2/run.json").write_text("{")
     assert "damaged" in Archive(tmp_path).results("brief").problem
     assert "damaged" in describe_latest(folder)["effects"][0]
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize(("latency", "seeds", "inside"), [("1 ms", 3, True), ("400 ms", 5, False)])
+def test_more_seeds_are_simulated_only_for_a_run_outside_the_range(
+    tmp_path, monkeypatch, latency, seeds, inside
+):
+    def play(scenario, members, store, *more):
+        header = run_header(scenario, "live", ())
+        real = load(path, [("network.latency", latency)])
+        return (*execute(real, store, lambda now: None, describe=lambda *_: header), None, scenario)
+
+    monkeypatch.setattr(validation, "_play", play)
+    monkeypatch.setattr(validation, "RANGE_SEEDS", 3)
+    monkeypatch.setattr(validation, "MAX_EXTRA_SEEDS", 2)
+    path = tmp_path / "brief.yaml"
+    path.write_text(SCENARIO.replace("scuttlebutt", "tree"))
+    _, comparison = validation.validate(
+        [load(path)],
+        lambda _: nullcontext([]),
+        tmp_path,
+        lambda *_: nullcontext(lambda now: None),
+        Event(),
+        ["cluster"],
+    )
+    assert (len(comparison.groups[0]), comparison.inside) == (seeds, inside)
