@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 from threading import Event
+from typing import Any
 
 from priomon_core.config import SECOND
 from priomon_lab.orchestrator.agents import Member
@@ -162,7 +163,7 @@ def _is_inside(live: Run, simulated: list[Run]) -> bool:
     return all(row.inside is not False for row in rows)
 
 
-def _with_same_warmup(scenario: Scenario, live: Summary) -> Scenario:
+def _with_same_warmup(scenario: Scenario, live: Mapping[str, Any]) -> Scenario:
     """Return the scenario with the live run's warm-up length, so the two runs are comparable."""
     start = live["start_up"]
     after = 0 if start is None else round(start["seconds"] * SECOND)
