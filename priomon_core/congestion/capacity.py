@@ -48,6 +48,7 @@ class Capacity:
         self._has_faster_pair = False  # since the steady rate was found
         self._shaped_until = 0
         self._uplink_samples: list[int] = []
+        self._needs_equal_trains = False  # after a fast train, slow ones may be due to jitter
         self._train_sent_at = -NEVER
         self._train_bytes = 0
         self._answered_at: dict[int, int] = {}  # for the train's first and last echo, by number
@@ -61,6 +62,8 @@ class Capacity:
     def uplink(self) -> int:
         """The capacity of the uplink if it is clearly the slower direction, or else `NO_LIMIT`."""
         if len(self._uplink_samples) < MIN_TRAINS or not self._may_be_asymmetric():
+            return NO_LIMIT
+        if self._needs_equal_trains and not self._do_trains_agree():
             return NO_LIMIT
         return median_high(self._uplink_samples)
 
@@ -77,6 +80,9 @@ class Capacity:
     def is_ample(self, throughput: float) -> bool:
         """Return whether the link can absorb bursts on top of this throughput, without a limit."""
         return max([self.rate, *self._uplink_samples[-1:]]) > AMPLE_RATIO * throughput
+
+    def _do_trains_agree(self) -> bool:
+        return _are_similar(self._uplink_samples[-2:], TRAIN_SPREAD)
 
     def _may_be_asymmetric(self) -> bool:
         return max(self._uplink_samples, default=0) * MIN_ASYMMETRY < self._downlink
@@ -109,6 +115,7 @@ class Capacity:
         """Measure the uplink again if it looks ample, although this throughput has filled it."""
         if self.is_ample(throughput) and not self._may_be_asymmetric():
             self._uplink_samples = []
+            self._needs_equal_trains = True
 
     def needs_train(self, now: int) -> bool:
         """Return whether it is time to measure the uplink."""
@@ -135,7 +142,7 @@ class Capacity:
             sample = self._train_bytes * SECOND // max(last - first, 1)
             self._uplink_samples = [*self._uplink_samples[1 - MAX_TRAINS :], sample]
             self._answered_at = {}
-            if self.uplink < NO_LIMIT and _are_similar(self._uplink_samples[-2:], TRAIN_SPREAD):
+            if self.uplink < NO_LIMIT and self._do_trains_agree():
                 self._steady_rate = self._steady_rate or sample
 
 

@@ -69,9 +69,9 @@ def test_capacity_is_confirmed_once_the_four_fastest_pairs_agree(gaps, is_confir
     assert capacity.is_confirmed is is_confirmed
 
 
-def after_trains(*gaps):
+def after_trains(*gaps, capacity=None):
     """Return the capacity of a link with a fast downlink, after trains with these gaps in ms."""
-    capacity = Capacity()
+    capacity = capacity or Capacity()
     for gap in gaps:
         capacity.note_arrival(100, capacity.received_at + SECOND)
         capacity.note_arrival(100, capacity.received_at + MS)
@@ -93,3 +93,10 @@ def test_uplink_is_measured_again_if_it_fills_far_below_its_estimate(throughput,
     capacity = after_trains(1, 1)
     capacity.doubt_trains(throughput)
     assert capacity.needs_train(5 * SECOND) is is_due
+
+
+@pytest.mark.parametrize(("gaps", "rate"), [((200, 200), 1000), ((300, 200), 100_000)])
+def test_only_equal_trains_overrule_a_fast_one(gaps, rate):
+    capacity = after_trains(1)
+    capacity.doubt_trains(1000)
+    assert after_trains(*gaps, capacity=capacity).rate == rate
