@@ -92,9 +92,9 @@ def why(
     scenario_names = dict(zip(protocol_names, names, strict=True))
     entries = [explanation, *explanation.get("accusers", ()), *explanation.get("contacts", ())]
     for entry in entries:
-        for key in ("name", "path"):
+        for key in ("name", "path", "rule"):
             if key in entry:
-                entry[key] = scenario_names.get(entry[key], entry[key])
+                entry[key] = " ".join(scenario_names.get(word, word) for word in entry[key].split())
 
     if as_json:
         click.echo(json.dumps(explanation))

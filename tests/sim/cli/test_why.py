@@ -39,6 +39,20 @@ def test_at_option_selects_the_simulation_time_to_explain(small: Path) -> None:
     assert json.loads(ask(small, "node5", "--by", "node0", "--json").stdout)["state"] == "left"
 
 
+def test_reporter_of_a_death_has_its_name_from_the_graph(small: Path) -> None:
+    names = [f"host-{letter}" for letter in "abcdefgh"]
+    edges = [[names[0], name] for name in names[1:]]
+    graph = f"topology={{kind: graph, role: underlay, edges: {edges}}}"
+    crash = "faults=[{kind: crash, at: 5 s, nodes: host-h}]"
+    options = ("--set", graph, "--set", crash, "--json")
+    rules = [
+        json.loads(ask(small, "host-h", "--by", by, *options).stdout)["rule"] for by in names[:-1]
+    ]
+    reporters = {rule.removeprefix("reported by ") for rule in rules if "reported by" in rule}
+    assert reporters
+    assert reporters <= set(names[:-1])
+
+
 def test_seed_changes_the_explanation(small: Path) -> None:
     answers = {
         ask(small, "node3", "--by", "node0", "--seed", str(seed), "--json").stdout
