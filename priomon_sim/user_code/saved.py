@@ -103,6 +103,13 @@ class SavedDirectory(Saved):
         os.chdir(self.content)
 
 
+def _belongs_to_python(key: str, item: object) -> bool:
+    """Whether Python maintains an attribute, like `__annotations__` or an enum's `_member_map_`."""
+    if key in ("_abc_impl", "__annotate__", "__annotate_func__"):
+        return True
+    return key[:1] == key[-1:] == "_" and not callable(item)
+
+
 class SavedAttributes(Saved):
     """The attributes of a module, class, function or instance, or the variable of a closure."""
 
@@ -115,12 +122,7 @@ class SavedAttributes(Saved):
             for key, slot in vars(cls).items() if "__slots__" in vars(cls) else ():
                 if isinstance(slot, MemberDescriptorType):
                     attributes[key] = getattr(self.value, key, MISSING)
-        # Python maintains entries such as `__annotations__`, and an enum's `_member_map_`.
-        return {
-            key: item
-            for key, item in attributes.items()
-            if callable(item) or not (key == "_abc_impl" or key[:1] == key[-1:] == "_")
-        }
+        return {key: item for key, item in attributes.items() if not _belongs_to_python(key, item)}
 
     def _write(self, key: str, item: Any) -> None:
         base: Any = type if isinstance(self.value, type) else object  # ignores `frozen=True`

@@ -33,6 +33,7 @@ def run_cell(monkeypatch):
         ("import enum\nclass X(enum.Flag): A = 1; B = 2", "X.A | X.B"),
         ("import pathlib, re; X = pathlib.Path('a'), re.compile('a')", "X[1].match(str(X[0]))"),
         ("import dataclasses\n@dataclasses.dataclass(slots=True)\nclass X: a: int", "repr(X(1))"),
+        ("class X: a: int", "X.__annotations__"),
         ("from sys import modules", "modules['__main__'] = modules.pop('__main__')"),
         ("X = []; X.append(X)", "len(X)"),
     ],
