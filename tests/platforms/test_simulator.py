@@ -52,7 +52,8 @@ def test_loss20_exports_the_same_rows_as_on_linux(windows, tmp_path):
     assert len(exports[0]) > 60
     assert exports[1] == exports[0]
     # The edges of histogram bins are powers, whose last digit depends on the C library.
-    for row, expected in zip(*(each.pop("distribution") for each in tables), strict=True):
+    histograms = [each.pop("distribution") + each.pop("true_error") for each in tables]
+    for row, expected in zip(*histograms, strict=True):
         for column, value in expected.items():
             assert row[column] == value or math.isclose(row[column], value, rel_tol=1e-14), column
     assert tables[1] == tables[0]
