@@ -7,7 +7,9 @@ from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import NamedTuple
 
-from priomon_results.plots.chart import MUTED, TEXT, Chart, Panel
+import numpy as np
+
+from priomon_results.plots.chart import MUTED, TEXT, Chart, Panel, Shape
 from priomon_results.plots.colours import assign_colours
 from priomon_results.stats.quantiles import Estimate
 from priomon_results.sweep.plots import describe_points, fit_axis, line_panel
@@ -20,12 +22,13 @@ NODES_PATH = "nodes"
 MAX_COLUMNS = 4
 LOG_AXIS_FACTOR = 4  # a measure that spans a larger factor gets a log axis
 BACKGROUND = "#ffffff"
+RING_MARKERS = ((4, 45), (4, 0))  # a square and a diamond
 
 
 class ScatterPoint(NamedTuple):
     """A scatter plot point with error bars, coloured by `group`.
 
-    If `ring` is not empty, the point is circled, and `ring` is the circle's label in the legend.
+    If `ring` is not empty, the point is framed, and `ring` is the frame's label in the legend.
     """
 
     x: Estimate
@@ -50,14 +53,14 @@ def plot_scatter(
         return Chart(title, caption, reason="No point has a value for both measures.")
     colours = assign_colours(point.group for point in points)
     rings = dict.fromkeys(point.ring for point in points if point.ring)
-    ring_colours = dict(zip(rings, (MUTED, TEXT), strict=False))
+    ring_markers = dict(zip(rings, RING_MARKERS, strict=False))
     drawn = []
     for name, panel_points in panels.items():
         x_axis = fit_axis(x, [point.x.median for point in points], LOG_AXIS_FACTOR)
         y_axis = fit_axis(y, [point.y.median for point in points], LOG_AXIS_FACTOR)
         panel = Panel(x_axis, y_axis, name)
         for point in filter(_is_finite, panel_points):
-            _draw_point(panel, point, colours[point.group], ring_colours)
+            _draw_point(panel, point, colours[point.group], ring_markers.get(point.ring))
         drawn.append(panel)
     return Chart(title, caption, drawn, columns, 260 if len(drawn) > 1 else 460)
 
@@ -67,15 +70,16 @@ def _is_finite(point: ScatterPoint) -> bool:
 
 
 def _draw_point(
-    panel: Panel, point: ScatterPoint, colour: str, ring_colours: Mapping[str, str]
+    panel: Panel, point: ScatterPoint, colour: str, ring_marker: tuple[int, int] | None
 ) -> None:
     x = point.x.median
     y = point.y.median
     panel.line([point.x.low, point.x.high], [y, y], colour, width=1.5)
     panel.line([x, x], [point.y.low, point.y.high], colour, width=1.5)
     if point.ring:
-        panel.dots([x], [y], ring_colours[point.ring], point.ring, point.size + 8)
-        panel.dots([x], [y], BACKGROUND, width=point.size + 5)
+        centre = np.array([[x]]), np.array([[y]])
+        panel.shapes.append(Shape(*centre, TEXT, point.ring, point.size + 8, marker=ring_marker))
+        panel.shapes.append(Shape(*centre, BACKGROUND, "", point.size + 5, marker=ring_marker))
     panel.dots([x], [y], colour, point.group, point.size)
     if not point.filled:
         panel.dots([x], [y], BACKGROUND, width=point.size - 3)

@@ -54,6 +54,8 @@ def test_scatter_plot_draws_each_finite_point_once_as_a_filled_or_hollow_marker(
 def test_scatter_plot_highlights_points_with_labelled_rings() -> None:
     places = {shape.label: place(shape) for shape in drawn().shapes}
     assert (places["chosen"], places["the scenario's own"]) == ((2, 300), (4, 200))
+    markers = {shape.label: shape.marker for shape in drawn().shapes}
+    assert markers["chosen"] != markers["the scenario's own"]
 
 
 @pytest.mark.parametrize(("largest", "log"), [(500.0, False), (9000.0, True)])
