@@ -17,7 +17,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from benchmarks.figures import filters, guides, live, simulations
-from benchmarks.figures.commands import run_python, simulate
+from benchmarks.figures.commands import run_python
 from benchmarks.figures.pages import ROOT, publish_text
 
 # A part works in an empty folder, and returns the text for its place in a page, if it has one.
@@ -30,10 +30,11 @@ def table_from(benchmark: str, **variables: str) -> Part:
     return lambda _: run_python(f"-m benchmarks.{benchmark}", variables=variables)
 
 
-def transcript(arguments: str) -> Part:
+def transcript(arguments: str, exit_codes: tuple[int, ...] = (0,)) -> Part:
     """Return a part that publishes a command of the simulator, with what it prints."""
-    prompt = f"$ python -m priomon_sim {arguments}"
-    return lambda folder: f"```console\n{prompt}\n{simulate(arguments, folder)}```"
+    command = f"-m priomon_sim {arguments}"
+    prompt = f"$ python {command}"
+    return lambda folder: f"```console\n{prompt}\n{run_python(command, folder, exit_codes)}```"
 
 
 def script(module: str) -> Part:
@@ -111,7 +112,7 @@ GROUPS: dict[str, dict[str, Part]] = {
     "congestion": {
         "networks": table_from("networks --seeds 301..304"),
         "sick-root": table_from("sick_root --seeds 911..913"),
-        "random-networks": transcript("fuzz --bandwidth --seeds 8001..8200"),
+        "random-networks": transcript("fuzz --bandwidth --seeds 8001..8200", exit_codes=(0, 1)),
     },
     "peers": {"peers": peers},
 }
