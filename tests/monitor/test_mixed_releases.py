@@ -217,12 +217,13 @@ def test_alerts_within_their_margin_stay_open_during_an_upgrade(machines: Machin
 
 
 @pytest.mark.verify
-def test_values_stay_current_during_an_upgrade_to_the_dense_format(machines: Machines) -> None:
+@pytest.mark.parametrize("release", ["069c1afb", "f194d65a"])  # before and with the dense format
+def test_values_stay_current_during_an_upgrade(machines: Machines, release: str) -> None:
     def all_show(value: int) -> bool:
         nodes = [node for agent in machines.agents.values() for node in agent.nodes().values()]
         return all(node["metrics"]["queue"]["value"] == pytest.approx(value) for node in nodes)
 
-    earlier = release_environment("069c1afb", machines.folder)
+    earlier = release_environment(release, machines.folder)
     for name in NAMES:
         machines.start(name, earlier)
     until(machines.see_each_other)
