@@ -96,7 +96,7 @@ def warn_about_units(source: Source) -> None:
     # Attribute the warning to the first caller outside this package: the user's script or notebook.
     stack_level = 1
     frame = sys._getframe()
-    while frame.f_back and frame.f_globals["__name__"].startswith("priomon_sim."):
+    while frame.f_back and frame.f_globals.get("__name__", "").startswith("priomon_sim."):
         stack_level += 1
         frame = frame.f_back
 

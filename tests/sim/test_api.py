@@ -63,6 +63,10 @@ def test_errors_name_the_setting_and_warnings_point_to_the_caller() -> None:
     assert [warning.filename for warning in warned] == [__file__]
 
 
+def test_caller_needs_no_module_name() -> None:
+    assert eval("sim.load(nodes=3, duration='2 s')", {"sim": sim}).nodes == 3
+
+
 def test_table_uses_the_installed_data_frame_library(monkeypatch: pytest.MonkeyPatch) -> None:
     run = sim.run(**SMALL, quiet=True)
     assert run.table("sample")["t"][-1] == 6
