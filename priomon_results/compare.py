@@ -93,6 +93,7 @@ class ComparisonRow:
     `inside` is whether the medians are within the tolerance. It is None if the measure has no
     tolerance. It is also None if the difference exceeds the tolerance but is not significant;
     `seeds_needed` then estimates how many seeds per group would give a conclusive result.
+    `missing` has each group's text for a missing value.
     """
 
     measure: Measure
@@ -104,6 +105,7 @@ class ComparisonRow:
     p_value: float | None = None
     seeds_needed: int | None = None
     uses_range: bool = False
+    missing: tuple[str, str] = ("never", "never")
 
     @property
     def accepted(self) -> tuple[float, float] | None:
@@ -128,8 +130,8 @@ class ComparisonRow:
             difference = f"{self.difference * 100:+.1f}%"
         return [
             with_unit(self.measure.label, self.measure.unit),
-            format_estimate(self.a.median, self.intervals[0]),
-            format_estimate(self.b.median, self.intervals[1]),
+            format_estimate(self.a.median, self.intervals[0], self.missing[0]),
+            format_estimate(self.b.median, self.intervals[1], self.missing[1]),
             difference,
             self._format_accepted(),
             self.verdict,
@@ -475,8 +477,8 @@ def _find_trade(a: Group, b: Group) -> Trade | None:
 
 
 def _compare_measure(measure: Measure, a: Sequence[Summary], b: Sequence[Summary]) -> ComparisonRow:
-    values_a = [measure.read(summary) for summary in a]
-    values_b = [measure.read(summary) for summary in b]
+    values_a = measure.read_all(a)
+    values_b = measure.read_all(b)
     estimate_a = quartiles(values_a)
     estimate_b = quartiles(values_b)
     known_a = [value for value in values_a if value is not None]
@@ -497,7 +499,15 @@ def _compare_measure(measure: Measure, a: Sequence[Summary], b: Sequence[Summary
     difference = _relative_difference(estimate_a.median, estimate_b.median)
     intervals = [median_interval(values_a), median_interval(values_b)]
     return ComparisonRow(
-        measure, estimate_a, estimate_b, difference, inside, intervals, p_value, seeds_needed
+        measure,
+        estimate_a,
+        estimate_b,
+        difference,
+        inside,
+        intervals,
+        p_value,
+        seeds_needed,
+        missing=(measure.describe_missing(a), measure.describe_missing(b)),
     )
 
 
@@ -507,7 +517,7 @@ def _uses_range(a: Group, b: Group) -> bool:
 
 def _judge_by_range(row: ComparisonRow, simulated: Sequence[Summary]) -> ComparisonRow:
     """Apply a row's tolerance to the nearest value in the range of the `simulated` runs."""
-    values = [math.inf if value is None else value for value in map(row.measure.read, simulated)]
+    values = [math.inf if value is None else value for value in row.measure.read_all(simulated)]
     low, high, live = min(values), max(values), row.b.median
     tolerance = row.measure.tolerance
     inside = None if tolerance is None else tolerance.accepts(min(max(live, low), high), live)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 PLACEHOLDER = "-"
+NO_CHANGES = "no changes"  # in place of a value, if there was nothing to time
 
 
 def format_seconds(value: float | None) -> str:

@@ -12,6 +12,7 @@ from priomon_core.deprecation import renamed_keyword
 from priomon_results.compare import Comparison
 from priomon_results.files import replace_file
 from priomon_results.formatting import (
+    NO_CHANGES,
     PLACEHOLDER,
     Section,
     format_bytes,
@@ -127,15 +128,18 @@ def seeds_section(
     shown = summaries if len(summaries) <= MAX_SEED_COLUMNS else []
     rows = []
     for measure in _seed_measures(summaries, details):
-        values = [measure.read(summary) for summary in summaries]
-        estimate = format_estimate(median(values), median_interval(values))
-        row = [
-            with_unit(measure.label, measure.unit),
-            with_finished_runs(estimate, len(values) - values.count(None), len(values)),
-        ]
-        row += [
-            "never" if value is None else format_number(value) for value in values[: len(shown)]
-        ]
+        values = measure.read_all(summaries)
+        missing = measure.describe_missing(summaries)
+        estimate = format_estimate(median(values), median_interval(values), missing)
+        if missing != NO_CHANGES:
+            finished = len(values) - values.count(None)
+            estimate = with_finished_runs(estimate, finished, len(summaries))
+        row = [with_unit(measure.label, measure.unit), estimate]
+        for summary in shown:
+            value = measure.read(summary)
+            row.append(
+                measure.describe_missing([summary]) if value is None else format_number(value)
+            )
         rows.append(row)
     headings = ["measure", f"median of {len(summaries)} seeds\n[{interval_name(len(summaries))}]"]
     headings += [f"seed\n{summary['seed']}" for summary in shown]

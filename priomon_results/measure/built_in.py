@@ -424,12 +424,14 @@ TRUE_ALARM_ENTRIES = (
         "s",
         "Time from the true value crossing its alarm threshold until another node knows.",
         parts=QUANTILE_PARTS,
+        count_key="truth.alarms.reaction_seconds.count",
     ),
     CatalogEntry(
         percent_reader("truth.alarms.in_time"),
         "alarm accuracy",
         "%",
         "Share of the true crossings of a threshold that 99% of the nodes know in time.",
+        count_key="truth.alarms.count",
     ),
     CatalogEntry(
         missed_reader("truth.alarms", "count"),
@@ -456,6 +458,7 @@ DELIVERY_ENTRIES = (
         "delivery rate",
         "%",
         "Share of updates that reach a node, or are superseded there, by the deadline.",
+        count_key="delivery.count",
     ),
     CatalogEntry(
         "delivery",
@@ -463,6 +466,7 @@ DELIVERY_ENTRIES = (
         "s",
         "Time from the publication of an update until a node has it.",
         parts=QUANTILE_PARTS,
+        count_key="delivery.count",
     ),
 )
 ACCURACY_ENTRIES = (

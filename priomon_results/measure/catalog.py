@@ -116,6 +116,7 @@ def reaction_entry(priority: str) -> CatalogEntry:
         "s",
         f"Time from the first sample of a {priority}-priority change until a node knows.",
         parts=QUANTILE_PARTS,
+        count_key=f"priorities.{priority}.reaction_seconds.count",
     )
 
 
@@ -174,6 +175,7 @@ def _quality_entries(key: str, prefix: str) -> list[CatalogEntry]:
             "s",
             "Time from the true value leaving its bound until another node knows.",
             parts=QUANTILE_PARTS,
+            count_key=f"{key}.reaction_seconds.count",
         ),
         CatalogEntry(
             missed_reader(key, "changes"),
@@ -262,6 +264,7 @@ def priority_entries(priority: str) -> list[CatalogEntry]:
             f"{priority} delivery rate",
             "%",
             f"Delivery rate of {priority}-priority updates.",
+            count_key=f"{key}.count",
         ),
         CatalogEntry(
             key,
@@ -269,6 +272,7 @@ def priority_entries(priority: str) -> list[CatalogEntry]:
             "s",
             f"Latency of {priority}-priority updates.",
             parts=QUANTILE_PARTS,
+            count_key=f"{key}.count",
         ),
     ]
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from priomon_results.formatting import (
+    NO_CHANGES,
     PLACEHOLDER,
     format_bytes,
     format_number,
@@ -70,18 +71,29 @@ class Measure:
     """A named numeric result, such as the p99 lag, by which runs can be compared.
 
     `read` extracts the number from a run's summary. It returns None if the run has no value, such
-    as the convergence time of a run that never converged.
+    as the convergence time of a run that never converged. That ranks as "never", unless
+    `lacks_changes` says that the run had nothing to time.
     """
 
     name: str
     unit: str
     read: Callable[[Summary], float | None] = field(compare=False)
     tolerance: Tolerance | None = None
+    lacks_changes: Callable[[Summary], bool] = field(default=lambda _: False, compare=False)
 
     @property
     def label(self) -> str:
         """The name to show in tables and plots."""
         return measure_label(self.name)
+
+    def read_all(self, summaries: Sequence[Summary]) -> list[float | None]:
+        """Return the values of several runs. Runs without changes are left out, unless all are."""
+        with_changes = [summary for summary in summaries if not self.lacks_changes(summary)]
+        return [self.read(summary) for summary in with_changes or summaries]
+
+    def describe_missing(self, summaries: Iterable[Summary]) -> str:
+        """Return the text to show if these runs have no value."""
+        return NO_CHANGES if all(map(self.lacks_changes, summaries)) else "never"
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +103,8 @@ class CatalogEntry:
     `key` is the dotted path of the value in a summary, or a function that computes the value. If
     the value is a dict of numbers, `parts` maps the keys that are measures to the suffixes of their
     names. `formatter` overrides the default format for the unit. Entries without a `meaning` appear
-    in comparisons and sweeps, but not in reports.
+    in comparisons and sweeps, but not in reports. If the value rests on timed changes or updates,
+    `count_key` is the dotted path of their number.
     """
 
     key: str | Callable[[Summary], Any]
@@ -101,17 +114,15 @@ class CatalogEntry:
     tolerance: Tolerance | None = None
     parts: Mapping[str, str] = field(default_factory=dict)
     formatter: Callable[[Any], str] | None = None
+    count_key: str = ""
 
     def value(self, summary: Summary) -> Any:
         """Return the entry's value in a summary, or None if the run has none."""
-        if callable(self.key):
-            return self.key(summary)
-        value: Any = summary
-        for name in self.key.split("."):
-            if value is None:
-                return None
-            value = value.get(name)
-        return value
+        return self.key(summary) if callable(self.key) else _look_up(summary, self.key)
+
+    def lacks_changes(self, summary: Summary) -> bool:
+        """Return whether a run has no value because it had nothing to time."""
+        return bool(self.count_key) and _look_up(summary, self.count_key) == 0
 
     def format(self, summary: Summary) -> str:
         """Format the entry's value, such as "0.4 s (p50), 2.5 s (p99), 9 s (max)"."""
@@ -119,6 +130,8 @@ class CatalogEntry:
 
     def format_parts(self, summary: Summary) -> list[str]:
         """Format each number of the entry, such as ["0.4 s (p50)", "2.5 s (p99)"]."""
+        if self.lacks_changes(summary):
+            return [NO_CHANGES]
         value = self.value(summary)
         if self.formatter is not None:
             return [self.formatter(value)]
@@ -133,9 +146,15 @@ class CatalogEntry:
     def measures(self) -> list[Measure]:
         """Return the individual measures of this entry."""
         if not self.parts:
-            return [Measure(self.name, self.unit, self.value, self.tolerance)]
+            return [Measure(self.name, self.unit, self.value, self.tolerance, self.lacks_changes)]
         return [
-            Measure(self.name + suffix, self.unit, self._part_reader(part), self.tolerance)
+            Measure(
+                self.name + suffix,
+                self.unit,
+                self._part_reader(part),
+                self.tolerance,
+                self.lacks_changes,
+            )
             for part, suffix in self.parts.items()
         ]
 
@@ -152,6 +171,16 @@ class CatalogEntry:
         if self.unit == "%":
             return format_percent(value / 100)
         return f"{format_number(value)} {self.unit}".strip()
+
+
+def _look_up(summary: Summary, path: str) -> Any:
+    """Return the value at a dotted path in a summary, or None if there is none."""
+    value: Any = summary
+    for name in path.split("."):
+        if value is None:
+            return None
+        value = value.get(name)
+    return value
 
 
 @dataclass(frozen=True, slots=True)

@@ -116,11 +116,12 @@ def read_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]:
     measures = {measure.name: measure for measure in measures_in(common_entries(summaries))}
     figures = {}
     for headline in select_headlines(measures, metrics_of(summaries[0])):
+        measure = measures[headline.name]
         values = [
             math.inf if value is None else value
             for summary in summaries
-            if (value := measures[headline.name].read(summary)) is not None
-            or _was_awaited(headline, summary)
+            if not measure.lacks_changes(summary)
+            and ((value := measure.read(summary)) is not None or _was_awaited(headline, summary))
         ]
         if values:
             results = [_results_of(headline, summary) for summary in summaries]
@@ -139,10 +140,7 @@ def _was_awaited(headline: Headline, summary: Summary) -> bool:
     """Return whether a missing value means never, as opposed to nothing to measure."""
     if headline.kind == DETECTION:
         return bool(summary["detection"]["crashes"])
-    if headline.kind == REACTION:
-        results = _results_of(headline, summary)
-        return not results or bool(results["reaction_seconds"]["count"])
-    return headline.kind == CONVERGENCE
+    return headline.kind in (CONVERGENCE, REACTION)
 
 
 def _create_figure(headline: Headline, values: list[float], results: Sequence[Summary]) -> Figure:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 import sys
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations
@@ -15,6 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_results.formatting import (
+    NO_CHANGES,
     PLACEHOLDER,
     Section,
     format_count,
@@ -24,8 +25,9 @@ from priomon_results.formatting import (
     with_finished_runs,
 )
 from priomon_results.formatting import with_unit as with_unit
-from priomon_results.measure.built_in import CHURN_ENTRY, QUANTILE_PARTS
-from priomon_results.measure.headlines import REACTION, select_headlines
+from priomon_results.measure.built_in import CHURN_ENTRY
+from priomon_results.measure.catalog import common_entries
+from priomon_results.measure.headlines import select_headlines
 from priomon_results.measure.names import DETECTION_TIME, measure_label
 from priomon_results.stats.quantiles import (
     MIN_VALUES_FOR_INTERVAL,
@@ -57,7 +59,8 @@ class SweepRow:
 
     These statistics cover `seeds` runs. Of the point's `runs`, which include the failed ones,
     `finished` have a value. `is_congested` says whether a line was saturated in any of them.
-    `lacks_changes` says that the runs without a reaction time had no change to react to.
+    Runs that had no changes to time are left out. If that is true of all runs, `lacks_changes` is
+    set instead.
     """
 
     point: int
@@ -76,10 +79,9 @@ class SweepRow:
     lacks_changes: bool = False
 
     def __str__(self) -> str:
-        if self.lacks_changes and not self.finished:
-            return "no changes"
-        missing = PLACEHOLDER if self.lacks_changes else "never"
-        estimate = format_estimate(self.median, self.interval, missing)
+        if self.lacks_changes:
+            return NO_CHANGES
+        estimate = format_estimate(self.median, self.interval)
         return with_finished_runs(estimate, self.finished, self.runs)
 
 
@@ -200,6 +202,11 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
         if text not in axes:
             axes[text] = parse_axes(text)
         runs, is_congested = attempts[point]
+        by_seed = values[point, measure]
+        if 0 < unchanged[point, measure] < seeds:  # the view ranks those runs as "never"
+            seeds -= unchanged[point, measure]
+            by_seed = sorted(by_seed, key=lambda value: value is None)[:seeds]
+            low, median, high = map(finite_or_none, quartiles(by_seed))
         row = SweepRow(
             point,
             bool(is_baseline),
@@ -210,29 +217,29 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
             low,
             median,
             high,
-            interval=median_interval(values[point, measure]),
-            finished=seeds - values[point, measure].count(None),
+            interval=median_interval(by_seed),
+            finished=seeds - by_seed.count(None),
             runs=runs,
             is_congested=is_congested,
-            lacks_changes=unchanged.get((point, measure)) == values[point, measure].count(None),
+            lacks_changes=unchanged[point, measure] == len(values[point, measure]),
         )
         rows.append(row)
     return SweepTable(sweep, rows, custom_measure_names(store, sweep.id))
 
 
-def _count_unchanged(store: Store, sweep: int) -> dict[tuple[int, str], int]:
-    """Count the runs that had no change to react to, by point and name of a reaction time."""
-    counts = store.each(
-        "SELECT number, metric.key, count(*)"
-        " FROM point, json_each(summary, '$.truth.metrics') AS metric"
-        " WHERE sweep = ? AND json_extract(metric.value, '$.changes') = 0 GROUP BY 1, 2",
+def _count_unchanged(store: Store, sweep: int) -> Counter[tuple[int, str]]:
+    """Count the runs that had nothing to time, by point and measure."""
+    counts: Counter[tuple[int, str]] = Counter()
+    for point, text in store.each(
+        "SELECT number, summary FROM point"
+        " WHERE sweep = ? AND status = 'complete' AND number IS NOT NULL",
         sweep,
-    )
-    return {
-        (point, f"{metric}: {REACTION} {part}"): runs
-        for point, metric, runs in counts
-        for part in QUANTILE_PARTS
-    }
+    ):
+        summary = json.loads(text)
+        for entry in common_entries([summary]):
+            if entry.lacks_changes(summary):
+                counts.update((point, measure.name) for measure in entry.measures())
+    return counts
 
 
 def read_runs(store: Store, number: int | None = None) -> dict[str, list[Any]]:
@@ -421,7 +428,7 @@ def point_section(table: SweepTable, limit: int | None = None) -> Section:
 
 def _format_median(row: SweepRow) -> str:
     if row.median is None:
-        return "no changes" if row.lacks_changes else "never"
+        return NO_CHANGES if row.lacks_changes else "never"
     return f"{format_number(row.median)} {row.unit}".replace(" %", "%")
 
 
@@ -440,11 +447,11 @@ def group_estimates(rows: Iterable[SweepRow], paths: Sequence[str]) -> dict[Key,
     """Group the rows of one measure by the settings in `paths`, and summarise each group.
 
     A group with a single point gives that point's median and confidence interval. A group with
-    several points gives the quartiles of their medians.
+    several points gives the quartiles of their medians. Points without changes are left out.
     """
     members: dict[Key, list[SweepRow]] = defaultdict(list)
     for row in rows:
-        if all(path in row.axes for path in paths):
+        if not row.lacks_changes and all(path in row.axes for path in paths):
             members[tuple(row.axes[path] for path in paths)].append(row)
 
     def combine(group: Sequence[SweepRow]) -> Estimate:

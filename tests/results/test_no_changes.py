@@ -1,0 +1,79 @@
+"""A run that had no change to time is not a run in which changes never arrived."""
+
+import pytest
+
+import priomon_sim as sim
+from priomon_results.compare import compare_summaries
+from priomon_results.measure.catalog import reported_entries
+from priomon_results.report import seeds_section
+from priomon_results.stats.quantiles import median
+from priomon_results.store import Store
+from priomon_results.sweep.plots import plot_heat_map
+from priomon_results.sweep.table import read_table
+
+SETTINGS = {
+    "nodes": 4,
+    "duration": "8 s",
+    "start": "known",
+    "workload": {"kind": "synthetic", "every": "1 s"},
+    "quiet": True,
+}
+BOUND, LOSS, REACTION = "metrics.cpu.bound", "network.loss", "cpu: reaction time p50"
+RARELY_LEFT, NEVER_LEFT = 16, 90  # bounds
+SEEDS = range(1, 6)
+
+
+@pytest.fixture(scope="module")
+def summaries():
+    metrics = {"cpu": {"bound": RARELY_LEFT}}
+    return [sim.run(**SETTINGS, metrics=metrics, seed=seed).summary for seed in SEEDS]
+
+
+def reaction_times(summaries):
+    """Return CPU's median reaction time in each run in which CPU changed."""
+    results = [summary["truth"]["metrics"]["cpu"]["reaction_seconds"] for summary in summaries]
+    times = [each["p50"] for each in results if each["count"]]
+    assert 0 < len(times) < len(summaries)
+    return times
+
+
+def test_details_say_no_changes(summaries):
+    texts = {entry.name: entry.format(summaries[0]) for entry in reported_entries(summaries)}
+    assert texts["storage: reaction time"] == texts["low latency"] == "no changes"
+    assert texts["network: reaction time"].endswith("s (p99)")
+
+
+def test_changes_that_did_not_arrive_still_say_never():
+    cut_off = [{"at": "1 s", "kind": "degrade", "nodes": "all", "conditions": {"loss": "100%"}}]
+    summary = sim.run(**SETTINGS, faults=cut_off, measure={"after": "2 s"}).summary
+    texts = {entry.name: entry.format(summary) for entry in reported_entries([summary])}
+    assert texts["cpu: reaction time"] == "never (p50), never (p99)"
+
+
+def test_table_of_seeds_has_the_median_of_the_runs_with_changes(summaries):
+    times = reaction_times(summaries)
+    rows = {label: cells for label, *cells in seeds_section(summaries).rows}
+    estimate, *by_seed = rows["cpu: reaction time (s)"]
+    assert float(estimate.split()[0]) == pytest.approx(median(times), rel=0.01)
+    assert estimate.endswith(f"({len(times)} of {len(SEEDS)} runs)")
+    assert by_seed.count("no changes") == len(SEEDS) - len(times)
+
+
+def test_comparison_has_the_median_of_the_runs_with_changes(summaries):
+    rows = {row.measure.name: row for row in compare_summaries(summaries, summaries)}
+    assert rows[REACTION].a.median == median(reaction_times(summaries))
+    assert rows["low delivery rate"].cells()[1:3] == ["no changes", "no changes"]
+
+
+def test_sweep_has_the_median_of_the_runs_with_changes(summaries, tmp_path):
+    grid = {BOUND: [RARELY_LEFT, NEVER_LEFT], LOSS: [0, 0.1]}
+    sim.sweep(**SETTINGS, grid=grid, seeds=len(SEEDS), folder=tmp_path)
+    with Store(next(tmp_path.rglob("*.db")), readonly=True) as store:
+        table = read_table(store)
+    rows = {row.axes[BOUND]: row for row in table.rows_of(REACTION) if not row.axes[LOSS]}
+    times = reaction_times(summaries)
+    assert rows[RARELY_LEFT].median == median(times)
+    assert rows[RARELY_LEFT].interval == (min(times), max(times))
+    assert str(rows[NEVER_LEFT]) == "no changes"
+    (panel,) = plot_heat_map(table, BOUND, LOSS, [REACTION]).panels
+    assert [text[0].isdigit() for _, _, text in panel.notes] == [True, True]
