@@ -28,7 +28,7 @@ from priomon_results.sweep.table import (
     main_measures,
 )
 
-FINISHED_NOTE = "k/n: only k of n runs have a value, and a median needs more than half"
+FINISHED_NOTE = "k/n: only k of n runs have a value"
 THEORY_POINTS = 50
 MAX_LINES = 6  # per panel; more values make a heat map
 MAX_LABELLED_CELLS = 60  # larger heat maps show no numbers
