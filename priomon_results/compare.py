@@ -20,6 +20,7 @@ from typing import Any
 
 from priomon_core.errors import PriomonError
 from priomon_results.formatting import (
+    NO_CHANGES,
     PLACEHOLDER,
     Findings,
     Section,
@@ -485,8 +486,12 @@ def _compare_measure(measure: Measure, a: Sequence[Summary], b: Sequence[Summary
     known_b = [value for value in values_b if value is not None]
     p_value = welch_p_value(known_a, known_b)
 
-    inside = None
-    if measure.tolerance is not None:
+    missing = measure.describe_missing(a), measure.describe_missing(b)
+    if measure.tolerance is None:
+        inside = None
+    elif NO_CHANGES in missing:  # a group without changes agrees with one that has such a run
+        inside = all(any(map(measure.lacks_changes, group)) for group in (a, b))
+    else:
         inside = measure.tolerance.accepts(estimate_a.median, estimate_b.median)
     # The t-test ignores runs without a value, so use it only if every run has a value.
     all_known = None not in values_a + values_b
@@ -507,7 +512,7 @@ def _compare_measure(measure: Measure, a: Sequence[Summary], b: Sequence[Summary
         intervals,
         p_value,
         seeds_needed,
-        missing=(measure.describe_missing(a), measure.describe_missing(b)),
+        missing=missing,
     )
 
 
@@ -519,8 +524,9 @@ def _judge_by_range(row: ComparisonRow, simulated: Sequence[Summary]) -> Compari
     """Apply a row's tolerance to the nearest value in the range of the `simulated` runs."""
     values = [math.inf if value is None else value for value in row.measure.read_all(simulated)]
     low, high, live = min(values), max(values), row.b.median
-    tolerance = row.measure.tolerance
-    inside = None if tolerance is None else tolerance.accepts(min(max(live, low), high), live)
+    tolerance, inside = row.measure.tolerance, row.inside
+    if tolerance is not None and NO_CHANGES not in row.missing:
+        inside = tolerance.accepts(min(max(live, low), high), live)
     intervals = [(low, high), row.intervals[1]]
     return replace(row, inside=inside, intervals=intervals, uses_range=True)
 

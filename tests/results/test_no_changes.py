@@ -1,9 +1,11 @@
 """A run that had no change to time is not a run in which changes never arrived."""
 
+from types import SimpleNamespace
+
 import pytest
 
 import priomon_sim as sim
-from priomon_results.compare import compare_summaries
+from priomon_results.compare import compare_groups, compare_summaries
 from priomon_results.measure.catalog import reported_entries
 from priomon_results.report import seeds_section
 from priomon_results.stats.quantiles import median
@@ -65,6 +67,17 @@ def test_comparison_has_the_median_of_the_runs_with_changes(summaries):
     assert rows["low delivery rate"].cells()[1:3] == ["no changes", "no changes"]
 
 
+@pytest.mark.parametrize("mode", ["sim", "live"])
+@pytest.mark.parametrize(("calm_seeds", "inside"), [(0, False), (1, True)])
+def test_run_without_updates_agrees_only_with_such_seeds(summaries, mode, calm_seeds, inside):
+    nothing = {"count": 0, "rate": None, "p50": None, "p99": None, "longest": None}
+    calm = summaries[0] | {"delivery": summaries[0]["delivery"] | nothing}
+    seeds = [SimpleNamespace(mode="sim", summary=each) for each in summaries + [calm] * calm_seeds]
+    rows = compare_groups(seeds, [SimpleNamespace(mode=mode, summary=calm)])
+    assert {row.measure.name: row.inside for row in rows}["latency p50"] is inside
+
+
+@pytest.mark.verify
 def test_sweep_has_the_median_of_the_runs_with_changes(summaries, tmp_path):
     grid = {BOUND: [RARELY_LEFT, NEVER_LEFT], LOSS: [0, 0.1]}
     sim.sweep(**SETTINGS, grid=grid, seeds=len(SEEDS), folder=tmp_path)
