@@ -13,4 +13,4 @@ alerts:
   memory_full: {above: 99, for: 10m}
   disk_filling: off
   down: [{nodes: "laptop-*", severity: off}, {nodes: role=db, advice: Call the database team.}]
-  long_queue: {metric: queue, above: 10, for: 1s, severity: critical}
+  long_queue: {metric: queue, above: 10, resolve_at: 5, for: 1s, severity: critical}

@@ -7,7 +7,8 @@ libraries, and writes tests/released/v0.2.0. That takes a few minutes, and needs
     names.yaml      commands, settings and routes (see offer.py), and the keys of API responses
     public.yaml     the public classes, functions and constants of each module
     release.yaml    version, commit, source hash, and the times of the commit and of this snapshot
-    results/        databases of a run, a live run, a sweep and a tuning session
+    results/        databases of a run, a live run, a sweep and a tuning session, and the
+                    live run's record, runs/1/run.json
     state/          the state directory of an agent that was started three times in 40 days
     alerting/       the state of a cluster with open incidents; see alerting.py
     configured/     the state of a machine with containers, and its export; see configured.py
@@ -327,6 +328,10 @@ def _save_results(release: Release) -> None:
     for name in ("run", "sweep", "tune", "live"):
         (database,) = (release.place / name).glob("*.db")
         (results / f"{name}.db.gz").write_bytes(gzip.compress(database.read_bytes(), mtime=0))
+    for record in (release.place / "live").glob("runs/*/run.json"):
+        copy = results / record.relative_to(release.place / "live")
+        copy.parent.mkdir(parents=True)
+        shutil.copy(record, copy)
 
 
 def _create_history(release: Release, port: int, commands: Collection[str]) -> None:
