@@ -18,13 +18,13 @@ import click
 from benchmarks.tables import format_table
 from priomon_lab.orchestrator.fleet import start_agents
 from priomon_lab.orchestrator.validation import MAX_EXTRA_SEEDS, RANGE_SEEDS, execute_live
-from priomon_results.compare import compare_groups
+from priomon_results.comparison.agreement import compare_groups
+from priomon_results.comparison.tolerances import compared_measures
 from priomon_results.formatting import format_number
 from priomon_results.measure.overload import is_overloaded
 from priomon_results.schema import Run
 from priomon_results.stats.quantiles import quartiles
 from priomon_results.store import Store
-from priomon_results.tolerances import compared_measures
 from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
 

@@ -2,8 +2,9 @@
 
 Each layer imports only from the layers below it:
 
-    sweep/                          tables, plots, comparisons and reports of sweeps
-    report, compare                 the report of a run, and the comparison of two groups of runs
+    report                          the report of a run
+    comparison/                     compares two groups of runs, or two sweeps
+    sweep/                          tables, plots and reports of sweeps
     overview, plots/, recording     the short summary, the plots, and the replay of a run
     measure/                        turns observations of a cluster into measures
     files, store, schema            the SQLite store, and exports from it

@@ -9,7 +9,7 @@ from typing import Any
 import yaml
 
 from priomon_core.deprecation import renamed_keyword
-from priomon_results.compare import Comparison
+from priomon_results.comparison.runs import Comparison
 from priomon_results.files import replace_file
 from priomon_results.formatting import (
     NO_CHANGES,

@@ -8,7 +8,7 @@ from pathlib import Path
 from benchmarks.figures.commands import VERDICTS, run_python
 from benchmarks.figures.pages import publish_picture
 from benchmarks.tables import format_table
-from priomon_results.compare import compare_stores
+from priomon_results.comparison.runs import compare_stores
 
 SEEDS = "--seeds 601..603"  # do not tune the protocol or the model on these
 HEADINGS = ("Measure", "Simulated", "Live", "Difference", "Accepted", "Verdict")

@@ -8,19 +8,19 @@ from pathlib import Path
 
 from priomon_core.errors import PriomonError
 from priomon_lab.orchestrator.records import Record, RecordError, find_records, read_record
-from priomon_results.compare import (
+from priomon_results.comparison.agreement import compare_groups
+from priomon_results.comparison.groups import (
     CompareError,
-    Comparison,
     check_comparable,
-    compare_groups,
     label_groups,
     select_groups,
 )
-from priomon_results.live_runs import STRICT
+from priomon_results.comparison.live_runs import STRICT
+from priomon_results.comparison.runs import Comparison
+from priomon_results.comparison.trade import Trade, weigh_change
 from priomon_results.measure.headlines import Figure, Headline, read_figures
 from priomon_results.schema import Run
 from priomon_results.store import Store
-from priomon_results.trade import Trade, weigh_change
 
 # Only files of these types are served.
 MEDIA_TYPES = {

@@ -14,13 +14,13 @@ from typing import Any, Literal
 from pydantic import TypeAdapter, ValidationError
 
 from priomon_core.errors import PriomonError
-from priomon_results.compare import Comparison
+from priomon_results.comparison.runs import Comparison
+from priomon_results.comparison.trade import weigh_change
 from priomon_results.files import replace_file
 from priomon_results.measure.headlines import TRAFFIC, read_figures
 from priomon_results.overview import describe_scope
 from priomon_results.overview_tables import metric_section, overview_rows
 from priomon_results.schema import Run
-from priomon_results.trade import weigh_change
 
 RECORD_FILE = "run.json"
 KEPT_FILES = ("report.html", "play.html")

@@ -14,8 +14,9 @@ from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.live import LiveRun, check_live_scenario
 from priomon_lab.orchestrator.records import create_record_folder, write_record
 from priomon_lab.seeds import with_fixed_faults, with_following_seeds
-from priomon_results.compare import Comparison, compare_groups
-from priomon_results.live_runs import STRICT, compared_runs
+from priomon_results.comparison.agreement import compare_groups
+from priomon_results.comparison.live_runs import STRICT, compared_runs
+from priomon_results.comparison.runs import Comparison
 from priomon_results.measure.summary import Summary
 from priomon_results.schema import Run, Status
 from priomon_results.store import Store

@@ -11,7 +11,7 @@ from priomon_core.errors import SettingError
 from priomon_lab.seeds import with_fixed_faults, with_following_seeds
 from priomon_lab.sockets.cluster import SocketCluster
 from priomon_lab.sockets.node import StandIn
-from priomon_results.compare import Comparison
+from priomon_results.comparison.runs import Comparison
 from priomon_results.formatting import format_bytes
 from priomon_results.measure.summary import Summary
 from priomon_results.store import Store

@@ -67,9 +67,10 @@ def compare(
         raise click.UsageError(
             f"{second}: both databases are the same file; give it once to compare the runs in it"
         )
-    from priomon_results.compare import CompareError, compare_stores
+    from priomon_results.comparison.groups import CompareError
+    from priomon_results.comparison.runs import compare_stores
+    from priomon_results.comparison.sweeps import compare_sweeps, is_sweep_store
     from priomon_results.store import Store
-    from priomon_results.sweep.compare import compare_sweeps, is_sweep_store
     from priomon_sim.cli.tables import print_findings
 
     if second is not None:

@@ -361,7 +361,7 @@ def plot(database: Path, run_ids: tuple[int, ...], output: Path | None, **style:
     \b
     python -m priomon_sim plot results/quick/quick.db --width "85 mm" --no-title
     """
-    from priomon_results.live_runs import default_runs
+    from priomon_results.comparison.live_runs import default_runs
     from priomon_results.plots.run import draw_all
     from priomon_results.store import Store
 
@@ -383,8 +383,8 @@ def plot(database: Path, run_ids: tuple[int, ...], output: Path | None, **style:
 )
 def report(database: Path, run_ids: tuple[int, ...], output: Path | None) -> None:
     """Write a self-contained HTML report of stored runs."""
-    from priomon_results.compare import CompareError
-    from priomon_results.live_runs import compared_runs, default_runs
+    from priomon_results.comparison.groups import CompareError
+    from priomon_results.comparison.live_runs import compared_runs, default_runs
     from priomon_results.store import Store
     from priomon_sim.runner.experiment import write_compared_outputs, write_outputs
 

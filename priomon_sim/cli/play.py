@@ -90,7 +90,7 @@ def _is_database(path: Path) -> bool:
 
 
 def _replay_stored_run(database: Path, run_id: int | None, output: Path | None) -> Path:
-    from priomon_results.live_runs import default_runs
+    from priomon_results.comparison.live_runs import default_runs
     from priomon_results.measure.catalog import spreads_metrics
     from priomon_results.recording import write_run_player
     from priomon_results.store import Store

@@ -14,7 +14,7 @@ from rich.markup import escape
 from rich.table import Table
 
 from priomon_results import overview
-from priomon_results.compare import differing_settings
+from priomon_results.comparison.groups import differing_settings
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_less_or_more
 from priomon_results.measure.catalog import describe_warmup, metrics_of, reported_entries
 from priomon_results.measure.names import measure_label

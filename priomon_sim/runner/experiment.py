@@ -30,8 +30,8 @@ from priomon_core import IS_COMPILED, __version__
 from priomon_core.deprecation import renamed_keyword
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.formatting import YAML_NUMBER
+from priomon_results.comparison.live_runs import FOR_LIVE_RUN, STRICT
 from priomon_results.files import replace_file
-from priomon_results.live_runs import FOR_LIVE_RUN, STRICT
 from priomon_results.measure.summary import Summary, compare_with_baseline
 from priomon_results.schema import RunHeader, Status
 from priomon_results.store import RunWriter, Store
@@ -53,7 +53,7 @@ from priomon_sim.scenario.workload import Workload
 from priomon_sim.user_code.generators import seeded_globally
 
 if TYPE_CHECKING:
-    from priomon_results.compare import Comparison
+    from priomon_results.comparison.runs import Comparison
 
 PACKAGES = ("priomon_core", "priomon_sim", "priomon_results")  # the code that results depend on
 LIBRARIES = ("numpy", "simpy", "networkx")
@@ -434,7 +434,8 @@ def write_compared_outputs(
 
     Raises `CompareError` if there is no verdict. The other outputs are written even then.
     """
-    from priomon_results.compare import CompareError, compare_stores
+    from priomon_results.comparison.groups import CompareError
+    from priomon_results.comparison.runs import compare_stores
 
     strict = bool(store.run(runs[-1]).summary.get(STRICT))
     try:

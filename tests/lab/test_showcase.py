@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 import priomon_sim as sim
-from priomon_results.compare import compare_groups
+from priomon_results.comparison.agreement import compare_groups
 from priomon_results.measure.saving import find_saving, variants_of
 
 pytestmark = pytest.mark.verify

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 import priomon_sim as sim
-from priomon_results.compare import compare_groups, compare_summaries
+from priomon_results.comparison.agreement import compare_groups, compare_summaries
 from priomon_results.measure.catalog import reported_entries
 from priomon_results.report import seeds_section
 from priomon_results.stats.quantiles import median

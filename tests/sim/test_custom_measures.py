@@ -4,7 +4,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.errors import PriomonError
-from priomon_results.tolerances import compared_measures
+from priomon_results.comparison.tolerances import compared_measures
 
 
 class Clockwatcher(sim.Protocol):

@@ -134,7 +134,7 @@ def test_live_run_matches_its_simulation(scenario: Path, tmp_path: Path) -> None
 def test_invariant_violation_is_reported_and_fails_the_command(
     scenario: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("priomon_results.compare.Comparison.inside", True)
+    monkeypatch.setattr("priomon_results.comparison.runs.Comparison.inside", True)
     violation = CheckResult(
         Violation("VersionsGrow", 2.0, "at node0 the version of node1 went back from 3 to 1"),
         None,

@@ -12,7 +12,7 @@ import psutil
 import pytest
 
 import priomon_sim as sim
-from priomon_results.compare import compare_summaries
+from priomon_results.comparison.agreement import compare_summaries
 from tests.lab.cli.test_cluster import has_live_rows
 from tests.support.waiting import WAIT_SECONDS, until
 

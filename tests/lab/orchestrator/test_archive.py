@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from priomon_lab.orchestrator.archive import Archive, NotFoundError
-from priomon_results.compare import Comparison
+from priomon_results.comparison.runs import Comparison
 from priomon_results.schema import RunHeader
 from priomon_results.store import Store
 

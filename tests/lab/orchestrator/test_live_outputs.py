@@ -5,7 +5,7 @@ from click.testing import CliRunner
 
 from priomon_lab.cli.main import main as lab
 from priomon_lab.orchestrator import validation
-from priomon_results.live_runs import default_runs
+from priomon_results.comparison.live_runs import default_runs
 from priomon_results.store import Store
 from priomon_sim.cli.main import main as sim
 

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from priomon_results.compare import Comparison, compare_summaries
+from priomon_results.comparison.agreement import compare_summaries
+from priomon_results.comparison.runs import Comparison
 from priomon_results.overview import sentences
 
 

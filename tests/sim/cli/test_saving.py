@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 import priomon_sim as sim
+from priomon_results.comparison.sweeps import is_sweep_store
 from priomon_results.measure.saving import run_saving_findings
 from priomon_results.store import Store
-from priomon_results.sweep.compare import is_sweep_store
 from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import Scenario, load
 from priomon_sim.sweeps.plan import load_plan, saving_sweep

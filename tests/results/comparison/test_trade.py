@@ -6,9 +6,10 @@ from dataclasses import replace
 import pytest
 
 import priomon_sim as sim
-from priomon_results.compare import Comparison, compare_groups
+from priomon_results.comparison.agreement import compare_groups
+from priomon_results.comparison.runs import Comparison
+from priomon_results.comparison.trade import weigh_change
 from priomon_results.measure.headlines import read_figures
-from priomon_results.trade import weigh_change
 
 TRAFFIC = "bytes_per_node_per_second"
 ACCURACY = "truth.metrics.cpu.accuracy"

@@ -12,18 +12,16 @@ from typing import Any
 import numpy as np
 import pytest
 
-from priomon_results.compare import (
+from priomon_results.comparison.agreement import ComparisonRow, compare_groups, compare_summaries
+from priomon_results.comparison.groups import (
     CompareError,
-    Comparison,
-    ComparisonRow,
     check_comparable,
-    compare_groups,
-    compare_summaries,
     group_chosen_runs,
     label_groups,
     latest_group,
     select_groups,
 )
+from priomon_results.comparison.runs import Comparison
 from priomon_results.measure.built_in import COLD_START_ENTRIES, COMMON_ENTRIES, DETECTION_ENTRIES
 from priomon_results.measure.catalog import measures_in
 from priomon_results.measure.entry import Tolerance

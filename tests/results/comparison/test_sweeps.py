@@ -8,9 +8,8 @@ from random import Random
 
 import pytest
 
-from priomon_results.compare import CompareError
-from priomon_results.store import Store
-from priomon_results.sweep.compare import (
+from priomon_results.comparison.groups import CompareError
+from priomon_results.comparison.sweeps import (
     ALL_POINTS,
     SIGNIFICANCE_LEVEL,
     Difference,
@@ -19,6 +18,7 @@ from priomon_results.sweep.compare import (
     find_differences,
     is_sweep_store,
 )
+from priomon_results.store import Store
 
 MakeSweep = Callable[..., Path]
 

@@ -21,7 +21,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from statistics import fmean
 
-from priomon_results.compare import CompareError
+from priomon_results.comparison.groups import CompareError
 from priomon_results.formatting import Findings, Section
 from priomon_results.measure.catalog import (
     custom_entries,

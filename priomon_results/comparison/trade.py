@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
+from priomon_results.comparison.changes import SettingChange, find_changes
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_factor, format_number
 from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.measure.headlines import (
@@ -22,7 +23,6 @@ from priomon_results.measure.headlines import (
     Headline,
     read_figures,
 )
-from priomon_results.run_settings import SettingChange, find_changes
 from priomon_results.schema import Run
 from priomon_results.stats.quantiles import finite_or_none, median
 from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, welch_p_value

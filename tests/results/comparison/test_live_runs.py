@@ -2,7 +2,7 @@
 
 import pytest
 
-from priomon_results.live_runs import compared_runs, default_runs
+from priomon_results.comparison.live_runs import compared_runs, default_runs
 from priomon_results.store import Store
 
 
