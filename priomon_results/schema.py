@@ -14,7 +14,7 @@ nothing to measure.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from numpy.typing import NDArray
@@ -308,6 +308,11 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             SELECT * FROM leaf WHERE setting IN (
                 SELECT setting FROM leaf GROUP BY setting, value HAVING count(*) < (SELECT count(*) FROM run))""",
     ),
+    (
+        # The hashes of the input files and of the user's classes. They are unknown for older rows.
+        "ALTER TABLE run ADD COLUMN inputs TEXT NOT NULL DEFAULT '{}'",
+        "ALTER TABLE sweep ADD COLUMN inputs TEXT NOT NULL DEFAULT '{}'",
+    ),
 )
 
 TABLES = {
@@ -379,7 +384,8 @@ class RunHeader:
     """The metadata of a run that is known before the run starts.
 
     The field `parameters` is the whole scenario. `machine` describes the host, and `notes` are
-    shown in the report.
+    shown in the report. `inputs` has a hash of each input file and of each of the user's classes,
+    by its name in the scenario. Runs from before schema 11 have none.
     """
 
     mode: Literal["sim", "live"]
@@ -392,6 +398,7 @@ class RunHeader:
     parameters: Mapping[str, Any]
     machine: Mapping[str, Any]
     notes: Sequence[str] = ()
+    inputs: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -53,7 +53,7 @@ BUSY_TIMEOUT_SECONDS = 5.0
 LOCK_TIMEOUT_SECONDS = 0.1  # long enough to outwait a reader that is checking the lock
 BATCH_ROWS = 20_000
 BATCH_SECONDS = 1.0
-JSON_COLUMNS = ("parameters", "machine", "notes", "summary")
+JSON_COLUMNS = ("parameters", "machine", "notes", "inputs", "summary")
 DTYPES = {"INTEGER": np.int64, "REAL": np.float64, "TEXT": np.object_}
 
 _ADVICE = {
@@ -286,8 +286,11 @@ class Store:
 
     def runs(self) -> list[Run]:
         """Return all runs, oldest first."""
+        return self._select_runs()
+
+    def _select_runs(self, where: str | None = None, *values: Any) -> list[Run]:
         runs = []
-        for row in self.select("run", order_by="id"):
+        for row in self.select("run", where, *values, order_by="id"):
             runs.append(Run(**row | {name: json.loads(row[name]) for name in JSON_COLUMNS}))
         # A reader cannot update the status that a dead writer left behind, so correct it here.
         has_running = any(run.status == "running" for run in runs)
@@ -310,17 +313,17 @@ class Store:
 
     def run(self, number: int | None = None) -> Run:
         """Return the run with this id, or the latest complete run. Raises `StoreError`."""
-        runs = self.runs()
         if number is None:
-            matches = [run for run in runs if run.status == "complete"]
+            matches = self._select_runs("id = (SELECT max(id) FROM run WHERE status = 'complete')")
             wanted = "complete run"
         else:
-            matches = [run for run in runs if run.id == number]
+            # As text, because SQLite refuses an integer of more than 64 bits.
+            matches = self._select_runs("id = ?", str(number))
             wanted = f"run {number}"
         if not matches:
-            available = ", ".join(f"{run.id} ({run.status})" for run in runs) or "none"
+            available = ", ".join(f"{run.id} ({run.status})" for run in self.runs()) or "none"
             raise StoreError(f"{self.path}: the store has no {wanted}; its runs are: {available}")
-        return matches[-1]
+        return matches[0]
 
     def columns(self, table: str) -> dict[str, str]:
         """Return the SQL type of each column of a table in `TABLES`, except the column `run`.

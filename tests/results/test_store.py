@@ -451,36 +451,47 @@ def test_reader_sees_old_schema_upgraded_and_writer_upgrades_the_file(
         assert store._pragma("user_version") == VERSION + 1
 
 
+OLD_RUN = """INSERT INTO run VALUES
+    (1, 'sim', 's', 'h', 1, '1', 'x', 2, '{}', '{}', '[]', '', 1, 1, 'complete', '', '{}')"""
+
+
 @pytest.mark.parametrize("version", range(1, VERSION))
 def test_every_older_schema_is_migrated_with_its_runs(
-    path: Path, make_header: MakeHeader, monkeypatch: pytest.MonkeyPatch, version: int
+    path: Path, monkeypatch: pytest.MonkeyPatch, version: int
 ) -> None:
     with monkeypatch.context() as patch:
         patch.setattr("priomon_results.store.MIGRATIONS", MIGRATIONS[:version])
         with Store(path) as store:
-            number = complete(store, make_header())
+            store.connection.execute(OLD_RUN)
+            store.connection.execute("INSERT INTO edge VALUES (1, 0, 1)")
     with Store(path) as store:
+        assert store.run().inputs == {}
         assert all(
-            len(next(iter(store.rows(number, table).values()))) == (table == "edge")
-            for table in TABLES
+            len(next(iter(store.rows(1, table).values()))) == (table == "edge") for table in TABLES
         )
 
 
 def test_migration_fills_in_alarms_and_renames_measures(
-    path: Path, make_header: MakeHeader, monkeypatch: pytest.MonkeyPatch
+    path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
         patch.setattr("priomon_results.store.MIGRATIONS", MIGRATIONS[:4])
         with Store(path) as store:
-            with store.begin(make_header()) as writer:
-                writer.add("update_spread", [(0, 1, 0.5, 1.0, 2.0, 3.0)])
-                writer.finish("complete", summary={}, **END)
+            store.connection.execute(OLD_RUN)
+            store.connection.execute("INSERT INTO update_spread VALUES (1, 0, 1, 0.5, 1, 2, 3)")
             store.connection.execute(
                 "INSERT INTO measure VALUES ('lower bound', 'B/s'), ('every update once', 'B/s')"
             )
     with Store(path, readonly=True) as store:
-        assert store.rows(writer.run, "update_spread")["alarm"].tolist() == [0]
+        assert store.rows(1, "update_spread")["alarm"].tolist() == [0]
         assert store.query("SELECT name FROM measure") == [("every update once",)]
+
+
+def test_loading_a_run_reads_no_other_run(path: Path, make_header: MakeHeader) -> None:
+    with Store(path) as store:
+        first, second, third = (complete(store, make_header(seed=seed)) for seed in (1, 2, 3))
+        store.connection.execute("UPDATE run SET summary = 'unreadable' WHERE id = ?", (first,))
+        assert [store.load(second).run.seed, store.load().run.id] == [2, third]
 
 
 def test_a_failed_migration_changes_nothing(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -96,7 +96,8 @@ def test_migration_corrects_the_medians_of_a_stored_sweep(sweep, folder, tmp_pat
         old.executescript(f"PRAGMA user_version = 8; PRAGMA application_id = {APPLICATION_ID}")
         old.execute("ATTACH ? AS new", [str(folder / "notebook-sweep.db")])
         for table in ("sweep", "point", "measure", "point_value"):
-            old.execute(f"INSERT INTO main.{table} SELECT * FROM new.{table}")
+            columns = ", ".join(row[1] for row in old.execute(f"PRAGMA main.table_info({table})"))
+            old.execute(f"INSERT INTO main.{table} SELECT {columns} FROM new.{table}")
     check_unfinished_runs(tmp_path / "old.db")
     with pytest.raises(PriomonError, match="no time series was stored"):
         sim.reopen(tmp_path / "old.db").plot("time", "sum")
