@@ -31,6 +31,7 @@ def test_saved_options_and_the_root_services_counters_can_be_read(release):
 
 
 @pytest.mark.verify
+@pytest.mark.essential
 def test_cluster_keeps_its_configuration_and_resolves_its_open_incidents(release, tmp_path):
     saved = yaml.safe_load((release / "alerting/facts.yaml").read_text())
     shutil.copytree(release / "alerting", tmp_path, dirs_exist_ok=True)

@@ -17,6 +17,7 @@ from tests.support.webhook_server import WebhookServer, serving
 
 pytestmark = [
     pytest.mark.verify,
+    pytest.mark.essential,
     pytest.mark.parametrize(
         "release",
         [each for each in RELEASES if (each / "configured").exists()],

@@ -56,6 +56,7 @@ def priomon_sim(*words: str | Path) -> str:
 
 
 @pytest.mark.verify
+@pytest.mark.essential
 @pytest.mark.usefixtures("empty_pictures")
 @pytest.mark.parametrize("kind", READING)
 def test_results_database_reads_the_same_before_and_after_migration(
@@ -93,6 +94,7 @@ def test_summary_keeps_its_released_keys(
 
 
 @pytest.mark.verify
+@pytest.mark.essential
 def test_released_scenarios_are_valid(release: Path, tmp_path: Path, monkeypatch) -> None:
     monkeypatch.syspath_prepend(tmp_path)
     for folder in ("scenarios", "scenarios/traces"):
@@ -177,6 +179,7 @@ class AgentClient:
 
 
 @pytest.mark.verify
+@pytest.mark.essential
 def test_agent_resumes_from_a_released_state_directory(release: Path, tmp_path: Path) -> None:
     made = facts(release)["made"]
     shutil.copytree(release / "state", state := tmp_path / "db-1")
@@ -205,6 +208,7 @@ def test_agent_resumes_from_a_released_state_directory(release: Path, tmp_path: 
 
 
 @pytest.mark.verify
+@pytest.mark.essential
 def test_datagrams_of_earlier_releases_are_accepted_or_reported_as_too_old(
     release: Path, tmp_path: Path
 ) -> None:

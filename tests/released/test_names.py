@@ -136,6 +136,7 @@ for module, names in yaml.load(open(sys.argv[1]), yaml.CSafeLoader).items():
 
 
 @pytest.mark.verify
+@pytest.mark.essential
 @pytest.mark.parametrize(
     "listing", sorted(HERE.glob("*/public.yaml")), ids=lambda listing: listing.parent.name
 )
@@ -184,6 +185,7 @@ UNOBSERVED_KEYS = ("busiest.cpu[].", "nodes[].busiest.", "counters.path_validati
 
 
 @pytest.mark.verify
+@pytest.mark.essential
 def test_api_responses_keep_their_released_keys(names: offer.Json, observed: offer.Json) -> None:
     missing = {}
     for path, keys in names["answers"].items():
@@ -198,6 +200,7 @@ def test_api_responses_keep_their_released_keys(names: offer.Json, observed: off
 
 
 @pytest.mark.verify
+@pytest.mark.essential
 def test_prometheus_series_keep_their_released_labels(
     names: offer.Json, observed: offer.Json
 ) -> None:

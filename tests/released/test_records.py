@@ -1,0 +1,44 @@
+"""The records of live runs, and the assessments of rules, that earlier releases stored."""
+
+import json
+
+import pytest
+
+from priomon_lab.orchestrator.records import describe_latest, read_record
+from priomon_monitor.alerts.evaluation.assessments import State, read_assessment
+from priomon_node.settings.agent import load
+from tests.released.make import HERE, released
+
+RECORDS = sorted(HERE.glob("*/results/runs/1/run.json"))
+STATUS_FILE = "alerting/db-1/store-status.json"
+ASSESSING = [
+    release
+    for release in released()
+    if (release / STATUS_FILE).exists() and "assessed" in (release / STATUS_FILE).read_text()
+]
+
+
+@pytest.mark.parametrize("file", RECORDS, ids=lambda file: file.parents[3].name)
+def test_record_of_a_live_run_is_read_whole_and_shown(file):
+    stored, record = json.loads(file.read_text()), read_record(file)
+    assert (record.outcome, record.verdict) == (stored["outcome"], stored["verdict"])
+    assert [run.summary for run in record.runs] == [run["summary"] for run in stored["runs"]]
+    assert "B/s" in describe_latest(file.parents[2])["traffic"]
+
+
+class StoredStatus:
+    def __init__(self, file):
+        self._texts = {key: text for key, text, *_ in json.loads(file.read_text())["entries"]}
+
+    def read_text(self, *key):
+        return self._texts["\t".join(key)]
+
+
+@pytest.mark.filterwarnings("ignore::priomon_node.settings.values.SettingWarning")
+@pytest.mark.parametrize("release", ASSESSING, ids=lambda release: release.name)
+def test_assessment_of_an_earlier_agent_applies_to_the_same_rule(release):
+    settings, _ = load({}, {}, release / "agent.yaml")
+    rule = next(rule for rule in settings.alerts if rule.name == "long_queue")
+    found = read_assessment(StoredStatus(release / STATUS_FILE), "db-2", rule)
+    assert (found.state, found.value) == (State.FIRING, 17)
+    assert found.applies_to(rule, found.generation)
