@@ -8,7 +8,7 @@
 # make test-journeys  follow the README and the tutorials; needs root, iproute2, nftables, curl, chromium and chromedriver
 # make test-browser   test the web pages; needs chromium, chromedriver and npm
 # make test-containers   test docker-compose.yml and container alerts; needs a Docker engine and port 4000
-# make release-check  test other compilers, Pythons and systems, and compare with the last release; see CONTRIBUTING.md
+# make release-check  verify, test other compilers, Pythons and systems, and compare with the last release; see CONTRIBUTING.md
 # make docs           build the documentation as a searchable site in build/site
 # make figures        regenerate the published tables and pictures, or only PARTS=...; PARTS=--help lists them
 # make packages       build a plain and a compiled wheel, a source distribution and Debian packages in dist/
@@ -66,7 +66,7 @@ verify: compile
 	$(PYTEST) --numprocesses $$(($(CORES) + 1)) --dist worksteal -m 'verify or thorough'
 
 test-node: compile
-	PYTHONPATH=$(CURDIR)/tests/support/without_monitor $(PYTEST) $(ON_ALL_CORES) tests/node tests/lab/experiment
+	PYTHONPATH=$(CURDIR)/tests/support/without_monitor $(PYTEST) $(ON_ALL_CORES) --quick tests/node tests/lab/experiment
 
 check: lint compile
 	$(PYTEST) $(ON_ALL_CORES) $$($(BIN)/python -m tests.concerning $(FILE))
@@ -85,7 +85,7 @@ test-browser: node-tools
 test-browser test-containers: test-%: compile
 	$(PYTEST) -m $*
 
-release-check: $(RELEASE_CHECKS)
+release-check: verify $(RELEASE_CHECKS)
 
 # Copies the staged files to .venv/TARGET, and compiles them there with the variables $(1).
 define compile-copy

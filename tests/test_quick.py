@@ -1,4 +1,4 @@
-"""`make test` and `make verify` together run every test."""
+"""`make test` and `make verify` together run every test, and CI runs the first cases of each."""
 
 from itertools import count
 from types import SimpleNamespace
@@ -26,16 +26,24 @@ from hypothesis import given, settings, strategies
 def test_property(number):
     print("an example")
 """
+MARKED_TEST = """
+import pytest
+
+pytestmark = pytest.mark.{}
+
+@pytest.mark.parametrize("case", "abc")
+def test_slow(case): ...
+"""
 
 
 @pytest.fixture
 def run(pytester, monkeypatch):
     """Return a function that runs pytest, and returns the names of the tests that passed."""
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    pytester.makeini("[pytest]\nmarkers = verify\n  thorough")
+    pytester.makeini("[pytest]\nmarkers = verify\n  thorough\n  essential\n  browser")
     pytester.makepyfile(test_a=TESTS)
     times = {"test_a.py::test_slow": [0.5, 0.5], "test_a.py::test_long": [2]}
-    (pytester.mkdir("tests") / "slow.txt").write_text(quick.format_times(times))
+    quick.update_times(pytester.mkdir("tests") / "slow.txt", times)
 
     def run(*options):
         passed, _, _ = pytester.inline_run(*options, plugins=[quick]).listoutcomes()
@@ -61,3 +69,50 @@ def test_recorded_times_decide_the_next_run(run, monkeypatch):
     monkeypatch.setattr(quick, "os", SimpleNamespace(times=lambda: [next(clock)]))
     assert len(run("--record-times")) == 6
     assert run("--quick", "-m", "not verify") == ["new[a]", "slow[b]", "long"]
+
+
+def record(pytester, **seconds):
+    times = {f"test_a.py::test_{name}": [each] * 3 for name, each in seconds.items()}
+    quick.update_times(pytester.path / quick.TIMES_FILE, times)
+
+
+@pytest.mark.parametrize(
+    ("share", "cases"), [(0.3, ["a", "b", "c"]), (0.5, ["a", "b"]), (0.6, ["a"]), (20, ["a"])]
+)
+def test_ci_keeps_the_cases_that_fit_and_at_least_one(run, pytester, share, cases):
+    pytester.makepyfile(test_a=MARKED_TEST.format("verify"))
+    record(pytester, **{"slow+verify": share * quick.CI.all_cases})
+    assert run("--ci") == [f"slow[{case}]" for case in cases]
+    assert len(run()) == 3
+
+
+@pytest.mark.parametrize("option", ["--quick", "--ci"])
+def test_essential_test_keeps_all_cases(run, pytester, option):
+    pytester.makepyfile(test_a=MARKED_TEST.format("essential"))
+    record(pytester, slow=100)
+    assert len(run(option)) == 3
+
+
+def test_slow_test_of_another_target_stays_out_of_verify(run, pytester):
+    pytester.makepyfile(test_a=MARKED_TEST.format("browser"))
+    record(pytester, slow=100)
+    assert run("-m", "thorough") == []
+
+
+@pytest.mark.parametrize(
+    ("options", "imported"),
+    [(["-m", "browser"], "b"), (["-m", "verify or thorough"], "a"), (["--quick"], "a"), ([], "ab")],
+)
+def test_target_imports_only_its_own_files(run, pytester, options, imported):
+    touch = "\nopen(__file__ + '.imported', 'w').close()"
+    pytester.makepyfile(test_a=TESTS + touch, test_b=MARKED_TEST.format("browser") + touch)
+    run(*options)
+    found = sorted(path.name for path in pytester.path.glob("*.imported"))
+    assert found == [f"test_{each}.py.imported" for each in imported]
+
+
+def test_recording_keeps_the_times_of_other_tests_that_still_exist(run, pytester, monkeypatch):
+    monkeypatch.setattr(quick, "os", SimpleNamespace(times=lambda: [0]))
+    record(pytester, deleted=5)
+    run("--record-times", "-k", "test_slow")
+    assert quick.read_times(pytester.path / quick.TIMES_FILE) == {"test_a.py::test_long": 2}

@@ -5,6 +5,7 @@ import pytest
 from tests.pinned.runs import FILE, SCENARIOS, describe_run
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_summary_is_unchanged(name):
     lines = FILE.read_text("utf-8").splitlines()

@@ -24,7 +24,10 @@ class Cluster(NamedTuple):
 
 @pytest.fixture(
     scope="module",
-    params=[pytest.param(name, marks=getattr(pytest.mark, name)) for name in ("windows", "arm")],
+    params=[
+        pytest.param("windows", marks=pytest.mark.windows),
+        pytest.param("arm", marks=pytest.mark.arm),
+    ],
 )
 def cluster(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp(request.param)

@@ -1,71 +1,100 @@
-"""A pytest plugin that keeps `make test` quick, by leaving expensive cases to `make verify`.
+"""A pytest plugin that runs only the first cases of slow tests, for `make test` and for CI.
 
-These get the marker `thorough`:
+tests/slow.txt has the CPU time per case of each slow test. `--quick` and `--ci` keep the cases that
+fit their allowance, so the choice changes only with that file. A test that it does not list, or
+that has the marker `essential`, always runs in full. Without these options, every case runs.
 
-- the statistical tests in tests/truth;
-- most cases of the slow tests, whose CPU times are in tests/slow.txt;
-- property tests.
-
-`--quick` leaves out the first two kinds, and gives the third fewer examples. Without that option,
-all of them run. A test that tests/slow.txt does not list always runs in full.
+`--quick` also leaves out tests/truth, and gives property tests fewer examples. Whatever it leaves
+out or shortens gets the marker `thorough`, by which `make verify` finds it.
 """
 
+import math
 import os
 import re
 from collections import Counter, defaultdict
 from statistics import fmean
+from typing import NamedTuple
 
 import pytest
 from hypothesis import is_hypothesis_test, settings
 
 TIMES_FILE = "tests/slow.txt"
-HEADER = (
-    "# CPU seconds per case; see support/quick.py. To renew: pytest -n logical --record-times\n"
-)
+HEADER = "# CPU seconds per case; see support/quick.py. CONTRIBUTING.md says how to renew them.\n"
 STATISTICAL_TESTS = "tests/truth/"
-SECONDS_PER_TEST = 0.2  # a test keeps the cases that fit, and at least one
-MAX_CASE_SECONDS = 0.5  # unless that one takes longer than this
 QUICK_EXAMPLES = 10
-OTHER_TARGET = re.compile(
-    r"(?m)^pytestmark = .*mark\.(verify|journeys|answers|browser|containers|packages)\b"
-)
+# Each of these markers has a target in the Makefile, and `make verify` leaves their tests alone.
+# The target collects only the files that contain the text "mark.NAME".
+TARGETS = ("journeys", "answers", "browser", "containers", "packages", "windows", "arm")
+MODULE_MARKER = re.compile(rf"(?m)^pytestmark = .*mark\.(verify|{'|'.join(TARGETS)})\b")
+
+
+class Allowance(NamedTuple):
+    """The CPU seconds that one test may take."""
+
+    all_cases: float
+    first_case: float
+
+    def fits(self, cases, seconds_per_case):
+        return cases * seconds_per_case <= (self.first_case if cases == 1 else self.all_cases)
+
+
+QUICK = Allowance(all_cases=0.2, first_case=0.5)
+CI = Allowance(all_cases=3, first_case=math.inf)
 
 
 def pytest_addoption(parser):
     parser.addoption("--quick", action="store_true", help="Leave out most cases of slow tests.")
-    parser.addoption("--record-times", action="store_true", help=f"Rewrite {TIMES_FILE}.")
+    parser.addoption("--ci", action="store_true", help="Keep the first cases of every slow test.")
+    parser.addoption("--record-times", action="store_true", help=f"Update {TIMES_FILE}.")
 
 
 def pytest_configure(config):
     if config.getoption("record_times"):
+        if config.getoption("quick") or config.getoption("ci"):
+            raise pytest.UsageError("--record-times needs all cases, so leave out --quick and --ci")
         config.pluginmanager.register(Recorder())
 
 
 def pytest_ignore_collect(collection_path, config):
     """Do not import a file whose tests would all be deselected."""
-    if config.getoption("quick") and collection_path.match("test_*.py"):
-        return True if OTHER_TARGET.search(collection_path.read_text("utf-8")) else None
+    if not collection_path.match("test_*.py"):
+        return None
+    text, wanted = collection_path.read_text("utf-8"), config.getoption("markexpr")
+    if wanted in TARGETS:
+        return f"mark.{wanted}" not in text or None
+    if found := MODULE_MARKER.search(text):
+        is_for_verify = wanted == "verify or thorough"
+        return config.getoption("quick") or (is_for_verify and found[1] != "verify") or None
     return None
 
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects by marker
 def pytest_collection_modifyitems(config, items):
-    _, *lines = (config.rootpath / TIMES_FILE).read_text("utf-8").splitlines()
-    times = {name: float(seconds) for seconds, name in map(str.split, lines)}
-    cases, left_out = Counter(), set()
+    times, cases, left_out = read_times(config.rootpath / TIMES_FILE), Counter(), set()
+    is_quick = config.getoption("quick")
     for item in items:
-        name = function_of(item)
-        cases[name] += not item.get_closest_marker("verify")
+        name = name_test(item)
+        cases[name] += 1
+        is_essential = item.get_closest_marker("essential")
+        cost = cases[name], 0 if is_essential else times.get(name, 0)
+        is_statistical = name.startswith(STATISTICAL_TESTS) and not is_essential
         if is_hypothesis_test(item.obj):
-            item.add_marker("thorough")
-            if config.getoption("quick"):
+            mark_thorough(item)
+            if is_quick:
                 limit_examples(item.function)
-        elif name.startswith(STATISTICAL_TESTS) or not fits(cases[name], times.get(name, 0)):
-            item.add_marker("thorough")
+        elif is_statistical or not QUICK.fits(*cost):
+            mark_thorough(item)
+            if is_quick:
+                left_out.add(item)
+        if config.getoption("ci") and not CI.fits(*cost):
             left_out.add(item)
-    if config.getoption("quick"):
-        config.hook.pytest_deselected(items=list(left_out))
-        items[:] = [item for item in items if item not in left_out]
+    config.hook.pytest_deselected(items=list(left_out))
+    items[:] = [item for item in items if item not in left_out]
+
+
+def mark_thorough(item):
+    if not any(map(item.get_closest_marker, TARGETS)):
+        item.add_marker("thorough")
 
 
 def limit_examples(test):
@@ -75,21 +104,33 @@ def limit_examples(test):
         test._hypothesis_internal_use_settings = settings(own, max_examples=QUICK_EXAMPLES)
 
 
-def fits(cases, seconds_per_case):
-    return cases * seconds_per_case <= (MAX_CASE_SECONDS if cases == 1 else SECONDS_PER_TEST)
+def name_test(item):
+    """Return the name of a case's test. Its cases with the marker `verify` count as another."""
+    return item.nodeid.partition("[")[0] + ("+verify" if item.get_closest_marker("verify") else "")
 
 
-def function_of(item):
-    return item.nodeid.partition("[")[0]
+def read_times(path):
+    _, *lines = path.read_text("utf-8").splitlines()
+    return {name: float(seconds) for seconds, name in map(str.split, lines)}
 
 
-def format_times(times):
-    """Return the text of `TIMES_FILE`, from the seconds of each case of each test."""
-    return HEADER + "".join(
-        f"{fmean(cases):.3f} {name}\n"
-        for name, cases in sorted(times.items())
-        if not fits(len(cases), fmean(cases))
-    )
+def update_times(path, measured):
+    """Store the seconds of each case in `measured`, and keep the times of other existing tests."""
+    times = {
+        name: seconds
+        for name, seconds in (read_times(path) if path.exists() else {}).items()
+        if name not in measured and exists(path.parents[1], name)
+    }
+    for name, cases in measured.items():
+        if not QUICK.fits(len(cases), fmean(cases)):
+            times[name] = fmean(cases)
+    lines = (f"{times[name]:.3f} {name}\n" for name in sorted(times))
+    path.write_text(HEADER + "".join(lines), "utf-8")
+
+
+def exists(root, name):
+    file, *_, function = name.removesuffix("+verify").split("::")
+    return (root / file).exists() and f"def {function}(" in (root / file).read_text("utf-8")
 
 
 class Recorder:
@@ -103,15 +144,16 @@ class Recorder:
         self._started = sum(os.times()[:4])
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_makereport(self):
+    def pytest_runtest_makereport(self, item):
         report = yield
+        report.test_name = name_test(item)
         report.cpu_seconds = sum(os.times()[:4]) - self._started
         return report
 
     def pytest_runtest_logreport(self, report):
         if report.when == "teardown":
-            self._times[function_of(report)].append(report.cpu_seconds)
+            self._times[report.test_name].append(report.cpu_seconds)
 
     def pytest_sessionfinish(self, session):
         if not hasattr(session.config, "workerinput"):  # a worker of xdist has only some reports
-            (session.config.rootpath / TIMES_FILE).write_text(format_times(self._times), "utf-8")
+            update_times(session.config.rootpath / TIMES_FILE, self._times)

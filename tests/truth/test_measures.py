@@ -32,8 +32,8 @@ def flatten(results, path=""):
     return {key: value for part in parts for key, value in part.items()}
 
 
-@pytest.mark.verify
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.essential
+@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.verify) for n in (1, 2))])
 def test_measures_agree_with_looks_at_random_times(seed):
     truth, reference = run_with_reference(random_scenario(seed))
     assert truth["alarms"]["count"] == reference.alarms["cpu"]
