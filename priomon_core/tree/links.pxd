@@ -12,7 +12,7 @@ from priomon_core.state.update_log cimport Entries, PeerGroup, new_entries
 
 cdef int PUSH_HEADER_BYTES, MAX_OUT_OF_ORDER, PARENT_TIMEOUT_PERIODS, NEW_ROOT_PERIODS
 cdef int MAX_ADDED_HOPS, _SLACK_DIVISOR, MAX_SLACK_DIVISOR, PHASE_STEP_DIVISOR
-cdef int _MAX_MISSING, _IDLE_PULSE_PERIODS, _ROOT_TIMEOUT_PERIODS, _NO_FREE_LINK_HOPS
+cdef int _MAX_MISSING, _IDLE_PULSE_PERIODS, _ROOT_TIMEOUT_PERIODS, _NO_FREE_LINK_HOPS, _INTRODUCED
 cdef long long LOSS_MEMORY_NS
 cdef Entries _NO_ENTRIES
 cdef object _IN_SYNC
@@ -29,7 +29,7 @@ cdef class Flow:
     cpdef list split_into_pushes(self, Entries updates, long long now, long long ageing, int slack=*)
     @cython.locals(updates=Entries, parts=list, part=Entries)
     cpdef list retransmission(self, PeerGroup group, long long acked, long long after, long long upto, bint keyed, int used=*, int slack=*)
-    @cython.locals(parts=list, part=Entries, payload=cython.longlong, known=int, burst_bytes=cython.longlong, begin=int)
+    @cython.locals(parts=list, part=Entries, payload=cython.longlong, known=int, burst_bytes=cython.longlong, index=int, begin=int)
     cdef list _split(self, Entries updates, long long now, long long ageing, int slack)
     @cython.locals(pushes=list, part=Entries, rest=Entries, previous=Entries)
     cpdef list build_pushes(self, list parts, int link, long long since)

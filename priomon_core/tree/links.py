@@ -32,14 +32,14 @@ from priomon_core.state.messages import (
 )
 from priomon_core.state.replica import Replica
 from priomon_core.state.table import REQUEST_FLAG, hash_version, varint_size, zero_row
-from priomon_core.state.update_log import Entries, PeerGroup, new_entries
+from priomon_core.state.update_log import INTRODUCED, Entries, PeerGroup, new_entries
 from priomon_core.strategy import Peer
 from priomon_core.tree.scheduler import Throttle
 
 MAX_PULSE_BYTES = KEY_BYTES + 5 + 2  # with a pulse number below 2^35
 PUSH_NUMBERS_BYTES = 4 * 5  # the four sequence numbers of a push, at their largest
 MAX_COUNT_BYTES = 2  # the number of entries in a push
-BYTES_PER_ORIGIN = 12  # byte allowance for one round's pushes, unless `burst` is set
+INTRODUCTION_BYTES_PER_ORIGIN = 12  # a push's allowance for new origins, unless `burst` is set
 MAX_OUT_OF_ORDER = 64  # the most out-of-order pushes that a link remembers
 LOSS_MEMORY_NS = 120 * SECOND  # for this long, a loss makes a link send critical updates once more
 MAX_MISSING = 35  # the most pushes that one ack can list as missing, in a 5-byte varint
@@ -62,6 +62,7 @@ _IDLE_PULSE_PERIODS = IDLE_PULSE_PERIODS
 _ROOT_TIMEOUT_PERIODS = ROOT_TIMEOUT_PERIODS
 _NO_FREE_LINK_HOPS = NO_FREE_LINK_HOPS
 _SLACK_DIVISOR = SLACK_DIVISOR
+_INTRODUCED = INTRODUCED
 _NO_ENTRIES = new_entries(0)
 
 
@@ -162,7 +163,11 @@ class Flow:
             payload -= update_log.max_rank_overhead(known)
         burst_bytes = self._burst * payload
         if self._burst_grows:  # this is safe because slow network links are throttled
-            burst_bytes = max(burst_bytes, known * BYTES_PER_ORIGIN)
+            burst_bytes = max(burst_bytes, known * INTRODUCTION_BYTES_PER_ORIGIN)
+            if updates.size > burst_bytes:  # only new origins count, however wide the updates are
+                for index in range(updates.count):
+                    if updates.bases[index] != _INTRODUCED:
+                        burst_bytes += updates.sizes[index]
         if updates.size > burst_bytes:
             if ageing:
                 classes = update_log.classify_entries(updates, self.replica.values, now, ageing)

@@ -269,6 +269,20 @@ def test_each_push_of_a_flush_has_its_own_sequence_number() -> None:
     ]
 
 
+@pytest.mark.parametrize("keyed", [False, True])
+def test_default_burst_has_room_for_a_wide_update_of_every_node(keyed: bool) -> None:
+    metrics = [Metric(f"m{i}", "B", 1.0) for i in range(56)]
+
+    def count_sent(gossip: GossipSettings) -> int:
+        flow = flow_with_updates(
+            metrics, gossip, lambda number, version: [(m, -version) for m in range(56)]
+        )
+        return sum(part.count for part in flow.pending(flow.children, Priority.LOW, 0, keyed))
+
+    assert count_sent(GossipSettings()) == 40
+    assert count_sent(GossipSettings(burst=8)) < 25
+
+
 def test_only_lost_pushes_are_retransmitted() -> None:
     flow = flow_with_updates(METRICS, GossipSettings(), lambda number, version: [(0, version)])
     numbers = {}
