@@ -208,7 +208,7 @@ class GossipNode(Receiver):
             self.monitor.enforce_rate(start, now)
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Handle a message from a peer. This never changes `deadline`."""
+        """Handle a message from a peer. This may change `forward_due`, but never `deadline`."""
         detection = self.detection
         if detection is not None:
             if not detection.note_sender(message.sender, now):
@@ -235,6 +235,22 @@ class GossipNode(Receiver):
         if self._is_counting:
             self.monitor.count_received(message, now)
             self.monitor.enforce_rate(start, now, message.probe)
+
+    @property
+    def forward_due(self) -> int:
+        """The time at which to call `forward`, or `NEVER` if no urgent update is held back."""
+        return self.strategy._core_forward_due
+
+    def forward(self, now: int) -> None:
+        """Send the urgent updates that have waited to share a datagram, if they are due.
+
+        If a driver never calls this, they leave with the next urgent update or the next round.
+        """
+        if now >= self.forward_due:
+            start = len(self.outbox)
+            self.strategy._core_forward(now)
+            if self._is_counting:
+                self.monitor.enforce_rate(start, now)
 
     def returned(self, peer: Peer, now: int) -> None:
         """Handle an ICMP error that says that nothing listens at a peer's address."""

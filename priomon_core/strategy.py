@@ -67,6 +67,7 @@ class Strategy(Receiver):
 
     streams = False
     adapts_rate = False
+    _core_forward_due = NEVER  # when to call `_core_forward`; a message can change this
 
     congestion_control = alias("_core_congestion")
     throttle_factor = alias("_core_throttle_factor")
@@ -132,6 +133,9 @@ class Strategy(Receiver):
 
     def assume_synchronized(self) -> None:
         """Assume that all other nodes already know everything that this node knows."""
+
+    def _core_forward(self, now: int) -> None:
+        """Forward the urgent updates that were held back until `_core_forward_due`."""
 
     def _core_avoid(self, unreachable: Container[int]) -> None:
         """Route around the nodes with these keys. The node keeps the container up to date."""

@@ -354,6 +354,7 @@ class Agent(asyncio.DatagramProtocol):
         """Stop sending and receiving, and fail all open queries."""
         if self._timer is not None:
             self._timer.cancel()
+            self._timer = None
         self._sender.transport = None
         self.last_round = None
         for query in self._queries.values():
@@ -478,7 +479,10 @@ class Agent(asyncio.DatagramProtocol):
         peer = self._record_source(message, announced, source, now) if is_direct else announced
         if peer is None:
             return  # an unknown sender cannot be answered over a relay
+        forward_due = self.node.forward_due
         self.node.receive(message, peer, now)
+        if self._timer is not None and self.node.forward_due < min(forward_due, self._due):
+            self.schedule()
         # A sender that is not at its announced address may have moved, or may be behind NAT.
         stale_address = announced if is_direct and announced != source else None
         if stale_address is not None:
@@ -561,7 +565,9 @@ class Agent(asyncio.DatagramProtocol):
         """Set the timer to the node's next deadline, but not before the time `earliest`."""
         if self._timer is not None:
             self._timer.cancel()
-        self._due = max(earliest, min(self.node.deadline, self.node.read_due, self.node.sample_due))
+        node = self.node
+        due = min(node.deadline, node.forward_due, node.read_due, node.sample_due)
+        self._due = max(earliest, due)
         delay = max(0, self._due - self.now_ns()) / SECOND / self.clock_rate
         self._timer = asyncio.get_running_loop().call_later(delay, self._wake)
         if self._due == self.node.sample_due:
@@ -603,6 +609,7 @@ class Agent(asyncio.DatagramProtocol):
         self.node.wake(now)
         if self.replica.latest.identity_changes != identity_changes:
             self._update_known_peers()
+        self.node.forward(now)
         self.node.read(now)
         self.flush()
         if self.node.round_due != round_due:

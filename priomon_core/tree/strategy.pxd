@@ -17,7 +17,7 @@ from priomon_core.tree.shape cimport Shape
 from priomon_core.tree.sync cimport must_sync_with_parent, receive_comparison
 from priomon_core.state.update_log cimport has_alarm
 
-cdef int MAX_EARLY_SENDS, MAX_SLOW_EARLY_SENDS, MAX_ALARM_SENDS, MAX_TRICKLE_ORIGINS, MAX_WAIT_DIVISOR, _LOW, _CRITICAL
+cdef int MAX_EARLY_SENDS, MAX_SLOW_EARLY_SENDS, MAX_TRICKLE_ORIGINS, MAX_WAIT_DIVISOR, _LOW, _CRITICAL
 cdef long long NEVER
 cdef long long UNKNOWN_ROSTER
 
@@ -29,9 +29,12 @@ cdef class Tree(Strategy):
     cdef Repair _repair
     cdef PulseTracker _pulses
     cdef LinkIntervals _intervals
-    cdef RateLimit _early_sends, _alarm_sends
+    cdef RateLimit _early_sends
+    cdef object _alarm_pacer
+    cdef set _held
+    cdef public object _core_forward_due
     cdef long long _period, _flush_at, _flushed_at, _changes_at_pulse, _useful_at_sample, _introduced_at
-    cdef bint _has_unsent_alarm, _is_near_slow_line
+    cdef bint _is_near_slow_line
 
     # The Strategy interface
     @cython.locals(is_slow=bint)
@@ -42,7 +45,7 @@ cdef class Tree(Strategy):
     cpdef flush(self, long long now)
     @cython.locals(link=Link)
     cpdef bint sees_loss(self, long long now) except -1
-    @cython.locals(link=Link, known=int, new_origins=int)
+    @cython.locals(link=Link, known=int, useful_before=cython.longlong, new_origins=int)
     cpdef receive(self, Message message, object source, long long now)
 
     # Rounds
@@ -57,6 +60,7 @@ cdef class Tree(Strategy):
     cdef bint _has_lossy_link(self, long long now) except -1
 
     # Updates that do not wait for the round
+    cdef _forward_urgent(self, Push push, Link link, long long now)
     cdef _push_critical(self, long long now)
     cdef bint _try_introduce(self, long long now) except -1
     cdef bint _has_critical_metric(self) except -1

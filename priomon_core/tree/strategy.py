@@ -7,8 +7,8 @@ so that everything arrives in time and each link carries as few datagrams as pos
 that misses a node's turn follows at once. In an idle cluster, no next pulse replaces a lost one in
 time, so a node asks its parent for a pulse that is late.
 
-Critical updates are sent immediately, and so are alarms (`MAX_ALARM_SENDS`). A node forwards new
-origins at most twice per round trip.
+Critical updates are sent immediately, and so are alarms unless they come in a flood (pacing.py). A
+node forwards new origins at most twice per round trip.
 """
 
 from __future__ import annotations
@@ -26,13 +26,13 @@ from priomon_core.state.update_log import has_alarm
 from priomon_core.strategy import Peer, Strategy
 from priomon_core.tree.links import Link
 from priomon_core.tree.neighbours import Neighbours
+from priomon_core.tree.pacing import Pacer
 from priomon_core.tree.senders.dispatch import Senders
 from priomon_core.tree.shape import Shape
 from priomon_core.tree.sync import must_sync_with_parent, receive_comparison
 
 MAX_EARLY_SENDS = 32  # extra sends per round to announce new nodes or to find a parent
 MAX_SLOW_EARLY_SENDS = 2  # the same with a data budget, or near a slow network link
-MAX_ALARM_SENDS = 8  # extra sends per round to forward alarms
 MAX_TRICKLE_ORIGINS = 8  # more new origins in one message mean that the cluster is starting
 MAX_WAIT_DIVISOR = 8  # a child's updates wait at most 1/8 of a period for the push to the parent
 SLOW_REPAIR_FACTOR = 4  # near a slow network link, anti-entropy runs this many times less often
@@ -58,7 +58,8 @@ class Tree(Strategy):
         self._core_congestion = self._repair._core_congestion
         self.deadline = 0
         self._early_sends = RateLimit(MAX_EARLY_SENDS, settings.period // 1024)
-        self._alarm_sends = RateLimit(MAX_ALARM_SENDS, settings.period // 50)
+        self._core_forward_due = NEVER
+        self._alarm_pacer = Pacer(settings.period)
         self._neighbours = Neighbours(self._repair)
         self._senders = Senders(self, self._neighbours)
         self._shape = Shape(self, self._neighbours, self._senders, self._early_sends)
@@ -69,7 +70,7 @@ class Tree(Strategy):
         self._period = settings.period
         self._flush_at = 0
         self._flushed_at = 0
-        self._has_unsent_alarm = False  # whether another node's alarm still has to be forwarded
+        self._held: set[Pacer] = set()  # the pacers for which urgent updates are waiting
         self._changes_at_pulse = 0  # `Repair.changes` at this node's last pulse as the root
         self._useful_at_sample = 0  # `Replica.useful` at the last sample
         self._introduced_at = 0  # when new origins were last forwarded
@@ -91,7 +92,6 @@ class Tree(Strategy):
             self._adapt_to_slow_lines(now)
         is_slow = self._intervals.own > 0 or self._is_near_slow_line
         self._early_sends.reset(MAX_SLOW_EARLY_SENDS if is_slow else MAX_EARLY_SENDS)
-        self._alarm_sends.reset(MAX_ALARM_SENDS)
         has_queue = self._core_congestion.is_active and self._core_congestion.is_backing_off()
         self._senders.shared.plan_copies(not (is_slow or has_queue), now)
         if self._intervals.refresh(self.links):
@@ -187,12 +187,21 @@ class Tree(Strategy):
             if link.group is None and link.is_open() and link.peer != source:
                 self._senders.shared.send_claims(link, claims)
 
+    def _core_forward(self, now: int) -> None:
+        """Forward the urgent updates that are waiting, unless all of their pacers are pausing."""
+        self._core_forward_due = min([pacer.acquire(now) for pacer in self._held])
+        if self._core_forward_due == now:
+            self._push_critical(now)
+
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Handle a push or an anti-entropy message, then forward alarms and new origins."""
         link = self.links.get(source)
         known = self.replica.roster_size
+        useful_before = self.replica.useful
         if isinstance(message, Push):
             self._receive_push(message, source, link, now)
+            if self.replica.useful > useful_before:
+                self._forward_urgent(message, link, now)
         else:
             receive_comparison(self._neighbours, message, source, link, now)
             if isinstance(message, Summary):
@@ -200,12 +209,7 @@ class Tree(Strategy):
         new_origins = self.replica.roster_size - known
         if new_origins > MAX_TRICKLE_ORIGINS:
             self._neighbours.grew_at = now
-        if (
-            self.replica.values.has_critical
-            or (self._has_unsent_alarm and self._alarm_sends.try_acquire(now))
-            or (new_origins > 0 and self._try_introduce(now))
-        ):
-            self._has_unsent_alarm = False
+        if self.replica.values.has_critical or (new_origins > 0 and self._try_introduce(now)):
             self._push_critical(now)
         elif self.replica.metered and isinstance(message, Push):
             self._senders.metered.push_alarms(now)
@@ -283,8 +287,21 @@ class Tree(Strategy):
 
     # Updates that do not wait for the round
 
+    def _forward_urgent(self, push: Push, link: Link | None, now: int) -> None:
+        """Forward the alarms of a push now, or at the end of their pacer's pause."""
+        if not has_alarm(push.entries, self.replica.values):
+            return
+        if link is not None and link is self._neighbours.parent:
+            self._alarm_pacer.acquire(now)  # the parent has paced them, so they only count
+            self._senders.push_to_children(_CRITICAL, False, now)
+        else:
+            self._held.add(self._alarm_pacer)
+            self._core_forward(now)
+
     def _push_critical(self, now: int) -> None:
         """Push critical updates and new origins to all neighbours."""
+        self._held.clear()
+        self._core_forward_due = NEVER
         self._senders.push_to_parent(_CRITICAL, now)
         self._senders.push_to_children(_CRITICAL, False, now)
 
@@ -327,7 +344,6 @@ class Tree(Strategy):
         if is_readable and push.entries.count:
             index = 0 if link is None else link.index
             gaps = self.replica.take(push, index, now, neighbours.private_group(link))
-        self._has_unsent_alarm |= has_alarm(push.entries, self.replica.values)
 
         if push.prune:
             if link is not None:

@@ -44,6 +44,11 @@ cdef class Timer(Scheduled):
     @cython.locals(node=ReplicaNode, due=cython.longlong)
     cpdef fire(self, long long now)
 
+cdef class ForwardTimer(Scheduled):
+    cdef ReplicaNode node
+    @cython.locals(node=ReplicaNode)
+    cpdef fire(self, long long now)
+
 cdef class Driver(EventDriver):
     cdef readonly object settings, detection, workload, generations, versions
     cdef readonly PublicationLog publications

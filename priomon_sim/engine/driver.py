@@ -82,6 +82,22 @@ class Timer(Scheduled):
         node.driver.queue.put(self, due)
 
 
+class ForwardTimer(Scheduled):
+    """A timer for the urgent updates that a node has held back. It fires once."""
+
+    def __init__(self, node: ReplicaNode) -> None:
+        self.node = node
+
+    def fire(self, now: int) -> None:
+        """Send the updates, unless they have left already."""
+        node = self.node
+        if node.is_awake:
+            node.core.forward(node.local_time(now))
+            node.flush()
+        else:
+            node.postpone(self)
+
+
 class ReplicaNode(Node):
     """A node that runs the protocol's `core`, as a real agent does."""
 
@@ -115,7 +131,10 @@ class ReplicaNode(Node):
         """Pass a message to the core, log the updates that it brings, and send the replies."""
         replica = self.core.replica
         useful_before = replica.useful
+        forward_due = self.core.forward_due
         self.core.receive(content, self.driver.indexes[source], self.local_time(now))
+        if self.core.forward_due < forward_due:
+            self.driver.queue.put(ForwardTimer(self), self.global_time(self.core.forward_due))
         if replica.useful != useful_before:
             for log in self.driver.delivery_logs:
                 log.record(now, self.index, source, replica.versions)

@@ -129,6 +129,10 @@ class LossyNetwork:
         changes = [
             (m, self.random.choice((0, 7, -7 if METRICS[m].signed else 7, 299))) for m in metrics
         ]
+        self.publish_levels(member, changes)
+
+    def publish_levels(self, member: LossyNode, changes: list[tuple[int, int]]) -> None:
+        """Publish these pairs of a metric's index and a quantized value."""
         member.replica.publish(changes, self.now)
         versions = self.history[member.identity.key]
         versions.append({**(versions[-1] if versions else {}), **dict(changes)})
@@ -185,6 +189,11 @@ class LossyNetwork:
             self._flush(member)
             self._at(member.node.deadline, lambda: self._wake(member))
 
+    def _forward(self, member: LossyNode) -> None:
+        if member.alive:
+            member.node.forward(self.now)
+            self._flush(member)
+
     def _flush(self, member: LossyNode) -> None:
         for peer, message in member.node.outbox:
             payload = CODEC.encode(message, member.replica, self.now)
@@ -209,7 +218,10 @@ class LossyNetwork:
             if payload[0] == DENSE_PUSH:
                 assert member.identity.release.highest >= DENSE_FORMAT
                 self.dense["unreadable" if message.checksum == UNKNOWN_ROSTER else "read"] += 1
+            forward_due = member.node.forward_due
             member.node.receive(message, source, self.now)
+            if member.node.forward_due < forward_due:
+                self._at(member.node.forward_due, lambda: self._forward(member))
             if member.versions() != before:
                 self._check(member)
             self._flush(member)
