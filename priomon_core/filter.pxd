@@ -24,7 +24,7 @@ cdef class Weighted(Filter):
 cdef class MetricRule:
     cdef readonly object metric, filter
     cdef readonly Filter shared
-    cdef readonly double alarm
+    cdef readonly double alarm, lasting_error
     cdef readonly long long silence, alarm_level
     cdef double _divisor, _floor, _max_position
     @cython.locals(position=cython.double)
@@ -33,12 +33,14 @@ cdef class MetricRule:
 cdef class MetricGate:
     cdef MetricRule rule
     cdef Filter _filter
-    cdef double position, _phase
+    cdef double position, _phase, _summed_error
     cdef public long long held, published, filtered, missing
-    cdef long long _missing_since, _republish_at, _early_republish_at
+    cdef long long _missing_since, _republish_at, _early_republish_at, _published_at, _summed_until
     @cython.locals(level=cython.longlong, silence=cython.longlong)
     cdef long long level(self, double value, long long now, bint early) except? -1
     cdef bint _should_publish(self, double value, long long now, bint early) except -1
+    @cython.locals(error=cython.double)
+    cdef bint _has_error_lasted(self, long long now) except -1
     cdef long long _absent_level(self, long long now, bint is_expected) except? -1
 
 cdef class Publisher:

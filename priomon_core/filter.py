@@ -3,8 +3,9 @@
 Under every filter, a metric is published
 
 - when it gets its first value,
-- when its refresh interval (`Metric.longest_silence`) has passed, and
-- when the sample and the last published value are on different sides of the alarm threshold.
+- when its refresh interval (`Metric.longest_silence`) has passed,
+- when the sample and the last published value are on different sides of the alarm threshold, and
+- if it has the setting `Metric.lasting_error`, when an error within the bound has lasted.
 
 A metric that has had no value for a few seconds is published as absent, and again after each
 refresh interval. Its next value is published at once.
@@ -44,6 +45,7 @@ if not cython.compiled:
 
 MISSING_GRACE_NS = 5 * SECOND  # a metric is published as absent after this long without a value
 _MIN_CHANGE = 1 - 0.5 / STEPS_PER_BOUND  # one bound, with a margin for rounding
+MIN_LASTING_ERROR_BOUNDS = 0.15  # a smaller error may last: 11% if the bound is a factor of 2
 _NO_LEVEL = NEVER  # greater than all quantized values and absence markers
 
 Change = tuple[int, int]  # metric index, quantized value
@@ -151,6 +153,7 @@ class MetricRule:
         if self.filter in (Filter, Bounded):  # stateless, so all nodes can use one instance
             self.shared = self.filter(metric)
         self.silence = round(metric.longest_silence * 1e9)
+        self.lasting_error = (metric.lasting_error or inf) * SECOND
         self.alarm = inf if metric.alarm is None else metric.alarm
         self.alarm_level = metric.alarm_level
         self._max_position = metric.largest_level / STEPS_PER_BOUND
@@ -221,6 +224,9 @@ class MetricGate:
         self._missing_since = NEVER
         self._republish_at = 0  # the end of the refresh interval
         self._early_republish_at = 0  # three quarters into the refresh interval
+        self._published_at = 0
+        self._summed_error = 0.0  # since then, in bounds times ns
+        self._summed_until = 0
 
     @property
     def missing_since(self) -> int:
@@ -257,6 +263,8 @@ class MetricGate:
             self.held = level
             self._republish_at = now + silence
             self._early_republish_at = now + silence * 3 // 4
+            self._published_at = self._summed_until = now
+            self._summed_error = 0.0
         return level
 
     def _should_publish(self, value: float, now: int, early: bool) -> bool:
@@ -268,7 +276,24 @@ class MetricGate:
             return True
         if now >= self._republish_at or (early and now >= self._early_republish_at):
             return True
+        if self.rule.lasting_error < inf and self._has_error_lasted(now):
+            return True
         return (value >= self.rule.alarm) != (self.held >= self.rule.alarm_level)
+
+    def _has_error_lasted(self, now: int) -> bool:
+        """Add the current sample's error to the sum, and return whether the sum is too large.
+
+        The sum is signed, so noise around the published value cancels out.
+        """
+        error = self.position - self.held / STEPS_PER_BOUND
+        self._summed_error += error * (now - self._summed_until)
+        self._summed_until = now
+        if abs(self._summed_error) < self.rule.lasting_error:
+            return False
+        may_wait = isinstance(self._filter, Weighted) and self._filter.may_delay
+        if may_wait and now - self._published_at < MAX_DELAY_NS:
+            return False
+        return abs(error) >= MIN_LASTING_ERROR_BOUNDS
 
     def _absent_level(self, now: int, is_expected: bool) -> int:
         """Return the absence marker to publish for a sample without a value, or `_NO_LEVEL`."""

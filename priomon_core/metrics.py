@@ -75,6 +75,8 @@ class Metric:
             that equals the threshold counts as above it.
         filter_parameters: The names and values of a custom filter's parameters. Each value is
             text, so that a metric can be hashed; see `parameter_values`.
+        lasting_error: On a log scale, a change within the bound is published once its error, summed
+            over time, equals one bound that is held for this many seconds.
         alarm_level: The lowest quantized value in alarm, or `largest_level + 1` without an alarm.
     """
 
@@ -89,6 +91,7 @@ class Metric:
     alarm: float | None = None
     filter: str = DEFAULT_FILTER
     filter_parameters: tuple[tuple[str, str], ...] = field(default=(), metadata={"optional": True})
+    lasting_error: float | None = field(default=None, metadata={"optional": True})
     alarm_level: int = field(init=False, repr=False, compare=False)
     _divisor: float = field(init=False, repr=False, compare=False)
 
@@ -123,6 +126,11 @@ class Metric:
                 f"the longest silence must be above 0 s and at most {MAX_SILENCE_SECONDS:g} s, "
                 f"got {self.silence}"
             )
+        if self.lasting_error is not None:
+            if self.scale != "log":
+                self._reject("lasting_error needs a log scale; on a linear one, narrow the bound")
+            if not 0 < self.lasting_error < math.inf:
+                self._reject(f"lasting_error must be above 0 s, got {self.lasting_error}")
         FILTERS.resolve(self.filter, f"metric {self.name!r}: filter: ")
 
     def _find_alarm_level(self) -> int:

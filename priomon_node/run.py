@@ -58,6 +58,7 @@ from priomon_node.runtime.concurrency import Worker, sleep_until_tick
 from priomon_node.runtime.logs import Log
 from priomon_node.runtime.supervisor import ServiceManager, Supervisor, TaskFunction
 from priomon_node.settings.agent import AgentSettings
+from priomon_node.settings.metrics import tighten_network
 from priomon_node.settings.reloading import Reloader, ReloadStep
 from priomon_node.settings.values import is_loopback
 from priomon_node.state.directory import DISKS, MEMBERS, PEERS, SavedFile, StateDirectory
@@ -201,7 +202,7 @@ class Program:
         generation = await self.state.next_generation(time.time_ns() // 1_000_000)
         agent = Agent(
             Identity(settings.name, generation, announced, settings.about),
-            settings.declared,
+            tighten_network(settings.declared),
             gossip,
             settings.detection,
             settings.cluster,

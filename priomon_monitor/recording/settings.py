@@ -125,6 +125,7 @@ def _format_metric(metric: Metric) -> Json:
             values.setdefault(key, getattr(metric, key))
     if metric.filter_parameters:
         values["filter_parameters"] = metric.parameter_values
-    if metric.silence is not None:
-        values["silence"] = format_seconds(metric.silence)
+    for key in ("silence", "lasting_error"):
+        if key in values:
+            values[key] = format_seconds(values[key])
     return values

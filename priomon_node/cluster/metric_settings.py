@@ -28,6 +28,7 @@ from priomon_core.state.description import (
 from priomon_node.cluster import releases
 from priomon_node.cluster.readings import Reading, may_delay
 from priomon_node.runtime.types import Json
+from priomon_node.settings.metrics import tighten_network
 from priomon_node.settings.shared_metrics import (
     SHARED_FIELDS,
     OwnKeys,
@@ -68,7 +69,7 @@ def announce_metrics(agent: Agent, settings: AgentSettings, drop_values: bool = 
     """Make an agent publish the metrics of its `settings`, as the cluster adjusts them."""
     stores, now = agent.node.stores, agent.now_ns()
     own_keys = {metric.name: find_own_keys(metric) for metric in settings.declared}
-    local = parse_description(settings.about)._replace(metrics=settings.declared)
+    local = parse_description(settings.about)._replace(metrics=tighten_network(settings.declared))
     metrics = adjust_metrics(local, own_keys, read_shared_metrics(stores.config, now))
     about = replace(settings, metrics=metrics).about
     if drop_values or (metrics, about) != (agent.metrics, agent.identity.about):

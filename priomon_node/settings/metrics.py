@@ -16,8 +16,8 @@ too: 0 while a URL, port or host responds or a command succeeds, and otherwise 1
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
-from dataclasses import dataclass, fields
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, fields, replace
 from typing import Any, Literal, get_args
 
 from priomon_core.config import FILTERS
@@ -27,6 +27,7 @@ from priomon_core.metrics import (
     BUILT_IN,
     CHECK_UNIT,
     MAX_METRICS,
+    NETWORK,
     STANDARD_METRICS,
     Metric,
     Priority,
@@ -42,6 +43,7 @@ from priomon_node.settings.values import (
     RawValue,
     SettingsError,
     one_of,
+    optional,
     parse_bool,
     parse_number,
     parse_path,
@@ -55,6 +57,7 @@ from priomon_node.settings.values import (
 SourceKind = Literal["command", "file", "http", "check"]
 MetricLookup = Callable[[str], Metric | None]  # finds a metric that agents can detect, by name
 
+NETWORK_LASTING_ERROR_SECONDS = 3.0
 _DEFAULT_HTTP_OPTIONS = HttpOptions()
 
 
@@ -116,6 +119,21 @@ def metric_of(entry: Metric | CustomMetric) -> Metric:
     return entry if isinstance(entry, Metric) else entry.metric
 
 
+def tighten_network(metrics: Iterable[Metric]) -> tuple[Metric, ...]:
+    """Return the metrics with `lasting_error` on for the network, unless the user has set it.
+
+    Its bound is a factor of two, within which the history would miss a link that fills up.
+    """
+
+    def tighten(metric: Metric) -> Metric:
+        is_given = isinstance(metric, LocalMetric) and "lasting_error" in metric.given_keys
+        if metric.name != NETWORK.name or metric.scale != "log" or is_given:
+            return metric
+        return replace(metric, lasting_error=metric.lasting_error or NETWORK_LASTING_ERROR_SECONDS)
+
+    return tuple(map(tighten, metrics))
+
+
 def parse_priority(raw: RawValue) -> Priority:
     """Parse the name of a priority."""
     parse_name = one_of(*(priority.name.lower() for priority in Priority))
@@ -173,6 +191,7 @@ METRIC_READERS: dict[str, Callable[[RawValue], Any]] = {
     "floor": parse_number,
     "signed": parse_bool,
     "silence": parse_number,
+    "lasting_error": optional("off", seconds_between(0.01, 3600)),
     "alarm": parse_number,
     "filter": plugin_name(FILTERS),
     "filter_parameters": _parse_filter_parameters,

@@ -114,6 +114,12 @@ class MetricSettings(Settings):
 
     Default: priority.
     """
+    lasting_error: OrNone[PositiveDuration] = yaml_default("none")
+    """On a log scale, publishes a change within the bound if it lasts: when its error, summed over
+    time, equals one bound that is held for this long.
+
+    Real agents use 3 s for the network. Default: none.
+    """
     alarm: OrNone[float] = yaml_default("none")
     """An alarm threshold in the metric's unit.
 
@@ -130,14 +136,15 @@ class MetricSettings(Settings):
     Default: the scenario's, if the metric has the scenario's filter.
     """
 
-    _omit_unused = omit_if_empty("filter_parameters")
+    _omit_unused = omit_if_empty("filter_parameters", "lasting_error")
 
     def metric(self, name: str) -> Metric:
         """Convert these settings to a core `Metric`. Raises `SettingError` if they conflict."""
         values = {key: getattr(self, key) for key in type(self).model_fields if key != "enabled"}
         values["priority"] = Priority[self.priority.upper()]
-        if self.silence is not None:
-            values["silence"] = self.silence / SECOND
+        for key in ("silence", "lasting_error"):
+            if values[key] is not None:
+                values[key] /= SECOND
         given = {} if self.filter in FILTERS.built_in else self.filter_parameters
         values["filter_parameters"] = tuple((key, json.dumps(given[key])) for key in sorted(given))
         return Metric(name=name, **values)

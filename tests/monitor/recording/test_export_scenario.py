@@ -98,6 +98,12 @@ def test_every_sample_is_written_and_the_agents_keep_nothing(cluster):
     assert not any(host.agent.tracers for host in cluster.hosts.values())
 
 
+def test_model_publishes_and_samples_as_the_agents_do(cluster):
+    cluster.start("a1", "a2")
+    export(cluster)
+    assert load(SCENARIO).metrics["network"].lasting_error == 3 * 10**9
+
+
 def test_more_nodes_keep_the_sites_and_their_proportions(cluster):
     cluster.start("a1", "a2", "b1")
     assert export(cluster)["sites"] == {"site1": ["a1", "a2"], "site2": ["b1"]}
