@@ -13,9 +13,10 @@ from priomon_core.metrics import Metric, Priority
 from priomon_core.state.messages import Message
 from priomon_monitor.recording.requests import RecordingRequest
 from priomon_monitor.recording.result import Recording
-from priomon_monitor.recording.round_trips import RoundTrips
 from priomon_monitor.recording.traffic import TrafficCounter
 from priomon_node.agent import Agent, Tracer
+from priomon_node.network.peers import live_peers
+from priomon_node.network.round_trips import RoundTrips
 from priomon_node.runtime.types import Json
 from priomon_node.settings.agent import AgentSettings
 
@@ -32,7 +33,12 @@ class Recorder(Tracer):
         self._due_at = agent.now_ns() + round(request.seconds * SECOND)
         self._stopped_at: int | None = None
         self._shortened_because = ""
-        self._round_trips = RoundTrips(agent, request.includes)
+        self._round_trips = RoundTrips(
+            agent,
+            lambda: {
+                peer.name: peer.address for peer in live_peers(agent) if request.includes(peer.name)
+            },
+        )
         self._start_afresh(agent.now_ns())
         self._timer = asyncio.get_running_loop().call_later(request.seconds, self.stop)
         agent.tracers += (self,)

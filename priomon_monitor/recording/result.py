@@ -7,17 +7,10 @@ from dataclasses import fields
 from typing import NamedTuple
 
 from priomon_core.metrics import Metric, Priority
+from priomon_node.network.round_trips import PathProbes, decode_path
 from priomon_node.runtime.types import Json
 
 METRIC_FIELDS = [field.name for field in fields(Metric) if field.init]
-
-
-class PathProbes(NamedTuple):
-    """The result of probing a peer: the round trips, and how many of `counted` probes were lost."""
-
-    round_trips_ms: Sequence[float]
-    counted: int
-    lost: int
 
 
 class Recording(NamedTuple):
@@ -65,7 +58,7 @@ def decode_recording(data: Json) -> Recording:
         is_sealed=bool(data["is_sealed"]),
         metrics=metrics,
         samples=samples,
-        paths={name: _decode_path(path) for name, path in data["paths"].items()},
+        paths={name: decode_path(path) for name, path in data["paths"].items()},
         gossip_bytes=float(data["gossip_bytes"]),
         other_bytes={purpose: float(size) for purpose, size in data["other_bytes"].items()},
     )
@@ -77,8 +70,3 @@ def _decode_metric(data: Json) -> Metric:
     values = {key: data[key] for key in METRIC_FIELDS}
     values["priority"] = Priority(values["priority"])
     return Metric(**values)
-
-
-def _decode_path(data: Json) -> PathProbes:
-    round_trips = [float(each) for each in data["round_trips_ms"]]
-    return PathProbes(round_trips, int(data["counted"]), int(data["lost"]))

@@ -8,7 +8,6 @@ from __future__ import annotations
 import csv
 import io
 import json
-import math
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -22,7 +21,7 @@ import yaml
 from priomon_core.formatting import YAML_NUMBER, escape_csv_row, format_exact_duration, format_names
 from priomon_monitor.recording.result import Recording
 from priomon_monitor.recording.settings import CommonSettings, format_seconds
-from priomon_monitor.recording.sites import MeasuredNetwork
+from priomon_node.network.sites import MeasuredNetwork, format_share
 from priomon_node.runtime.types import Json
 
 SCENARIO_FILE = "scenario.yaml"
@@ -68,7 +67,7 @@ class ScenarioExport:
         self._recordings = recordings = cluster.recordings
         self._settings = CommonSettings(recordings)
         self._network = MeasuredNetwork({name: each.paths for name, each in recordings.items()})
-        self.sites = {f"site{n}": site for n, site in enumerate(self._network.sites, start=1)}
+        self.sites = self._network.named_sites
         self.seconds = round(max(each.seconds for each in recordings.values()), 1)
         rates = [each.gossip_bytes / each.seconds for each in recordings.values()]
         self.gossip_bytes_per_second = round(sum(rates) / len(rates), 2)
@@ -86,7 +85,7 @@ class ScenarioExport:
         """Return the text of each file. The scenario comes last, because it needs the others."""
         files = {SAMPLES_FILE: _format_csv(self._list_samples())}
         if len(self.sites) > 1:
-            files[ROUND_TRIPS_FILE] = _format_csv(self._list_round_trips())
+            files[ROUND_TRIPS_FILE] = self._network.format_round_trips()
         model = self._build_model()
         document = {
             "name": re.sub(r"[^\w.-]+", "-", normalize("NFC", name)).lstrip("._-") or "cluster",
@@ -153,34 +152,17 @@ class ScenarioExport:
         if budgets:
             model["data"] = {
                 "budget": f"{budgets[len(budgets) // 2] / 1e6:.12g} MB/month",
-                "nodes": _format_share(len(budgets) / nodes),
+                "nodes": format_share(len(budgets) / nodes),
             }
         return model
 
     def _build_network(self) -> Json:
-        network, sites = self._network, list(self.sites.items())
-        if not sites:
+        if not self.sites:
             return {"latency": "1 ms", "loss": "0%"}
-        loss = _format_share(network.mean_loss())
-        if len(sites) == 1:
-            [site] = network.sites
-            latency = _format_latency(network.round_trip_ms(site, site) / 2, network.jitter())
-            return {"latency": latency, "loss": loss}
-        total = sum(map(len, network.sites))
-        regions: Json = {
-            "file": ROUND_TRIPS_FILE,
-            "round_trip": True,
-            "jitter": _format_share(network.jitter()),
-            # The first site gets the remaining nodes.
-            "nodes": {name: _format_share(len(site) / total) for name, site in sites[1:]},
-        }
-        if network.has_uniform_loss():
-            return {"loss": loss, "regions": regions}
-        regions["loss"] = {
-            name: {other: _format_share(network.loss(site, to)) for other, to in sites[index:]}
-            for index, (name, site) in enumerate(sites)
-        }
-        return {"regions": regions}
+        total = sum(map(len, self.sites.values()))
+        return self._network.format_settings(
+            ROUND_TRIPS_FILE, lambda site: format_share(len(site) / total)
+        )
 
     def _list_samples(self) -> Iterator[Sequence[object]]:
         names = [metric.name for metric in self._settings.metrics]
@@ -194,14 +176,6 @@ class ScenarioExport:
                     if value is not None
                 }
                 yield time, machine, *map(cells.get, names)
-
-    def _list_round_trips(self) -> Iterator[Sequence[object]]:
-        yield "milliseconds", *self.sites
-        for name, site in self.sites.items():
-            yield (
-                name,
-                *(f"{self._network.round_trip_ms(site, to):.2f}" for to in self.sites.values()),
-            )
 
     def _format_measured(self, model: Json, files: Mapping[str, str]) -> str:
         other: dict[str, float] = defaultdict(float)
@@ -224,16 +198,6 @@ class ScenarioExport:
 
 def _format_length(seconds: float) -> str:
     return format_exact_duration(round(seconds))
-
-
-def _format_share(share: float) -> str:
-    return f"{round(100 * share, 2):g}%"
-
-
-def _format_latency(median_ms: float, jitter: float) -> Json | str:
-    median = f"{round(median_ms, 3):g} ms"
-    sigma = round(math.sqrt(math.log1p(jitter**2)), 2)
-    return {"kind": "lognormal", "median": median, "sigma": sigma} if sigma else median
 
 
 def _format_csv(rows: Iterable[Sequence[object]]) -> str:

@@ -14,7 +14,8 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.config import SECOND
-from priomon_monitor.recording import recorder, requests, round_trips, routes
+from priomon_monitor.recording import recorder, requests, routes
+from priomon_node.network import round_trips
 from priomon_node.network.tokens import Permission, derive_token, sign_ticket
 from priomon_sim.runner.build import plan_cluster
 from priomon_sim.runner.experiment import save_inputs

@@ -6,10 +6,11 @@ Probes are pooled by pair of sites, because those of two machines are too few to
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import combinations, product
 
-from priomon_monitor.recording.result import PathProbes
+from priomon_node.network.round_trips import PathProbes
+from priomon_node.runtime.types import Json
 
 # Two machines share a site if their round trip is at most this factor, plus the margin, above the
 # shortest that either of them has.
@@ -42,6 +43,40 @@ class MeasuredNetwork:
             self._distances[a][b] = self._distances[b][a] = shortest
         self._all = self._pool(self._paths)
         self.sites = self._find_sites()
+        self.named_sites = {f"site{n}": site for n, site in enumerate(self.sites, start=1)}
+
+    def format_settings(self, file: str, select_nodes: Callable[[Site], str]) -> Json:
+        """Return the section `network` of a scenario. There must be at least one site.
+
+        With several sites, it refers to a `file` with the text of `format_round_trips`, and
+        `select_nodes` returns the selector of a site's nodes.
+        """
+        sites, loss = list(self.named_sites.items()), format_share(self.mean_loss())
+        if len(sites) == 1:
+            [site] = self.sites
+            latency = _format_latency(self.round_trip_ms(site, site) / 2, self.jitter())
+            return {"latency": latency, "loss": loss}
+        regions: Json = {
+            "file": file,
+            "round_trip": True,
+            "jitter": format_share(self.jitter()),
+            # The first site gets the remaining nodes.
+            "nodes": {name: select_nodes(site) for name, site in sites[1:]},
+        }
+        if self.has_uniform_loss():
+            return {"loss": loss, "regions": regions}
+        regions["loss"] = {
+            name: {other: format_share(self.loss(site, to)) for other, to in sites[index:]}
+            for index, (name, site) in enumerate(sites)
+        }
+        return {"regions": regions}
+
+    def format_round_trips(self) -> str:
+        """Return the milliseconds between all sites, as a matrix in CSV."""
+        rows = [["milliseconds", *self.named_sites]]
+        for name, site in self.named_sites.items():
+            rows.append([name, *(f"{self.round_trip_ms(site, to):.2f}" for to in self.sites)])
+        return "".join(",".join(row) + "\n" for row in rows)
 
     def round_trip_ms(self, a: Site, b: Site) -> float:
         """Return the median round trip between two sites, or within one."""
@@ -122,6 +157,17 @@ class MeasuredNetwork:
             else:
                 sites.append([name])
         return sorted(sites, key=len, reverse=True)
+
+
+def format_share(share: float) -> str:
+    """Format a fraction as a percentage for a scenario."""
+    return f"{round(100 * share, 2):g}%"
+
+
+def _format_latency(median_ms: float, jitter: float) -> Json | str:
+    median = f"{round(median_ms, 3):g} ms"
+    sigma = round(math.sqrt(math.log1p(jitter**2)), 2)
+    return {"kind": "lognormal", "median": median, "sigma": sigma} if sigma else median
 
 
 def _quantile(ascending: Sequence[float], share: float) -> float:

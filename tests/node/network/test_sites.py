@@ -1,7 +1,7 @@
 import pytest
 
-from priomon_monitor.recording.result import PathProbes
-from priomon_monitor.recording.sites import MeasuredNetwork
+from priomon_node.network.round_trips import PathProbes
+from priomon_node.network.sites import MeasuredNetwork
 
 
 def measure(positions, sources=None, local_ms=0.3):

@@ -1,6 +1,6 @@
 """Measures the round trips and the packet loss between this agent and its peers.
 
-A probe is the challenge of path validation (priomon_node/network/paths.py). It takes the same path
+A probe is the challenge of path validation (see paths.py). It takes the same path
 as gossip, agents of all releases answer it at once, and the protocol never sees it.
 """
 
@@ -10,24 +10,53 @@ import asyncio
 import math
 import random
 from array import array
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple, Protocol
 
-from priomon_monitor.recording.result import PathProbes
-from priomon_node.agent import Agent
+from priomon_core.state.identity import Address
 from priomon_node.network.paths import CHALLENGE_BYTES, create_challenge
-from priomon_node.network.peers import live_peers
 from priomon_node.runtime.bounded_dict import BoundedDict
+from priomon_node.runtime.types import Json
 
 MEAN_INTERVAL_SECONDS = 0.5
 MAX_OPEN_PROBES = 64
 
 
-class RoundTrips:
-    """Probes, in turn, the live peers whose names pass `is_wanted`."""
+class PathProbes(NamedTuple):
+    """The result of probing a peer: the round trips, and how many of `counted` probes were lost."""
 
-    def __init__(self, agent: Agent, is_wanted: Callable[[str], bool]) -> None:
+    round_trips_ms: Sequence[float]
+    counted: int
+    lost: int
+
+
+def decode_path(data: Json) -> PathProbes:
+    """Reverse `PathProbes._asdict`."""
+    round_trips = [float(each) for each in data["round_trips_ms"]]
+    return PathProbes(round_trips, int(data["counted"]), int(data["lost"]))
+
+
+class ProbingAgent(Protocol):
+    """The parts of an `Agent` that send and time probes."""
+
+    now_ns: Callable[[], int]
+
+    def send(self, payload: bytes, peer: Address) -> int:
+        """Send a payload, and return the datagram's size, or 0 on failure."""
+
+
+class RoundTrips:
+    """Probes in turn the peers that `list_peers` returns by name, about every `interval` (s)."""
+
+    def __init__(
+        self,
+        agent: ProbingAgent,
+        list_peers: Callable[[], Mapping[str, Address]],
+        interval: float = MEAN_INTERVAL_SECONDS,
+    ) -> None:
         self._agent = agent
-        self._is_wanted = is_wanted
+        self._list_peers = list_peers
+        self._interval = interval
         self._waiting: list[str] = []  # the rest of the current turn
         self._results: dict[str, array[float]] = {}  # by peer: each probe's milliseconds, or NaN
         # By challenge: the peer, the index into its results, and the time of sending.
@@ -60,19 +89,18 @@ class RoundTrips:
 
     def _schedule(self) -> None:
         # At fixed intervals, the probes could always wait for the same periodic work.
-        delay = MEAN_INTERVAL_SECONDS * (0.5 + random.random())
+        delay = self._interval * (0.5 + random.random())
         self._timer = asyncio.get_running_loop().call_later(delay, self._probe_next)
 
     def _probe_next(self) -> None:
         self._schedule()
-        agent = self._agent
-        peers = {peer.name: peer for peer in live_peers(agent) if self._is_wanted(peer.name)}
+        agent, peers = self._agent, self._list_peers()
         if not peers:
             return
         self._waiting = [name for name in self._waiting if name in peers] or list(peers)
         name = self._waiting.pop(int(random.random() * len(self._waiting)))
         challenge, now = create_challenge(), agent.now_ns()
-        if agent.send(challenge, peers[name].address):
+        if agent.send(challenge, peers[name]):
             results = self._results.setdefault(name, array("f"))
             self._open[challenge] = name, len(results), now
             results.append(math.nan)
