@@ -22,7 +22,6 @@ from __future__ import annotations
 import json
 import sqlite3
 import time
-import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import fields, replace
@@ -399,6 +398,13 @@ class Store:
         self.close()
 
 
+class _MemoryConnection(sqlite3.Connection):
+    """A connection that closes, without a `ResourceWarning`, once not even a cursor uses it."""
+
+    def __del__(self) -> None:
+        self.close()
+
+
 class MemoryStore(Store):
     """An in-memory copy of one `run` of a store, or of the whole store if `run` is None.
 
@@ -410,8 +416,7 @@ class MemoryStore(Store):
         self.readonly = True
         self._idle_state = None
         self._opened = ExitStack()
-        self._attach(sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False))
-        weakref.finalize(self.db, self.connection.close)
+        self._attach(_MemoryConnection(":memory:", isolation_level=None, check_same_thread=False))
         with store._reading():
             if run is None:
                 store.connection.backup(self.connection)

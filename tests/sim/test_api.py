@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import re
 import subprocess
 import sys
@@ -269,3 +270,9 @@ def test_run_database_holds_only_that_run_and_its_views_include_node_names(tmp_p
 def test_figure_saved_without_an_extension_is_written_as_svg_and_png(tmp_path):
     sim.run(nodes=3, duration="2 s", quiet=True).plot("lag").save(tmp_path / "lag")
     assert sorted(path.name for path in tmp_path.iterdir()) == ["lag.png", "lag.svg"]
+
+
+def test_query_outlives_its_run():
+    rows = sim.run(nodes=3, duration="2 s", quiet=True).db.query("SELECT name FROM node")
+    gc.collect(0)
+    assert len(list(rows)) == 3
