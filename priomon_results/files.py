@@ -16,7 +16,8 @@ from numpy.typing import ArrayLike
 
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import escape_csv_row
-from priomon_results.store import Store
+from priomon_results.schema import TABLES, VIEWS
+from priomon_results.store import Store, StoreError
 
 
 class OutputError(PriomonError):
@@ -54,15 +55,21 @@ Frame = Any  # a data frame of whichever library is installed
 
 
 def export_table(store: Store, run: int, table: str, form: Format, target: str) -> int:
-    """Export one table of a run to the file `target` (`-` for stdout), and return the row count.
+    """Export a run's table or view to the file `target` (`-` for stdout); return the row count.
 
     Numbers keep their full precision. A missing value is an empty cell in CSV, and null in the
     other formats. Raises `StoreError` for an unknown run or table, and `OutputError` if the file
     cannot be written or pyarrow is missing.
     """
     run_id = store.run(run).id
-    names = list(store.columns(table))
-    rows = store.select(table, "run = ?", run_id, order_by=", ".join(store.db.table(table).pks))
+    if table not in TABLES | VIEWS:
+        raise StoreError(
+            f"{store.path}: there is no table {table!r}; tables are {', '.join(TABLES)}; "
+            f"views are {', '.join(VIEWS)}"
+        )
+    order = ", ".join(store.db.table(table).pks) if table in TABLES else None
+    rows = store.select(table, "run = ?", run_id, order_by=order)
+    names = [column.name for column in store.db[table].columns if column.name != "run"]
     write_columns({name: [row[name] for row in rows] for name in names}, form, target)
     return len(rows)
 

@@ -417,7 +417,7 @@ def report(database: Path, run_ids: tuple[int, ...], output: Path | None) -> Non
 )
 @click.option("-o", "--output", default="-", show_default="standard output", help="File to write.")
 def export(database: Path, table: str, run_id: int | None, file_format: Any, output: str) -> None:
-    """Export a table of a run as CSV, JSON or Parquet.
+    """Export a table or view of a run as CSV, JSON or Parquet.
 
     \b
     python -m priomon_sim export results/loss20/loss20.db sample -o sample.csv

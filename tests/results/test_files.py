@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from priomon_results.files import OutputError, export_table, write_columns
-from priomon_results.schema import RunHeader
+from priomon_results.schema import VIEWS, RunHeader
 from priomon_results.store import Store, StoreError
 
 ROWS = [
@@ -110,3 +110,11 @@ def test_csv_escapes_formulas_but_not_numbers(tmp_path):
     write_columns({"=name": cells}, "csv", str(tmp_path / "out.csv"))
     expected = "'=name '=2+2 '-2+3 '@x -5 -1e-07 -5 +1.5% a=b"
     assert (tmp_path / "out.csv").read_text().split() == expected.split()
+
+
+@pytest.mark.parametrize("view", VIEWS)
+def test_every_view_can_be_exported(store, tmp_path, view):
+    rows = store.query(f"SELECT * FROM {view} WHERE run = 1")
+    assert export_table(store, 1, view, "json", str(tmp_path / "view.json")) == len(rows)
+    exported = json.loads((tmp_path / "view.json").read_text())
+    assert [tuple(row.values()) for row in exported] == [row[1:] for row in rows]
