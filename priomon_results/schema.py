@@ -312,6 +312,50 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
         # The hashes of the input files and of the user's classes. They are unknown for older rows.
         "ALTER TABLE run ADD COLUMN inputs TEXT NOT NULL DEFAULT '{}'",
         "ALTER TABLE sweep ADD COLUMN inputs TEXT NOT NULL DEFAULT '{}'",
+        # The measures that a run has no value for because it had nothing to time. `counted` repeats
+        # the catalog's `count_key`s for the runs that are already stored.
+        """CREATE TABLE point_unchanged (
+            point INTEGER NOT NULL REFERENCES point ON DELETE CASCADE, measure TEXT NOT NULL,
+            PRIMARY KEY (point, measure)) WITHOUT ROWID""",
+        """INSERT OR IGNORE INTO point_unchanged
+            WITH of_run (name, path) AS (
+                VALUES ('reaction time', '$.truth.reaction_seconds.count'),
+                    ('alarm reaction time', '$.truth.alarms.reaction_seconds.count'), ('alarm accuracy', '$.truth.alarms.count'),
+                    ('delivery rate', '$.delivery.count'), ('latency', '$.delivery.count')),
+            of_part (parts, name, path) AS (
+                VALUES ('$.truth.metrics', ': reaction time', '$.reaction_seconds.count'),
+                    ('$.priorities', ' reaction time', '$.reaction_seconds.count'),
+                    ('$.delivery.by_priority', ' delivery rate', '$.count'), ('$.delivery.by_priority', ' latency', '$.count')),
+            counted (id, name, count) AS (
+                SELECT id, name, json_extract(summary, path) FROM point, of_run
+                UNION ALL
+                SELECT point.id, part.key || name, json_extract(part.value, of_part.path)
+                FROM point, of_part, json_each(summary, parts) AS part WHERE part.type = 'object')
+            SELECT point, measure FROM counted JOIN point_value ON point = id AND measure IN (name, name || ' p50', name || ' p99')
+            WHERE count = 0 AND value IS NULL""",
+        # Such runs no longer rank as "never". They are left out, unless a point has no others.
+        "DROP VIEW point_table",
+        """CREATE VIEW point_table AS
+            WITH marked AS (
+                SELECT *, value IS NULL AND EXISTS (
+                    SELECT 1 FROM point AS p JOIN point_unchanged AS u ON u.point = p.id
+                    WHERE (p.sweep, p.number, p.seed, u.measure) = (m.sweep, m.number, m.seed, m.measure)) AS is_unchanged
+                FROM point_measure AS m),
+            placed AS (
+                SELECT *, row_number() OVER (PARTITION BY sweep, number, measure ORDER BY is_unchanged, value IS NULL, value) - 1.0 AS place,
+                    sum(NOT is_unchanged) OVER (PARTITION BY sweep, number, measure) - 1 AS last
+                FROM marked),
+            weighed AS (
+                SELECT *, max(0, 1 - abs(place - 0.25 * last)) AS w1, max(0, 1 - abs(place - 0.5 * last)) AS w2,
+                    max(0, 1 - abs(place - 0.75 * last)) AS w3
+                FROM placed WHERE NOT is_unchanged OR last < 0)
+            SELECT sweep, number, is_baseline, axes, measure, coalesce(unit, '') AS unit, count(*) AS seeds,
+                CASE WHEN max(w1 > 0 AND value IS NULL) THEN NULL ELSE sum(w1 * value) END AS low,
+                CASE WHEN max(w2 > 0 AND value IS NULL) THEN NULL ELSE sum(w2 * value) END AS median,
+                CASE WHEN max(w3 > 0 AND value IS NULL) THEN NULL ELSE sum(w3 * value) END AS high,
+                min(is_unchanged) AS lacks_changes
+            FROM weighed LEFT JOIN measure ON name = measure
+            GROUP BY sweep, number, measure""",
     ),
 )
 

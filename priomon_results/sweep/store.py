@@ -85,7 +85,7 @@ class Outcome(NamedTuple):
     """The result of one run of a sweep: a JSON summary and curves, or an error.
 
     The field `point` is the id of the planned run (a `Point`). `notes` are about the user's code,
-    and are not stored.
+    and are not stored. `may_leak` says that this code ran in a process that other runs use too.
     """
 
     point: int
@@ -95,6 +95,7 @@ class Outcome(NamedTuple):
     error: str = ""
     curves: Sequence[MeasureCurve] = ()
     notes: Sequence[str] = ()
+    may_leak: bool = False
 
 
 def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
@@ -172,7 +173,7 @@ def _add_units(store: Store, units: Mapping[str, str]) -> None:
 def record_outcomes(store: Store, outcomes: Iterable[Outcome]) -> None:
     """Store the results of some points in one transaction. Raises `StoreError`."""
     with store.transaction():
-        for point, status, wall_seconds, summary, error, curves, _ in outcomes:
+        for point, status, wall_seconds, summary, error, curves, *_ in outcomes:
             result = {
                 "status": status,
                 "wall_seconds": wall_seconds,
@@ -195,6 +196,10 @@ def _store_measures(store: Store, point: int, summary: Mapping[str, Any]) -> Non
         for measure in measures
     )
     store.db.table("point_value").insert_all(rows, replace=True)
+    store.connection.executemany(
+        "INSERT OR IGNORE INTO point_unchanged VALUES (?, ?)",
+        [(point, measure.name) for measure in measures if measure.lacks_changes(summary)],
+    )
 
 
 def _declare_custom_measures(store: Store, point: int, summary: Mapping[str, Any]) -> None:

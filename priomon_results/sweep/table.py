@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 import sys
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations
@@ -26,7 +26,6 @@ from priomon_results.formatting import (
 )
 from priomon_results.formatting import with_unit as with_unit
 from priomon_results.measure.built_in import CHURN_ENTRY
-from priomon_results.measure.catalog import common_entries
 from priomon_results.measure.headlines import select_headlines
 from priomon_results.measure.names import DETECTION_TIME, measure_label
 from priomon_results.stats.quantiles import (
@@ -184,7 +183,6 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
         "SELECT number, measure, value FROM point_measure WHERE sweep = ?", sweep.id
     ):
         values[point, measure].append(value)
-    unchanged = _count_unchanged(store, sweep.id)
     attempts = {
         point: (runs, bool(is_congested))
         for point, runs, is_congested in store.each(
@@ -193,8 +191,8 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
             sweep.id,
         )
     }
-    for point, is_baseline, text, measure, unit, seeds, low, median, high in store.each(
-        "SELECT number, is_baseline, axes, measure, unit, seeds, low, median, high"
+    for point, is_baseline, text, measure, unit, seeds, low, median, high, lacks in store.each(
+        "SELECT number, is_baseline, axes, measure, unit, seeds, low, median, high, lacks_changes"
         " FROM point_table WHERE sweep = ? ORDER BY number, measure",
         sweep.id,
     ):
@@ -202,11 +200,8 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
         if text not in axes:
             axes[text] = parse_axes(text)
         runs, is_congested = attempts[point]
-        by_seed = values[point, measure]
-        if 0 < unchanged[point, measure] < seeds:  # the view ranks those runs as "never"
-            seeds -= unchanged[point, measure]
-            by_seed = sorted(by_seed, key=lambda value: value is None)[:seeds]
-            low, median, high = map(finite_or_none, quartiles(by_seed))
+        # `seeds` does not count the runs that had nothing to time, whose values are None.
+        by_seed = sorted(values[point, measure], key=lambda value: value is None)[:seeds]
         row = SweepRow(
             point,
             bool(is_baseline),
@@ -221,25 +216,10 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
             finished=seeds - by_seed.count(None),
             runs=runs,
             is_congested=is_congested,
-            lacks_changes=unchanged[point, measure] == len(values[point, measure]),
+            lacks_changes=bool(lacks),
         )
         rows.append(row)
     return SweepTable(sweep, rows, custom_measure_names(store, sweep.id))
-
-
-def _count_unchanged(store: Store, sweep: int) -> Counter[tuple[int, str]]:
-    """Count the runs that had nothing to time, by point and measure."""
-    counts: Counter[tuple[int, str]] = Counter()
-    for point, text in store.each(
-        "SELECT number, summary FROM point"
-        " WHERE sweep = ? AND status = 'complete' AND number IS NOT NULL",
-        sweep,
-    ):
-        summary = json.loads(text)
-        for entry in common_entries([summary]):
-            if entry.lacks_changes(summary):
-                counts.update((point, measure.name) for measure in entry.measures())
-    return counts
 
 
 def read_runs(store: Store, number: int | None = None) -> dict[str, list[Any]]:

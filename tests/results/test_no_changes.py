@@ -8,6 +8,7 @@ import priomon_sim as sim
 from priomon_results.comparison.agreement import compare_groups, compare_summaries
 from priomon_results.measure.catalog import reported_entries
 from priomon_results.report import seeds_section
+from priomon_results.schema import MIGRATIONS
 from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
 from priomon_results.sweep.plots import plot_heat_map
@@ -90,3 +91,20 @@ def test_sweep_has_the_median_of_the_runs_with_changes(summaries, tmp_path):
     assert str(rows[NEVER_LEFT]) == "no changes"
     (panel,) = plot_heat_map(table, BOUND, LOSS, [REACTION]).panels
     assert [text[0].isdigit() for _, _, text in panel.notes] == [True, True]
+
+
+def test_view_point_table_has_the_median_of_the_runs_with_changes(summaries):
+    sweep = sim.sweep(**SETTINGS, grid={BOUND: [RARELY_LEFT]}, seeds=len(SEEDS))
+    query = "SELECT seeds, median, lacks_changes FROM point_table WHERE measure = ?"
+    times = reaction_times(summaries)
+    assert sweep.db.execute(query, [REACTION]).fetchall() == [(len(times), median(times), 0)]
+    assert sweep.db.execute(query, ["low latency p50"]).fetchall() == [(len(SEEDS), None, 1)]
+
+
+def test_migration_finds_the_stored_runs_without_changes():
+    flat = {name: {"model": "constant", "value": 1} for name in ("cpu", "memory", "network")}
+    settings = SETTINGS | {"workload": {"kind": "synthetic", "storage": flat["cpu"], **flat}}
+    db = sim.sweep(**settings, grid={"metrics.cpu.priority": ["critical"]}, seeds=1).db
+    marked = db.execute("DELETE FROM point_unchanged RETURNING *").fetchall()
+    db.execute(next(sql for sql in MIGRATIONS[10] if "INTO point_unchanged" in sql))
+    assert set(db.execute("SELECT * FROM point_unchanged")) == set(marked) != set()
