@@ -201,9 +201,12 @@ def _format_error(detail: ErrorDetails, path: YamlPath, source: Source, schema: 
     expected = detail["msg"].removeprefix("Input should be ")
     if error_type in EXPECTED:
         expected = EXPECTED[error_type].format(**context)
-    if error_type == "int_type":
+    if error_type in ("int_type", "bool_type"):
         field = _properties_at(schema, source.data, path[:-1]).get(str(path[-1]), {})
         expected += f" of {field['x-unit']}" if "x-unit" in field else ""
+        if error_type == "bool_type":
+            words = [option["const"] for option in field.get("anyOf", ()) if "const" in option]
+            expected = join_words(["true", "false", *words])
     return f"found {describe_value(detail['input'])}, expected {expected}"
 
 

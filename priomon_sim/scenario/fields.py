@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import os
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -33,6 +34,7 @@ from pydantic_core import CoreSchema, core_schema
 from priomon_core.config import CLASS_PATH, PluginKind
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import parse_targets
+from priomon_sim.inputs.folders import list_data_files
 from priomon_sim.scenario.errors import describe_value
 from priomon_sim.scenario.yaml_source import UntrustedText
 
@@ -269,25 +271,36 @@ def _require_file(path: str, info: ValidationInfo) -> str:
     return path
 
 
+def _require_file_or_folder(path: str, info: ValidationInfo) -> str:
+    folder = (info.context or {}).get("folder") or ""
+    is_folder = path and os.path.isdir(Path(folder) / path)  # noqa: PTH112 (it never raises)
+    return path if is_folder else _require_file(path, info)
+
+
 def _serialize_path(path: str, info: SerializationInfo) -> str:
     """Return the path unchanged, or converted by the function in the serialization context."""
     convert: Callable[[str], str] | None = info.context
     return path if convert is None else convert(path)
 
 
-# A path relative to the scenario file. Every setting that names a file must have this type, because
-# it stops requests to the orchestrator from reading arbitrary files.
-FilePath = Annotated[
-    str,
-    BeforeValidator(_reject_untrusted_path),
-    AfterValidator(_require_file),
-    PlainSerializer(_serialize_path),
+# Paths relative to the scenario file. Every setting that names a file must have one of these types,
+# because they stop requests to the orchestrator from reading arbitrary files.
+_Path = Annotated[str, BeforeValidator(_reject_untrusted_path)]
+FilePath = Annotated[_Path, AfterValidator(_require_file), PlainSerializer(_serialize_path)]
+FileOrFolderPath = Annotated[
+    _Path, AfterValidator(_require_file_or_folder), PlainSerializer(_serialize_path)
 ]
 
 
 def hash_file(path: Path) -> str:
-    """Hash a file's content to twelve hex digits. Raises `SettingError` if it cannot be read."""
+    """Hash a file's content, or a folder's data files, to twelve hex digits.
+
+    Raises `SettingError` if it cannot be read.
+    """
     try:
+        if path.is_dir():
+            files = [(file.name, hash_file(file)) for file in list_data_files(path)]
+            return blake2b(repr(files).encode(), digest_size=6).hexdigest()
         with path.open("rb") as file:
             return file_digest(file, partial(blake2b, digest_size=6)).hexdigest()
     except OSError as error:

@@ -13,7 +13,7 @@ from pathlib import Path
 from random import Random
 from typing import Annotated, Any, Literal
 
-from pydantic import Field, PrivateAttr, ValidationInfo, field_validator
+from pydantic import Field, GetPydanticSchema, PrivateAttr, ValidationInfo, field_validator
 
 from priomon_core.config import DETECTORS, FILTERS
 from priomon_core.metrics import DEFAULT_FILTER, Metric
@@ -24,6 +24,7 @@ from priomon_sim.scenario.budget import DataOrBudget
 from priomon_sim.scenario.faults import Faults, Queries
 from priomon_sim.scenario.fields import (
     FilePath,
+    Keyword,
     OrAuto,
     OrNone,
     OrPeriod,
@@ -56,6 +57,11 @@ from priomon_sim.user_code.sources import hash_class
 # These keys are not part of a scenario's hash. The seed is stored separately with each run.
 UNHASHED_KEYS = {"name", "description", "seed", "plots"}
 DEFAULT_GOSSIP = Gossip()
+SharedState = Annotated[
+    bool | Literal["isolated"] | None,
+    GetPydanticSchema(lambda _, handler: handler(bool | None)),  # `Keyword` handles the words
+    Keyword("auto", (("isolated", "isolated"),)),
+]
 
 
 @dataclass(frozen=True, slots=True)
@@ -172,12 +178,14 @@ class Scenario(Settings):
 
     The summary compares the run with it. Default: none.
     """
-    shared_state: OrAuto[bool] = yaml_default("auto")
-    """Whether the runs of a sweep keep their changes to your global variables and class attributes.
+    shared_state: SharedState = yaml_default("auto")
+    """Whether runs keep their changes to your global variables and class attributes.
 
-    true: they do, and runs in the calling process leave your random number generators as they are,
-    so results can depend on the order of the runs; auto: they do not; false: they do not, and a
-    single run also seeds `random` and `np.random` as a sweep does. Default: auto.
+    auto: the runs of a sweep do not; isolated: no run does, and your random number generators are
+    seeded for each, so a seed gives the same result alone as in a sweep; false: as auto, and a
+    single run seeds `random` and `np.random` as a sweep does; true: all runs do, and those in the
+    calling process leave your generators as they are, so results can depend on the order of the
+    runs. Default: auto.
     """
     plots: dict[PlotName, Plot] = yaml_default({})
     """Your own plots, by file name. Changing them does not repeat a sweep's runs. Default: none."""

@@ -21,7 +21,7 @@ from pydantic import (
 
 from priomon_core.errors import SettingError
 from priomon_sim.scenario.fields import (
-    FilePath,
+    FileOrFolderPath,
     Keyword,
     OrAuto,
     OrNone,
@@ -88,8 +88,8 @@ class Trace(Settings):
     """
 
     kind: Literal["trace"]
-    path: FilePath
-    """The recording, a .csv or .csv.gz file.
+    path: FileOrFolderPath
+    """The recording: a .csv or .csv.gz file, or a folder with one file per machine.
 
     The path is relative to the scenario file. No default.
     """
@@ -105,7 +105,15 @@ class Trace(Settings):
     """The virtual time per row. period: one gossip period, so that every round has a new sample
     (repeated samples would make any filter look good); recorded: the original interval.
 
-    Give a duration or recorded to compare gossip periods on the same machines. Default: period.
+    Give a duration or recorded to compare gossip periods on the same machines. A recording without
+    times needs a duration. Default: period.
+    """
+    align: Literal["time", "start"] = "time"
+    """The way in which the machines' rows are matched. time: rows that were recorded together are
+    replayed together, unless the recordings hardly overlap; start: each machine starts at its own
+    first row.
+
+    Default: time.
     """
     random_window: bool = False
     """Whether each seed draws the machines and the period to replay, so that the confidence
@@ -127,7 +135,7 @@ class Trace(Settings):
     Default: false.
     """
 
-    _omit_unused = omit_if_empty("random_window")
+    _omit_unused = omit_if_empty("random_window", align="time")
 
 
 class MetricModel(Settings):

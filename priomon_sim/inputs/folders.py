@@ -1,0 +1,40 @@
+"""Finds the files of a recording that has one file per machine."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+# Files that come with a data set, or that a user keeps beside it.
+OTHER_FILES = re.compile(
+    r"(readme|licen[cs]e|copying|citation)\b.*|thumbs\.db|desktop\.ini"
+    r"|.*\.(md|pdf|html|py|ipynb|json|ya?ml|png|svg|zip)",
+    re.IGNORECASE,
+)
+TABLE_SUFFIXES = re.compile(r"(\.(csv|tsv|txt|dat))?(\.gz)?$", re.IGNORECASE)
+
+
+def list_data_files(folder: Path) -> list[Path]:
+    """Return a folder's data files by name, with vm2 before vm10. Raises `OSError`."""
+    return [path for path in _list_visible(folder) if _is_data(path)]
+
+
+def list_other_entries(folder: Path) -> list[Path]:
+    """Return the subfolders and the files that `list_data_files` leaves out. Raises `OSError`."""
+    return [path for path in _list_visible(folder) if not _is_data(path)]
+
+
+def name_machine(file: Path) -> str:
+    """Return the name of the machine that a file is named after."""
+    return TABLE_SUFFIXES.sub("", file.name)
+
+
+def _is_data(path: Path) -> bool:
+    return not (path.is_dir() or OTHER_FILES.fullmatch(path.name))
+
+
+def _list_visible(folder: Path) -> list[Path]:
+    def rank(path: Path) -> tuple[str, str]:
+        return re.sub(r"\d+", lambda digits: digits[0].zfill(20), path.name), path.name
+
+    return sorted((path for path in folder.iterdir() if not path.name.startswith(".")), key=rank)
