@@ -6,7 +6,7 @@ sentences are omitted.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from priomon_core.formatting import format_names
@@ -23,6 +23,17 @@ from priomon_results.formatting import (
 from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.built_in import BYTES_KEY
 from priomon_results.measure.catalog import describe_warmup, spreads_metrics
+from priomon_results.measure.caveats import (
+    FALSE_DEATHS,
+    NOT_CONVERGED,
+    OVERLOADED,
+    SATURATED,
+    TOO_SHORT,
+    Caveat,
+    allows_saving,
+    describe_caveats,
+    find_caveats,
+)
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.saving import (
@@ -65,27 +76,39 @@ def list_warnings(run: Run) -> list[str]:
     summary = run.summary
     if not summary:
         return []
-    if not spreads_metrics(summary):
-        return _own_protocol_sentences(summary) + _overload_sentences(summary)
-    result = []
-    if summary["convergence_seconds"] is None:
-        result.append(
-            "The cluster did not converge: at the end, "
-            f"{format_percent(summary['coverage_final'])} of the node pairs knew each other."
-        )
-    if _has_false_deaths(summary):
-        result.append(_false_deaths_sentence(summary["detection"]))
-    result += _bottleneck_sentences(summary)
+    result = [] if spreads_metrics(summary) else _own_protocol_sentences(summary)
+    for caveat in find_caveats(summary):
+        result += _explain_caveat(caveat, summary)
     timers = summary.get("timers") or {}
     if skipped := timers.get("skipped_snapshots"):
         result.append(
             f"The agents skipped {skipped:,} of their snapshots because they were late; "
             "each agent's previous snapshot was used instead."
         )
-    result += _overload_sentences(summary)
     if examination := summary.get("examination"):
         result.append(f"Checkers: {examination['verdict']}.")
     return result
+
+
+def _explain_caveat(caveat: Caveat, summary: Summary) -> list[str]:
+    """Return the sentences for one of a run's caveats, with the run's own numbers."""
+    if caveat is NOT_CONVERGED:
+        pairs = f"{format_percent(summary['coverage_final'])} of the node pairs"
+        return [f"The cluster did not converge: at the end, {pairs} knew each other."]
+    if caveat is FALSE_DEATHS:
+        return [_false_deaths_sentence(summary["detection"])]
+    if caveat is SATURATED:
+        return _bottleneck_sentences(summary) if spreads_metrics(summary) else []
+    if caveat is OVERLOADED:
+        return [f"This run is inconclusive: {overload_reason([summary])}."]
+    if caveat is TOO_SHORT:
+        return []  # `describe_scope` says it, together with the length of the warm-up
+    return [str(caveat)]
+
+
+def warn_of_seeds(summaries: Sequence[Summary]) -> list[str]:
+    """Return the warnings about runs that differ only in their seed, if there are several."""
+    return describe_caveats(summaries, "seeds") if len(summaries) > 1 else []
 
 
 def list_details(run: Run) -> list[str]:
@@ -96,7 +119,7 @@ def list_details(run: Run) -> list[str]:
     if saving := find_saving(run.strategy, variants_of(run)):
         notes.append(f"The bandwidth saving is {saving.breakdown()}; {saving.basis()}.")
         notes.append(saving.explain_increases())
-    if run.mode == "sim" or is_congested(run.summary):
+    if run.mode == "sim" or not allows_saving(run.summary):
         notes.append(explain_missing_factors(run.strategy, variants_of(run)))
     return [note for note in notes if note]
 
@@ -142,14 +165,9 @@ def _count_sentences(run: Run) -> list[str]:
     result += _loss_sentences(summary)
     result += map(_churn_sentence, summary.get("churn") or ())
     result += [f"{stop_sentence(stop)}." for stop in summary.get("stops", ())]
-    if summary.get("detection") and not _has_false_deaths(summary):
+    if summary.get("detection") and not FALSE_DEATHS.applies(summary):
         result.append("No running, reachable node was declared dead.")
     return result
-
-
-def _has_false_deaths(summary: Summary) -> bool:
-    detection = summary.get("detection")
-    return bool(detection and any(detection["false_deaths"].values()))
 
 
 def compare_with_cluster(summary: Summary) -> list[str]:
@@ -197,11 +215,6 @@ def _churn_sentence(churn: Mapping[str, Any]) -> str:
         f"{format_number(churn['per_minute'])} per minute; its long-run rate is "
         f"{format_number(churn['steady_per_minute'])}."
     )
-
-
-def _overload_sentences(summary: Summary) -> list[str]:
-    reason = overload_reason([summary])
-    return [f"This run is inconclusive: {reason}."] if reason else []
 
 
 def _own_protocol_sentences(summary: Summary) -> list[str]:
@@ -292,7 +305,7 @@ def _traffic_sentence(run: Run) -> str:
         return f"{text}."
     if is_congested(summary):
         text += ", limited by the network"
-    elif baseline := summary["saving_vs_baseline"]:
+    elif (baseline := summary["saving_vs_baseline"]) and allows_saving(summary):
         text += f", {format_less_or_more(baseline['bytes_ratio'])} than in {baseline['scenario']}"
     elif saving := find_saving(run.strategy, variants_of(run)):
         text += f", {format_less_or_more(saving.total)} than the baseline ({saving.breakdown()})"
@@ -320,9 +333,7 @@ def _false_deaths_sentence(detection: Mapping[str, Any]) -> str:
 
 
 def _bottleneck_sentences(summary: Summary) -> list[str]:
-    link = summary.get("bottleneck")
-    if not link or not link["saturated"]:
-        return []
+    link = summary["bottleneck"]
     when = ""
     if "peak" in link:
         link = link["peak"]

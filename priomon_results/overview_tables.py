@@ -18,19 +18,23 @@ from priomon_results.formatting import (
     format_seconds,
 )
 from priomon_results.measure.bottleneck import is_congested
-from priomon_results.measure.built_in import MESSAGES_KEY, PRIORITIES
+from priomon_results.measure.built_in import MESSAGES_KEY, PRIORITIES, published_percent
 from priomon_results.measure.catalog import custom_entries, headline_parts, spreads_metrics
+from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import (
     ACCURACY,
+    BUDGET,
     CONVERGENCE,
     DELIVERY,
     DETECTION,
+    QUERIES,
     REACTION,
     SAVING,
     TRAFFIC,
     read_figures,
 )
+from priomon_results.measure.saving import find_saving, variants_of
 from priomon_results.priority_report import format_latency
 from priomon_results.schema import Run
 
@@ -42,6 +46,7 @@ MEANINGS = {
     ACCURACY: "of the values are within their error bound",
     TRAFFIC: "sent by each node, with headers",
     SAVING: "compared with sending all state as JSON",
+    BUDGET: "by the node that spent the largest share",
 }
 
 
@@ -65,7 +70,7 @@ def overview_rows(run: Run) -> list[OverviewRow]:
     ]
     if not spreads_metrics(summary):
         return [*rows, *_message_rows(summary), *_custom_rows(summary)]
-    return [*rows, *_baseline_rows(summary), *_optional_rows(summary), *_custom_rows(summary)]
+    return [*rows, *_filter_rows(run), *_baseline_rows(summary), *_custom_rows(summary)]
 
 
 def metric_section(run: Run, limit: int | None = None) -> Section:
@@ -140,6 +145,8 @@ def _explain(kind: str, summary: Summary) -> str:
         if unnoticed:
             return f"until 99% know; {unnoticed:,} of {crashes:,} crashes went unnoticed"
         return "until 99% of the nodes know of a crash"
+    if kind == QUERIES:
+        return f"of {format_count(summary['queries']['count'], 'quorum read')} succeed in time"
     if kind == TRAFFIC and is_congested(summary):
         return "sent by each node; limited by the network"
     return MEANINGS[kind]
@@ -147,7 +154,7 @@ def _explain(kind: str, summary: Summary) -> str:
 
 def _baseline_rows(summary: Summary) -> list[OverviewRow]:
     baseline = summary["saving_vs_baseline"]
-    if not baseline or is_congested(summary):
+    if not baseline or not allows_saving(summary):
         return []
     ratio, lag = baseline["bytes_ratio"], format_seconds(baseline["lag_seconds"]["p99"])
     meaning = f"{'less' if ratio >= 1 else format_less_or_more(ratio)} traffic; its lag is {lag}"
@@ -176,23 +183,16 @@ def _custom_rows(summary: Summary) -> list[OverviewRow]:
     return rows
 
 
-def _optional_rows(summary: Summary) -> list[OverviewRow]:
-    result = []
-    queries = summary.get("queries")
-    if queries and queries["count"]:
-        result.append(
-            OverviewRow(
-                "Query success",
-                format_percent(queries["success"]),
-                f"of {format_count(queries['count'], 'quorum read')} succeed in time",
-            )
-        )
-    if budget := summary.get("budget_used"):
-        result.append(
-            OverviewRow(
-                "Data budget used",
-                format_percent(budget["max"] / 100),
-                "by the node that spent the largest share",
-            )
-        )
-    return result
+def _filter_rows(run: Run) -> list[OverviewRow]:
+    """Return the share of skipped samples, with the filter's own factor or its command."""
+    published = published_percent(run.summary)
+    if published is None:
+        return []
+    meaning = "by the priority filter"
+    saving = find_saving(run.strategy, variants_of(run))
+    has_budget = run.parameters.get("data", "none") != "none"  # the command refuses a data budget
+    if saving and published < 100 and run.mode == "sim" and not has_budget:
+        meaning = "by the filter (its factor: `priomon sim saving`)"
+        if saving.by_filter is not None:
+            meaning = f"by the filter, whose own factor is {format_factor(saving.by_filter)}"
+    return [OverviewRow("Samples skipped", format_percent(1 - published / 100), meaning)]

@@ -34,11 +34,18 @@ from priomon_results.measure.catalog import (
     reported_entries,
     spreads_metrics,
 )
+from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.entry import Measure, Summary
 from priomon_results.measure.headlines import read_figures
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import run_saving_findings, with_saving_runs
-from priomon_results.overview import describe_scope, introduce, list_details, list_warnings
+from priomon_results.overview import (
+    describe_scope,
+    introduce,
+    list_details,
+    list_warnings,
+    warn_of_seeds,
+)
 from priomon_results.overview import sentences as sentences
 from priomon_results.overview_tables import error_section, metric_section, overview_rows
 from priomon_results.plots.groups import describe_runs, metric_unit
@@ -91,7 +98,7 @@ def write_report(
         "report.html",
         run=run,
         summary=run.summary,
-        sentences=[*introduce(run), *list_warnings(run)],
+        sentences=[*introduce(run), *list_warnings(run), *warn_of_seeds(summaries)],
         overview=overview_rows(run),
         by_metric=metric_section(run),
         errors=error_section(run),
@@ -153,7 +160,8 @@ def _seed_measures(summaries: Sequence[Summary], details: bool) -> list[Measure]
     measures += [measure for measure in others if measure not in measures]
     for metric in metrics_of(summaries[0]) if details else ():
         measures += metric_measures(metric)
-    if baseline := summaries[0]["saving_vs_baseline"]:
+    baseline = summaries[0]["saving_vs_baseline"]
+    if baseline and all(map(allows_saving, summaries)):
         measures.append(
             Measure(
                 f"bytes of {baseline['scenario']}",
@@ -161,7 +169,7 @@ def _seed_measures(summaries: Sequence[Summary], details: bool) -> list[Measure]
                 lambda summary: summary["saving_vs_baseline"]["bytes_ratio"],
             )
         )
-    return measures
+    return [measure.for_display() for measure in measures]
 
 
 def _format_precisely(value: float | None) -> str:
@@ -200,11 +208,12 @@ def _baseline_comparison(summary: Summary) -> dict[str, Any] | None:
     if not baseline:
         return None
     traffic, ratio = summary["bytes_per_node_per_second"], baseline["bytes_ratio"]
+    factor = f" ({format_number(ratio)} times this run)" if allows_saving(summary) else ""
     rows = [
         (
             "Traffic per node",
             f"{format_bytes(traffic)}/s",
-            f"{format_bytes(traffic * ratio)}/s ({format_number(ratio)} times this run)",
+            f"{format_bytes(traffic * ratio)}/s{factor}",
         ),
         (
             "Lag",

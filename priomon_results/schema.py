@@ -24,6 +24,14 @@ APPLICATION_ID = 0x50724D6E  # "PrMn": identifies a PrioMon store
 Status = Literal["running", "complete", "interrupted", "failed"]
 Rows = dict[str, NDArray[Any]]
 
+
+def _has_saving(summary: str) -> str:
+    """Return the SQL for `caveats.allows_saving`. It is part of schema 11, so never edit it."""
+    return f"""(json_extract({summary}, '$.bottleneck.saturated') IS NOT 1
+        AND coalesce(json_extract({summary}, '$.coverage_final'), 1) >= 0.5
+        AND (json_type({summary}, '$.delivery.p50') IS NOT 'null' OR json_extract({summary}, '$.delivery.count') = 0))"""
+
+
 # One entry per schema version, with the statements that upgrade from the previous version. Never
 # edit an entry that has been released.
 MIGRATIONS: tuple[tuple[str, ...], ...] = (
@@ -356,6 +364,65 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
                 min(is_unchanged) AS lacks_changes
             FROM weighed LEFT JOIN measure ON name = measure
             GROUP BY sweep, number, measure""",
+        # A run in which most updates never arrive has no saving.
+        "DROP VIEW point_measure",
+        f"""CREATE VIEW point_measure AS
+            SELECT p.sweep, p.number, p.is_baseline, p.axes, p.seed, v.measure, v.value
+            FROM point AS p JOIN point_value AS v ON v.point = p.id
+            WHERE p.number IS NOT NULL AND p.status = 'complete'
+                AND (v.measure != 'saving over the prototype' OR {_has_saving("p.summary")})
+            UNION ALL
+            SELECT p.sweep, p.number, p.is_baseline, p.axes, p.seed, m.measure, m.fallback
+            FROM point AS p JOIN sweep_measure AS m USING (sweep)
+            WHERE p.number IS NOT NULL AND p.status = 'complete'
+                AND NOT EXISTS (SELECT 1 FROM point_value AS v WHERE (v.point, v.measure) = (p.id, m.measure))
+            UNION ALL
+            SELECT p.sweep, p.number, p.is_baseline, p.axes, p.seed, 'saving', CASE WHEN v.value > 0 THEN b.value / v.value END
+            FROM point AS p JOIN point_value AS v ON v.point = p.id AND v.measure = 'bytes per node'
+            JOIN point AS q ON q.sweep = p.sweep AND q.number = p.baseline AND q.seed = p.seed
+            JOIN point_value AS b ON b.point = q.id AND b.measure = 'bytes per node'
+            WHERE p.number IS NOT NULL AND p.status = 'complete' AND q.status = 'complete'
+                AND {_has_saving("p.summary")}""",
+        # The same, and there are more headlines. Runs before 0.7.0 have those against the samples.
+        "DROP VIEW headlines",
+        f"""CREATE VIEW headlines AS
+            WITH of_run (position, measure, unit, factor, path) AS (
+                VALUES (1, 'convergence time', 's', 1, '$.convergence_seconds'),
+                    (2, 'delivery rate', '%', 100, '$.delivery.rate'),
+                    (4, 'alarm reaction time', 's', 1, '$.truth.alarms.reaction_seconds.p50'),
+                    (5, 'alarm accuracy', '%', 100, '$.truth.alarms.in_time'),
+                    (6, 'traffic', 'B/s', 1, '$.bytes_per_node_per_second'),
+                    (8, 'detection time', 's', 1, '$.detection.seconds.t99.p50'),
+                    (9, 'query success', '%', 100, '$.queries.success'),
+                    (10, 'data budget used max', '%', 1, '$.budget_used.max')),
+            of_metric (measure, unit, factor, path) AS (
+                VALUES ('reaction time', 's', 1, '$.reaction_seconds.p50'), ('accuracy', '%', 100, '$.accuracy')),
+            figure (run, position, measure, priority, value, unit, missed_percent) AS (
+                SELECT id, position, measure, NULL, factor * json_extract(summary, path), unit,
+                    CASE measure WHEN 'alarm reaction time' THEN 100.0 * json_extract(summary, '$.truth.alarms.missed') / json_extract(summary, '$.truth.alarms.count') END
+                FROM run, of_run
+                WHERE (json_type(summary, path) IS NOT NULL OR measure = 'detection time' AND json_extract(summary, '$.detection.crashes'))
+                    AND NOT (measure = 'convergence time' AND json_extract(summary, '$.start') IS 'known')
+                UNION ALL
+                SELECT run.id, 3, m.key || ': ' || measure, json_extract(m.value, '$.priority'),
+                    factor * json_extract(m.value, of_metric.path), unit,
+                    CASE measure WHEN 'reaction time' THEN 100.0 * json_extract(m.value, '$.missed') / json_extract(m.value, '$.changes') END
+                FROM run, json_each(summary, '$.truth.metrics') AS m, of_metric
+                UNION ALL
+                SELECT run.id, 3, p.key || ' reaction to a sample', NULL, json_extract(p.value, '$.reaction_seconds.p50'), 's', NULL
+                FROM run, json_each(summary, '$.priorities') AS p
+                WHERE json_type(summary, '$.truth') IS NULL AND json_extract(p.value, '$.reaction_seconds.count')
+                UNION ALL
+                SELECT id, 5, 'accuracy against the samples', NULL, 100 * json_extract(summary, '$.within_bound.share'), '%', NULL
+                FROM run WHERE json_type(summary, '$.truth') IS NULL AND json_type(summary, '$.within_bound') = 'object'
+                UNION ALL
+                SELECT id, 7, 'bandwidth saving', NULL,
+                    1.0 * json_extract(summary, '$.prototype_bytes_per_node_per_second') / json_extract(summary, '$.bytes_per_node_per_second'), 'times', NULL
+                FROM run WHERE json_extract(summary, '$.prototype_bytes_per_node_per_second')
+                    AND {_has_saving("summary")})
+            SELECT figure.run, measure, priority, value, unit, missed_percent FROM figure JOIN run ON id = figure.run
+            WHERE measure = 'traffic' OR json_extract(summary, '$.spreads_metrics') IS NOT 0
+            ORDER BY figure.run, position, measure""",
     ),
 )
 

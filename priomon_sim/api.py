@@ -48,7 +48,13 @@ from priomon_results.sweep.figures import plot_sweep
 from priomon_results.sweep.notes import read_notes
 from priomon_results.sweep.plots import plot_overview
 from priomon_results.sweep.store import planned_points
-from priomon_results.sweep.table import point_section, read_runs, read_table, table_columns
+from priomon_results.sweep.table import (
+    list_sweep_warnings,
+    point_section,
+    read_runs,
+    read_table,
+    table_columns,
+)
 from priomon_sim.array_protocol import ArrayProtocol as ArrayProtocol
 from priomon_sim.hooks import hook as hook
 from priomon_sim.protocol import Protocol as Protocol
@@ -237,7 +243,8 @@ class Sweep:
         return _render_html_table(caption, section.headings, section.rows)
 
     def _add_notes(self, text: str) -> str:
-        return "\n".join([text, *(f"Note: {note}." for note in self._notes)])
+        notes = [f"Note: {note}." for note in self._notes]
+        return "\n".join([text, *list_sweep_warnings(self._results), *notes])
 
     def plot(
         self,

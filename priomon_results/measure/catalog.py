@@ -10,7 +10,6 @@ from priomon_core.errors import SettingError
 from priomon_results.formatting import (
     format_seconds,
 )
-from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.built_in import (
     BOTTLENECK_ENTRIES,
     CHURN_ENTRY,
@@ -31,6 +30,7 @@ from priomon_results.measure.built_in import (
     published_percent,
     worst_true_error_reader,
 )
+from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.entry import (
     CatalogEntry,
     Measure,
@@ -86,7 +86,7 @@ def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
         if all(priority in deliveries for deliveries in by_priority):
             entries += priority_entries(priority)
     unreserved = _reaction_entries(summaries) + truth_entries(summaries)
-    if all(COMPUTED_SAVING_ENTRY.value(each) and not is_congested(each) for each in summaries):
+    if all(COMPUTED_SAVING_ENTRY.value(each) and allows_saving(each) for each in summaries):
         unreserved.append(COMPUTED_SAVING_ENTRY)
     return entries + _unless_taken(unreserved, custom) + churn + custom
 

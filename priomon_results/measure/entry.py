@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from priomon_results.formatting import (
@@ -16,6 +16,7 @@ from priomon_results.formatting import (
     format_seconds,
 )
 from priomon_results.measure.names import (
+    SHARE_MEASURES,
     measure_identifier,
     measure_label,
 )
@@ -85,6 +86,17 @@ class Measure:
     def label(self) -> str:
         """The name to show in tables and plots."""
         return measure_label(self.name)
+
+    def for_display(self) -> Measure:
+        """Return the measure as tables show it: in percent, if it is stored as a share."""
+        if self.name not in SHARE_MEASURES:
+            return self
+
+        def read(summary: Summary) -> float | None:
+            share = self.read(summary)
+            return None if share is None else 100 * share
+
+        return replace(self, unit="%", read=read)
 
     def read_all(self, summaries: Sequence[Summary]) -> list[float | None]:
         """Return the values of several runs. Runs without changes are left out, unless all are."""

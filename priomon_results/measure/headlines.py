@@ -31,7 +31,10 @@ ACCURACY = "accuracy"
 TRAFFIC = "traffic"
 SAVING = "bandwidth saving"
 DETECTION = "detection time"
-HIGHER_IS_BETTER = (DELIVERY, ACCURACY, SAVING)
+QUERIES = "query success"
+BUDGET = "data budget used"
+HIGHER_IS_BETTER = (DELIVERY, ACCURACY, SAVING, QUERIES)
+IN_PERCENT = (DELIVERY, ACCURACY, QUERIES, BUDGET)
 
 
 class Headline(NamedTuple):
@@ -52,7 +55,7 @@ class Headline(NamedTuple):
 
     def format(self, value: float) -> str:
         """Format a value of this measure with its unit."""
-        if self.kind in (DELIVERY, ACCURACY):
+        if self.kind in IN_PERCENT:
             return format_percent(value / 100)
         if self.kind == TRAFFIC:
             return f"{format_bytes(value)}/s"
@@ -66,6 +69,7 @@ class Figure(NamedTuple):
 
     `is_scarce` says that a typical run had too few changes or alarms for a comparison. `missed` is
     the share of the changes that a reaction time leaves out, because they were never published.
+    `positions` says which of the runs each value comes from, as some may have nothing to measure.
     """
 
     headline: Headline
@@ -73,6 +77,7 @@ class Figure(NamedTuple):
     priority: str = ""
     is_scarce: bool = False
     missed: float = 0.0
+    positions: Sequence[int] = ()
 
     @property
     def median(self) -> float:
@@ -107,6 +112,8 @@ def select_headlines(names: Collection[str], metrics: Iterable[str]) -> list[Hea
         # A sweep can have a baseline of its own.
         Headline(SAVING, "saving" if "saving" in names else COMPUTED_SAVING_ENTRY.name),
         Headline(DETECTION, DETECTION_TIME),
+        Headline(QUERIES, "query success"),
+        Headline(BUDGET, "data budget used max"),
     ]
     return [headline for headline in headlines if headline.name in names]
 
@@ -116,16 +123,17 @@ def read_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]:
     measures = {measure.name: measure for measure in measures_in(common_entries(summaries))}
     figures = {}
     for headline in select_headlines(measures, metrics_of(summaries[0])):
-        measure = measures[headline.name]
-        values = [
-            math.inf if value is None else value
-            for summary in summaries
+        measure = measures[headline.name].for_display()
+        values = {
+            position: math.inf if value is None else value
+            for position, summary in enumerate(summaries)
             if not measure.lacks_changes(summary)
             and ((value := measure.read(summary)) is not None or _was_awaited(headline, summary))
-        ]
+        }
         if values:
             results = [_results_of(headline, summary) for summary in summaries]
-            figures[headline] = _create_figure(headline, values, results)
+            figure = _create_figure(headline, [*values.values()], results)
+            figures[headline] = figure._replace(positions=[*values])
     return figures
 
 

@@ -35,6 +35,10 @@ LABELS = {
     "dissemination to 100 %": "dissemination to 100%",
 }
 """Maps the stored names that read badly to the labels that tables and plots show."""
+SHARE_MEASURES = frozenset(
+    {"query success", "partial answers", "coverage at the end", "datagrams lost", "alarms in time"}
+)
+"""The measures that are stored as a share from 0 to 1. Tables and plots show them in percent."""
 FORMER_LABELS = {"crash_detected_by_99": DETECTION_TIME}
 
 
@@ -42,6 +46,8 @@ def measure_label(name: str) -> str:
     """Return the label that tables and plots show for a measure."""
     if name.endswith((": reaction time p50", "alarm reaction time p50")):
         return name.removesuffix(" p50")  # the median is the headline
+    if match := re.fullmatch(r"(critical|high|medium|low) reaction time(?: p50)?( p99)?", name):
+        return f"{match[1]} reaction to a sample{match[2] or ''}"  # unlike a reaction time
     return LABELS.get(name, name)
 
 

@@ -17,7 +17,7 @@ is replaced by push gossip.
 
 Less traffic can cost accuracy, so every bandwidth saving is reported with the lag and the share of
 values within their error bound. A run on a saturated line sends what fits, not what the protocol
-needs, so its traffic is never used.
+needs, and one whose updates never arrive has nothing to forward. Their traffic is never used.
 """
 
 from __future__ import annotations
@@ -46,6 +46,7 @@ from priomon_results.formatting import (
 from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.built_in import BYTES_KEY, COMMON_ENTRIES, TRUE_ERROR_ENTRY
 from priomon_results.measure.catalog import describe_yardstick, spreads_metrics
+from priomon_results.measure.caveats import UNDELIVERED, allows_saving
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.every_update_once import (
     AGE_BYTES,
@@ -76,7 +77,9 @@ DOCUMENT_KEYS = (
     "within_bound",
     "unfiltered",
 )
-HEADINGS = ("step", "sent per node", "saving", "accuracy", "lag p99 (s)", "error p99 (bounds)")
+HEADINGS = ("step", "sent per node", "saving", "accuracy", "lag p99 (s)", "true error p99 (bounds)")
+# Runs from before 0.7.0 were measured only against the samples.
+SAMPLE_HEADINGS = (*HEADINGS[:3], "accuracy against the samples", HEADINGS[4], "error p99 (bounds)")
 TABLE_NOTE = (
     "Each row adds one change to the row above, and the savings multiply. Accuracy is the share "
     "of the time in which values are within their error bound. The error is that of the worst "
@@ -96,6 +99,7 @@ CONGESTION_NOTE = (
     "No bandwidth saving is given for a saturated line, which limits the traffic by itself. "
     "To measure the saving, remove the bandwidth limits."
 )
+UNDELIVERED_NOTE = "No bandwidth saving is given for a run in which most updates never arrive."
 SAVING_RUNS = "saving_runs"  # the key under which `with_saving_runs` adds summaries to a run's own
 
 PROTOTYPE_FANOUT = 3
@@ -186,11 +190,11 @@ class Saving:
 def find_saving(strategy: str, measured: Mapping[Variant, Summary]) -> Saving | None:
     """Return the bandwidth saving of `strategy`, given the summaries of the `measured` variants.
 
-    Return None for the baseline itself, and for a run that sent no metrics or saturated a line.
+    Return None for the baseline itself, and for a run that sent no metrics or did not do its job.
     """
-    if is_congested(measured.get((strategy, True), {})):
+    if not allows_saving(measured.get((strategy, True), {})):
         return None
-    measured = _without_congestion(measured)
+    measured = _without_failures(measured)
     filtered = measured.get((strategy, True))
     unfiltered = measured.get((strategy, False))
     summary = filtered or unfiltered or {}
@@ -215,17 +219,22 @@ def find_saving(strategy: str, measured: Mapping[Variant, Summary]) -> Saving | 
     return Saving(steps, unfiltered[BYTES_KEY] / summary[BYTES_KEY])
 
 
-def _without_congestion(measured: Mapping[Variant, Summary]) -> dict[Variant, Summary]:
-    return {variant: summary for variant, summary in measured.items() if not is_congested(summary)}
+def _without_failures(measured: Mapping[Variant, Summary]) -> dict[Variant, Summary]:
+    return {variant: summary for variant, summary in measured.items() if allows_saving(summary)}
 
 
 def explain_missing_factors(strategy: str, measured: Mapping[Variant, Summary]) -> str:
     """Return why a saving or its filter's factor is not given, or "" if that needs no note."""
     saving = find_saving(strategy, measured)
-    if any(is_congested(summary) for (name, _), summary in measured.items() if name == strategy):
+    own = [summary for (name, _), summary in measured.items() if name == strategy]
+    if any(map(is_congested, own)):
         if saving is None:
             return CONGESTION_NOTE
         return "The filter's own factor is unknown, because a line is saturated without the filter."
+    if any(map(UNDELIVERED.applies, own)):
+        if saving is None:
+            return UNDELIVERED_NOTE
+        return "The filter's own factor is unknown, because most updates never arrive without it."
     if saving is None or saving.by_filter is not None:
         return ""
     return (
@@ -240,7 +249,7 @@ def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findi
     document: dict[str, Any] = {**dict.fromkeys(DOCUMENT_KEYS), "rungs": []}
     if saving is None:
         return Findings([explanation], [], document) if explanation else None
-    measured = _without_congestion(measured)
+    measured = _without_failures(measured)
     explanation = f"{saving.explain_increases()} {explanation}".strip()
     last = saving.steps[-1]
     sentence = (
@@ -275,7 +284,8 @@ def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findi
         document["unfiltered"] = _rung(
             f"beside: {strategy}, every sample", measured[strategy, False]
         )
-    return Findings(sentences, [Section("Saving", HEADINGS, rows, note)], document)
+    headings = HEADINGS if "truth" in last.summary else SAMPLE_HEADINGS
+    return Findings(sentences, [Section("Saving", headings, rows, note)], document)
 
 
 def _step_cells(step: Step, factor: float | None) -> list[str]:

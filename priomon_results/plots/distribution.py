@@ -14,6 +14,7 @@ from typing import Literal
 
 import numpy as np
 
+from priomon_results.formatting import format_percent, format_seconds
 from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.plots.chart import (
     MUTED,
@@ -36,7 +37,7 @@ from priomon_results.plots.groups import (
     rows_after_warmup,
 )
 from priomon_results.schema import Rows, RunRows
-from priomon_results.stats.quantiles import kaplan_meier_weights, median
+from priomon_results.stats.quantiles import finite_or_none, kaplan_meier_weights, median
 
 TITLES = {
     "lag": "Lag: how far behind a node's view is",
@@ -132,7 +133,8 @@ def plot_dissemination(groups: Groups) -> Chart:
     for column, nodes in SHARE_LABELS.items():
         heading = f"to {nodes}"
         if len(groups) == 1:
-            heading += f": median {median(np.concatenate([rows[column] for rows in runs])):.3g} s"
+            typical = median([median(rows[column]) for rows in runs])
+            heading += f": median {format_seconds(finite_or_none(typical))}"
         panel = Panel(
             Axis("time since publication (s)", high=end),
             Axis(high=1.02, formatter=format_percent_tick),
@@ -151,11 +153,13 @@ def plot_dissemination(groups: Groups) -> Chart:
 def plot_alarms(groups: Groups) -> Chart:
     """Plot the distribution of the time that alarms take to reach 99% of the nodes."""
     title = "Time until an alarm reaches 99% of the nodes"
-    title += describe_yardstick(run.run.summary for run in chain(*groups.values()))
+    summaries = [run.run.summary for run in chain(*groups.values())]
+    title += describe_yardstick(summaries)
+    has_truth = all("truth" in summary for summary in summaries)
     curves = {}
     deadline = 0.0
     for label, members in groups.items():
-        found = [_alarm_curve(run) for run in members]
+        found = [_alarm_curve(run, has_truth) for run in members]
         if any(found):
             curves[label] = [curve for curve in found if curve is not None]
         for run in members:
@@ -167,14 +171,17 @@ def plot_alarms(groups: Groups) -> Chart:
     longest = max(float(times[-1]) for times, _ in chain(*curves.values()))
     end = max(longest, 1.2 * deadline)
     curves = {label: extend_curves(found, end) for label, found in curves.items()}
+    began = "the threshold was crossed" if has_truth else "the alarm was published"
     panel = Panel(
-        Axis("time since the threshold was crossed (s)", high=end),
+        Axis(f"time since {began} (s)", high=end),
         Axis("alarms delivered", high=1.02, formatter=format_percent_tick),
     )
     draw_bands(panel, curves)
     panel.line([deadline, deadline], [-math.inf, math.inf], TEXT, width=1.2, dash="5 3")
     panel.notes.append((deadline, 0.1, f"deadline: {deadline:g} s"))
-    note = "missed alarms never arrive; those still spreading count for as long as observed"
+    note = "alarms that are still spreading count for as long as observed"
+    if has_truth:
+        note += "; missed ones never arrive"
     return make_chart(title, groups, [panel], note)
 
 
@@ -199,8 +206,9 @@ def plot_queries(groups: Groups) -> Chart:
     for column, axis_label in QUERY_PANELS.items():
         curves = {}
         for label, members in reads.items():
-            ok = np.concatenate([rows["ok"] for rows in members])
-            label += f": {ok.mean() * 100:.5g}% of {len(ok):,} reads succeeded"
+            success = format_percent(median([rows["ok"].mean() for rows in members]))
+            count = median([len(rows["ok"]) for rows in members])
+            label += f": {success} of {count:,.0f} reads succeeded"
             by_run = [rows[column].astype(float) for rows in members]
             end = max(float(np.nanmax(values, initial=0.0)) for values in by_run)
             curves[label] = [cumulative_curve(values, end) for values in by_run]
@@ -252,9 +260,12 @@ def _add_tail_axis(panel: Panel) -> None:
         panel.notes.append((math.inf, share, name))
 
 
-def _alarm_curve(run: RunRows) -> Curve | None:
-    """Return the CDF of a run's alarm delivery times, or None if the run had no alarms."""
-    if "truth" in run.run.summary:
+def _alarm_curve(run: RunRows, has_truth: bool) -> Curve | None:
+    """Return the CDF of a run's alarm delivery times, or None if the run had no alarms.
+
+    With `has_truth`, they start at the true crossing, and otherwise at the publication.
+    """
+    if has_truth:
         rows = rows_after_warmup(run, "alarm")
         began, is_followed = rows["t"], np.isin(rows["outcome"], ["delivered", "pending"])
         seen = int(np.count_nonzero(rows["outcome"] != "missed")) / max(len(began), 1)

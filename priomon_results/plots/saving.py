@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 
 from priomon_results.formatting import format_bytes, format_less_or_more, format_percent
-from priomon_results.measure.bottleneck import is_congested
-from priomon_results.measure.saving import Saving, find_saving, variants_of
+from priomon_results.measure.catalog import describe_yardstick
+from priomon_results.measure.saving import Saving, explain_missing_factors, find_saving, variants_of
 from priomon_results.plots.chart import MUTED, PALETTE, Axis, Chart
 from priomon_results.plots.groups import describe_runs, make_chart
 from priomon_results.plots.traffic import BAR_HALF_HEIGHT, bar_panel, draw_bar
@@ -17,14 +17,9 @@ def plot_saving(run: RunRows) -> Chart:
     """Plot a run's bandwidth saving over the baseline as a bar chart."""
     saving = find_saving(run.run.strategy, variants_of(run.run))
     if saving is None:
-        reason = "No traffic to compare with the baseline was stored."
-        if is_congested(run.run.summary):
-            reason = "A line was the bottleneck, so the traffic says nothing about a saving."
-        return make_chart(
-            "Bandwidth saving",
-            {"": [run]},
-            reason=reason,
-        )
+        reason = explain_missing_factors(run.run.strategy, variants_of(run.run))
+        reason = reason.partition(". ")[0] or "No traffic to compare with the baseline was stored."
+        return make_chart("Bandwidth saving", {"": [run]}, reason=reason)
     return saving_chart(saving, describe_runs([run.run]))
 
 
@@ -47,6 +42,8 @@ def saving_chart(saving: Saving, caption: str) -> Chart:
             note += f", {format_less_or_more(traffic[row - 1] / traffic[row])}"
         panel.notes.append((step.bytes_per_second, row + BAR_HALF_HEIGHT / 2, note))
     title = f"Bandwidth saving: {format_less_or_more(saving.total)} traffic than the baseline"
-    if (within_bound := saving.steps[-1].within_bound) is not None:
-        title += f", with {format_percent(within_bound)} of the values within their bound"
+    last = saving.steps[-1]
+    if last.accuracy is not None:
+        title += f", with {format_percent(last.accuracy)} of the values within their bound"
+        title += describe_yardstick([last.summary])
     return Chart(title, f"{caption} · {saving.basis()}", [panel], height=60 + 60 * len(traffic))

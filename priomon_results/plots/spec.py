@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal, SupportsFloat
@@ -28,6 +28,7 @@ class PlotSpec:
     y: str = ""
     x: str = ""
     by: str = ""
+    beside: Sequence[str] = ()
     title: str = ""
     x_label: str = ""
     y_label: str = ""
@@ -44,6 +45,10 @@ class PlotSpec:
         for scale in (self.x_scale, self.y_scale):
             if scale not in SCALES:
                 raise SettingError(f"found the scale {scale!r}, expected {', '.join(SCALES)}")
+        if isinstance(self.beside, str):
+            raise SettingError(f"beside: found {self.beside!r}, expected a list of measures")
+        if self.beside and self.x in ("", *VIEWS):
+            raise SettingError("beside: x must be a setting that the sweep varies, or a measure")
         _check_limits("x", self.x_min, self.x_max, self.x_scale)
         _check_limits("y", self.y_min, self.y_max, self.y_scale)
 

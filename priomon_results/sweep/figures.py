@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -34,6 +35,17 @@ def plot_sweep(
     store: Store, table: SweepTable, spec: PlotSpec, theory: Callable[[float], float] | None = None
 ) -> Chart:
     """Draw the plot that `spec` describes. Raises `SweepError` and `SettingError`."""
+    chart = _plot_one_measure(store, table, spec, theory)
+    for measure in spec.beside:
+        other = replace(spec, y=measure, y_label="", y_scale="auto", y_min="auto", y_max="auto")
+        chart.panels += _plot_one_measure(store, table, other, None).panels
+        chart.columns = 2
+    return chart
+
+
+def _plot_one_measure(
+    store: Store, table: SweepTable, spec: PlotSpec, theory: Callable[[float], float] | None
+) -> Chart:
     if spec.x in table.paths:
         return spec.restyle(plot_measure(table, spec.x, spec.y, spec.by or None, theory))
     if theory is not None:

@@ -1,7 +1,11 @@
-"""Collects the notes of a sweep's runs, such as those on settings that have no effect."""
+"""Collects the caveats of a sweep's runs, and their notes, such as on settings without effect."""
 
 from __future__ import annotations
 
+import json
+from collections import defaultdict
+
+from priomon_results.measure.caveats import CAVEATS, Caveat, find_caveats
 from priomon_results.store import Store
 
 MAX_NOTES = 20  # a note that contains a count can differ in every run
@@ -23,3 +27,15 @@ def read_notes(store: Store, sweep: int) -> list[str]:
     if omitted := len(counts) - len(notes):
         notes.append(f"the column `summary` of the table `point` has {omitted:,} more")
     return notes
+
+
+def read_caveats(store: Store, sweep: int) -> dict[int, list[Caveat]]:
+    """Return the caveats that apply to any of a point's complete runs, by the point's number."""
+    found: dict[int, set[Caveat]] = defaultdict(set)
+    for point, summary in store.each(
+        "SELECT number, summary FROM point"
+        " WHERE sweep = ? AND status = 'complete' AND number IS NOT NULL",
+        sweep,
+    ):
+        found[point].update(find_caveats(json.loads(summary)))
+    return {point: sorted(caveats, key=CAVEATS.index) for point, caveats in found.items()}

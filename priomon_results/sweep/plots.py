@@ -9,13 +9,29 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 
 import numpy as np
 
 from priomon_results.formatting import format_count, format_number, with_unit
 from priomon_results.measure.catalog import resolve_measure_name
-from priomon_results.measure.names import measure_identifier, measure_label
-from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel, share_axes
+from priomon_results.measure.caveats import CAVEATS
+from priomon_results.measure.definitions import find_redefining
+from priomon_results.measure.names import (
+    DETECTION_TIME,
+    SHARE_MEASURES,
+    measure_identifier,
+    measure_label,
+)
+from priomon_results.plots.chart import (
+    PALETTE,
+    TEXT,
+    Axis,
+    Chart,
+    Panel,
+    format_percent_tick,
+    share_axes,
+)
 from priomon_results.plots.colours import assign_colours
 from priomon_results.stats.quantiles import interval_name
 from priomon_results.sweep.store import SweepError
@@ -24,11 +40,20 @@ from priomon_results.sweep.table import (
     SweepTable,
     Value,
     group_estimates,
+    headline_measures,
     is_number,
     main_measures,
+    mark_points,
+    sensitivities,
+    varied_metrics,
+    varying_measures,
 )
 
 FINISHED_NOTE = "k/n: only k of n runs have a value"
+CAVEAT_MARK = "!"
+MAX_LEAD_PANELS = 4  # more do not fit on a slide
+# A sweep has these measures only if its scenario asks for them.
+ASKED_MEASURES = ("query success", "data budget used max", "saving")
 THEORY_POINTS = 50
 MAX_LINES = 6  # per panel; more values make a heat map
 MAX_LABELLED_CELLS = 60  # larger heat maps show no numbers
@@ -41,7 +66,36 @@ MEASURE_LOG_FACTOR = 20
 
 def plot_overview(table: SweepTable) -> Chart:
     """Plot the main measures against the settings that vary."""
-    measures = main_measures(table)
+    return _plot_measures(table, main_measures(table))
+
+
+def plot_headlines(table: SweepTable) -> Chart:
+    """Plot the few measures with which a report leads, in at most `MAX_LEAD_PANELS` panels."""
+    measures = _choose_lead_measures(table)
+    paths = table.dimensions()
+    if len(paths) <= 2 or not measures:
+        return _plot_measures(table, measures)
+    strongest = {effect.measure: effect.path for effect in reversed(sensitivities(table))}
+    return plot_lines(table, [(strongest.get(measure, paths[0]), measure) for measure in measures])
+
+
+def _choose_lead_measures(table: SweepTable) -> list[str]:
+    """Return what the scenario itself asks about, then the traffic and its price in accuracy."""
+    headlines, varying = headline_measures(table), main_measures(table)
+    metrics = tuple(f"{metric}: " for metric in varied_metrics(table))
+    asked = [name for name in ASKED_MEASURES if name in headlines]  # even if they do not vary
+    asked += [name for name in varying if name in table.custom or name.startswith(metrics)]
+    varied = [path for path in table.paths if len(table.levels(path)) > 1]
+    accuracy = varying_measures(table, ["accuracy", "within bound"])[:1]
+    basics = [name for name in varying if name == "bytes per node"]
+    basics += [name for name in accuracy if not find_redefining(name, varied)]
+    others = [name for name in ("convergence time", DETECTION_TIME, *varying) if name in varying]
+    others = [name for name in others if not find_redefining(name, varied)]
+    names = dict.fromkeys([*asked[: MAX_LEAD_PANELS - len(basics)], *basics, *others])
+    return [*names][:MAX_LEAD_PANELS]
+
+
+def _plot_measures(table: SweepTable, measures: Sequence[str]) -> Chart:
     paths = table.dimensions()
     if not measures or not paths:
         return sweep_chart(table, [], reason="No measure varies between complete points.")
@@ -69,9 +123,18 @@ def plot_lines(
     shown_settings = {panels[0][0], by} - {None}
     if len(table.dimensions()) > len(shown_settings):
         note = "point: median of the points with this value, bar: their quartiles"
-    if any(panel.headers for panel in drawn):
+    if any(_count_finished(table.rows_of(measure)) for _, measure in panels):
         note += f" · {FINISHED_NOTE}"
+    if marks := _list_marks(table):
+        note += f" · {CAVEAT_MARK}: {marks}"
     return sweep_chart(table, drawn, note, columns)
+
+
+def _list_marks(table: SweepTable) -> str:
+    """Return the marks of the caveats that only some points have, such as "too short"."""
+    marks = mark_points(table)
+    points = {row.point for row in table.rows if not row.is_baseline}
+    return " or ".join(dict.fromkeys(mark for point in sorted(points) for mark in marks[point]))
 
 
 def describe_points(table: SweepTable) -> str:
@@ -95,21 +158,25 @@ def line_panel(table: SweepTable, rows: Sequence[SweepRow], x: str, by: str | No
             names = {float(level): table.label(x, level) for level in levels}
         label = with_unit(x, table.sweep.units[x])
         x_axis = fit_axis(label, positions.values(), SETTING_LOG_FACTOR, names)
+        if table.is_percent(x):
+            x_axis = fit_axis(label, positions.values(), MEASURE_LOG_FACTOR, names)
+            x_axis.formatter = format_percent_tick
     else:
         positions = {level: float(index) for index, level in enumerate(levels)}
         x_axis = _category_axis(table, x, levels)
-    values = [value for row in rows for value in (row.median, *row.interval) if value is not None]
-    y_label = with_unit(measure_label(rows[0].measure), rows[0].unit) if rows else ""
-    panel = Panel(x_axis, fit_axis(y_label, values))
+    panel = Panel(x_axis, fit_measure_axis(rows))
 
+    marks = mark_points(table)
     groups = table.levels(by) if by else [None]
     for index, (group, colour) in enumerate(assign_colours(groups).items()):
         group_rows = [row for row in rows if by is None or row.axes.get(by) == group]
         estimates = group_estimates(group_rows, [x])
         points = []
         for level in levels:
-            if finished := _count_finished([row for row in group_rows if row.axes.get(x) == level]):
-                panel.headers.setdefault(colour, []).append((positions[level], finished))
+            level_rows = [row for row in group_rows if row.axes.get(x) == level]
+            mark = CAVEAT_MARK * any(marks[row.point] for row in level_rows)
+            if header := _count_finished(level_rows) + mark:
+                panel.headers.setdefault(colour, []).append((positions[level], header))
             estimate = estimates.get((level,))
             if estimate is not None and math.isfinite(estimate.median):
                 points.append((positions[level], *estimate))
@@ -135,9 +202,11 @@ def _count_finished(rows: Sequence[SweepRow]) -> str:
 def plot_heat_map(table: SweepTable, x: str, y: str, measures: Sequence[str]) -> Chart:
     """Plot one heat map per measure, over the settings `x` and `y`."""
     x_levels, y_levels = table.levels(x), table.levels(y)
-    panels = []
+    panels, marks = [], mark_points(table)
     for measure in measures:
         rows = table.rows_of(measure)
+        marked = {(row.axes.get(x), row.axes.get(y)) for row in rows if marks[row.point]}
+        factor = 100 if measure in SHARE_MEASURES else 1
         panel = Panel(
             _category_axis(table, x, x_levels),
             _category_axis(table, y, y_levels),
@@ -151,17 +220,20 @@ def plot_heat_map(table: SweepTable, x: str, y: str, measures: Sequence[str]) ->
         for (x_level, y_level), value in values.items():
             column, row = x_levels.index(x_level), y_levels.index(y_level)
             shade = 0.0 if math.isinf(value) else 0.05 + 0.5 * (value - low) / ((high - low) or 1.0)
-            text = "never" if math.isinf(value) else format_number(value)
+            text = "never" if math.isinf(value) else format_number(factor * value)
             shows_numbers = len(values) <= MAX_LABELLED_CELLS
             # Without numbers in the cells, the legend shows the lightest and the darkest.
             label = (
                 text if value in (low, high) and not shows_numbers and len(measures) == 1 else ""
             )
             panel.area([column - 0.5, column + 0.5], row - 0.5, row + 0.5, PALETTE[0], label, shade)
-            if shows_numbers:
-                panel.notes.append((column - 0.4, row - 0.1, text))
+            if note := text * shows_numbers + CAVEAT_MARK * ((x_level, y_level) in marked):
+                panel.notes.append((column - 0.4, row - 0.1, note))
         panels.append(panel)
-    return sweep_chart(table, panels, "medians of the seeds; darker is larger")
+    caption = "medians of the seeds; darker is larger"
+    if listed := _list_marks(table):
+        caption += f" · {CAVEAT_MARK}: {listed}"
+    return sweep_chart(table, panels, caption)
 
 
 def plot_measure(
@@ -221,7 +293,19 @@ def _draw_theory(panel: Panel, levels: Sequence[float], theory: Callable[[float]
     """Draw a function from the lowest to the highest level, and widen the y axis to show it."""
     x = (np.geomspace if panel.x.log else np.linspace)(min(levels), max(levels), THEORY_POINTS)
     panel.line(x, [theory(value) for value in x.tolist()], TEXT, "theory", 1.2, "5 3")
-    panel.y = fit_axis(panel.y.label, [y for shape in panel.shapes for y in shape.y.flat])
+    axis = fit_axis(panel.y.label, [y for shape in panel.shapes for y in shape.y.flat])
+    panel.y = replace(axis, formatter=panel.y.formatter)
+
+
+def fit_measure_axis(rows: Sequence[SweepRow]) -> Axis:
+    """Return an axis for the medians and intervals of one measure."""
+    if not rows:
+        return fit_axis("", [])
+    values = [value for row in rows for value in (row.median, *row.interval) if value is not None]
+    axis = fit_axis(with_unit(measure_label(rows[0].measure), rows[0].unit), values)
+    if rows[0].measure in SHARE_MEASURES:
+        axis.formatter = format_percent_tick
+    return axis
 
 
 def fit_axis(
@@ -261,6 +345,9 @@ def sweep_chart(
         f"PrioMon {table.sweep.code_version}",
         note,
     ]
+    shared = [each.mark for each in CAVEATS if rows and all(each in row.caveats for row in rows)]
+    if shared:
+        caption.append(f"all points: {', '.join(shared)}")
     title = f"Sweep of {table.sweep.scenario}"
     return Chart(
         title,

@@ -13,7 +13,7 @@ from priomon_results.measure.names import measure_label
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.render import render_svg, save_chart
 from priomon_results.store import Store
-from priomon_results.sweep.plots import plot_overview
+from priomon_results.sweep.plots import plot_headlines, plot_overview
 from priomon_results.sweep.store import planned_points
 from priomon_results.sweep.table import (
     Sensitivity,
@@ -57,7 +57,7 @@ def write_sweep_report(
     ]
     effects = sensitivities(table)
     pending = len(planned_points(store, table.sweep.id, ["pending"]))
-    charts = {"sweep": plot_overview(table), **(charts or {})}
+    charts = {"headlines": plot_headlines(table), **(charts or {}), "sweep": plot_overview(table)}
     (path.parent / "plots").mkdir(exist_ok=True)
     for name, chart in charts.items():
         save_chart(chart, path.parent / "plots" / name)
@@ -71,7 +71,7 @@ def write_sweep_report(
         ],
         pictures=[
             *(file.read_text("utf-8") for file in pictures if file.suffix == ".svg"),
-            *map(render_svg, charts.values()),
+            *dict.fromkeys(map(render_svg, charts.values())),  # the overview may add nothing
         ],
         sections=[
             *findings.sections,

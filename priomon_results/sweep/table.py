@@ -6,7 +6,7 @@ import json
 import math
 import sys
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations
 from typing import Any, NamedTuple
@@ -21,13 +21,16 @@ from priomon_results.formatting import (
     format_count,
     format_estimate,
     format_number,
+    format_percent,
     short_class_name,
     with_finished_runs,
 )
 from priomon_results.formatting import with_unit as with_unit
 from priomon_results.measure.built_in import CHURN_ENTRY
+from priomon_results.measure.caveats import CAVEATS, Caveat
+from priomon_results.measure.definitions import explain_redefinition, find_redefining
 from priomon_results.measure.headlines import select_headlines
-from priomon_results.measure.names import DETECTION_TIME, measure_label
+from priomon_results.measure.names import DETECTION_TIME, SHARE_MEASURES, measure_label
 from priomon_results.stats.quantiles import (
     MIN_VALUES_FOR_INTERVAL,
     Estimate,
@@ -37,11 +40,13 @@ from priomon_results.stats.quantiles import (
     quartiles,
 )
 from priomon_results.store import Store
+from priomon_results.sweep.notes import read_caveats
 from priomon_results.sweep.store import Sweep, custom_measure_names, find_sweep, parse_axes
 
 Value = float | str | bool
 Key = tuple[Value, ...]
 
+DESCRIPTION = "description"  # a sweep can vary this setting to name its points
 MAX_MAIN_METRICS = 4  # the reaction time and accuracy of further metrics are not shown by default
 MIN_MISSED_PERCENT = 10  # a reaction time leaves out missed changes, so this many are shown too
 MAX_POINT_COLUMNS = 4
@@ -57,7 +62,7 @@ class SweepRow:
     interval of the median.
 
     These statistics cover `seeds` runs. Of the point's `runs`, which include the failed ones,
-    `finished` have a value. `is_congested` says whether a line was saturated in any of them.
+    `finished` have a value. `caveats` has the warnings about any of them.
     Runs that had no changes to time are left out. If that is true of all runs, `lacks_changes` is
     set instead.
     """
@@ -74,13 +79,16 @@ class SweepRow:
     interval: tuple[float, float]
     finished: int = 0
     runs: int = 0
-    is_congested: bool = False
+    caveats: Sequence[Caveat] = ()
     lacks_changes: bool = False
 
     def __str__(self) -> str:
         if self.lacks_changes:
             return NO_CHANGES
-        estimate = format_estimate(self.median, self.interval)
+        factor = 100 if self.measure in SHARE_MEASURES else 1
+        low, high = self.interval
+        middle = None if self.median is None else factor * self.median
+        estimate = format_estimate(middle, (factor * low, factor * high))
         return with_finished_runs(estimate, self.finished, self.runs)
 
 
@@ -95,6 +103,7 @@ class SweepTable:
     sweep: Sweep
     rows: Sequence[SweepRow]
     custom: Sequence[str] = ()  # the names of the measures that a user's protocol recorded
+    percent_paths: Collection[str] = ()  # the settings whose values the sweep writes in percent
 
     @property
     def paths(self) -> list[str]:
@@ -113,7 +122,8 @@ class SweepTable:
 
     def heading(self, measure: str) -> str:
         """Return the label and the unit of a measure, such as "lag p99 (s)"."""
-        return with_unit(measure_label(measure), self.measures[measure])
+        unit = "%" if measure in SHARE_MEASURES else self.measures[measure]
+        return with_unit(measure_label(measure), unit)
 
     def rows_of(self, measure: str) -> list[SweepRow]:
         """Return the rows of a measure, excluding baselines."""
@@ -133,25 +143,41 @@ class SweepTable:
         )
         return sorted(values, key=lambda value: (0, value) if is_number(value) else (1, 0.0))
 
-    def label(self, path: str, value: Value | None) -> str:
-        """Format a value of a setting.
-
-        A setting that the scenario writes in percent is shown in percent.
-        """
+    def is_percent(self, path: str) -> bool:
+        """Return whether the sweep or the scenario writes a setting in percent."""
         written: Any = self.sweep.parameters
         for key in path.split("."):
             written = written.get(key) if isinstance(written, Mapping) else None
         if isinstance(written, Mapping):
             written = written.get("share")
-        if is_number(value) and isinstance(written, str) and written.endswith(" %"):
+        return path in self.percent_paths or (isinstance(written, str) and written.endswith(" %"))
+
+    def label(self, path: str, value: Value | None) -> str:
+        """Format a value of a setting."""
+        if is_number(value) and self.is_percent(path):
             return f"{float(value or 0) * 100:.6g}%"
         return format_level(value)
 
     def legend(self, path: str, value: Value) -> str:
         """Return the legend entry for one value of a setting, such as "20% loss" or "tree"."""
-        if path == "gossip.strategy":
+        if path in ("gossip.strategy", DESCRIPTION):
             return format_level(value)
+        if self.is_percent(path) and not path.endswith(".loss"):
+            value = self.label(path, value)
         return format_setting(path, value, self.sweep.units[path])
+
+    def named_paths(self) -> list[str]:
+        """Return the varied settings, without those for which a varied `description` stands."""
+        if DESCRIPTION not in self.paths:
+            return self.paths
+        points = {row.point: row.axes for row in self.rows if not row.is_baseline}.values()
+        names = len(self.levels(DESCRIPTION))
+        return [
+            path
+            for path in self.paths
+            if path == DESCRIPTION
+            or len({(axes.get(DESCRIPTION), axes.get(path)) for axes in points}) > names
+        ]
 
     def dimensions(self, first: str = "") -> list[str]:
         """Return the settings that vary independently.
@@ -160,7 +186,7 @@ class SweepTable:
         or else the one that the sweep lists first.
         """
         points = {row.point: row.axes for row in self.rows if not row.is_baseline}.values()
-        independent = [path for path in self.paths if len(self.levels(path)) > 1]
+        independent = [path for path in self.named_paths() if len(self.levels(path)) > 1]
         independent.sort(key=lambda path: path != first)
         for kept, other in combinations(tuple(independent), 2):
             pairs = {(axes.get(kept), axes.get(other)) for axes in points}
@@ -183,14 +209,14 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
         "SELECT number, measure, value FROM point_measure WHERE sweep = ?", sweep.id
     ):
         values[point, measure].append(value)
-    attempts = {
-        point: (runs, bool(is_congested))
-        for point, runs, is_congested in store.each(
-            "SELECT number, count(*), max(json_extract(summary, '$.bottleneck.saturated'))"
-            " FROM point WHERE sweep = ? AND status != 'pending' GROUP BY number",
+    attempts = dict(
+        store.query(
+            "SELECT number, count(*) FROM point WHERE sweep = ? AND status != 'pending'"
+            " GROUP BY number",
             sweep.id,
         )
-    }
+    )
+    caveats = read_caveats(store, sweep.id)
     for point, is_baseline, text, measure, unit, seeds, low, median, high, lacks in store.each(
         "SELECT number, is_baseline, axes, measure, unit, seeds, low, median, high, lacks_changes"
         " FROM point_table WHERE sweep = ? ORDER BY number, measure",
@@ -199,7 +225,6 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
         # Rows share their axes and strings, because a large sweep has very many rows.
         if text not in axes:
             axes[text] = parse_axes(text)
-        runs, is_congested = attempts[point]
         # `seeds` does not count the runs that had nothing to time, whose values are None.
         by_seed = sorted(values[point, measure], key=lambda value: value is None)[:seeds]
         row = SweepRow(
@@ -214,12 +239,23 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
             high,
             interval=median_interval(by_seed),
             finished=seeds - by_seed.count(None),
-            runs=runs,
-            is_congested=is_congested,
+            runs=attempts[point],
+            caveats=caveats[point],
             lacks_changes=bool(lacks),
         )
         rows.append(row)
-    return SweepTable(sweep, rows, custom_measure_names(store, sweep.id))
+    custom = custom_measure_names(store, sweep.id)
+    return SweepTable(sweep, rows, custom, _find_percent_paths(store, sweep.id))
+
+
+def _find_percent_paths(store: Store, sweep: int) -> set[str]:
+    """Return the varied settings whose values are all written in percent, or are 0."""
+    rows = store.each(
+        "SELECT key FROM point, json_each(parameters) WHERE sweep = ? AND number IS NOT NULL"
+        " GROUP BY key HAVING min(value GLOB '*%' OR value = 0) AND max(value GLOB '*%')",
+        sweep,
+    )
+    return {path for (path,) in rows}
 
 
 def read_runs(store: Store, number: int | None = None) -> dict[str, list[Any]]:
@@ -330,11 +366,15 @@ def headline_measures(table: SweepTable) -> list[str]:
     return names
 
 
+def varied_metrics(table: SweepTable) -> list[str]:
+    """Return the metrics whose settings the sweep varies."""
+    paths = [path for path in table.paths if path.startswith("metrics.")]
+    return [*dict.fromkeys(path.split(".")[1] for path in paths)]
+
+
 def _main_metrics(table: SweepTable) -> list[str]:
     """Return the metrics whose settings the sweep varies, followed by the first few others."""
-    varied = dict.fromkeys(
-        path.split(".")[1] for path in table.paths if path.startswith("metrics.")
-    )
+    varied = dict.fromkeys(varied_metrics(table))
     measures = table.measures
     metrics = varied | table.sweep.parameters.get("metrics", {})
     enabled = [name for name in metrics if f"{name}: accuracy" in measures]
@@ -351,14 +391,32 @@ def varying_measures(table: SweepTable, names: Sequence[str]) -> list[str]:
     return [name for name in names if len({row.median for row in table.rows_of(name)}) > 1]
 
 
-def congestion_notes(table: SweepTable) -> list[str]:
-    """Return a sentence about the points at which a line was saturated, if there are any."""
-    points = len({row.point for row in table.rows if row.is_congested})
-    text = (
-        f"A line was the bottleneck at {format_count(points, 'point')}. "
-        "It limited the traffic of those runs, so they have no saving."
-    )
-    return [text] if points else []
+def list_sweep_warnings(table: SweepTable) -> list[str]:
+    """Return the caveats of a sweep's points, and name the headlines that are not comparable."""
+    points = {row.point: row.caveats for row in table.rows}
+    warnings = []
+    for caveat in CAVEATS:
+        count = sum(caveat in caveats for caveats in points.values())
+        if count == len(points) > 0:
+            warnings.append(f"At every point, {caveat.text}.")
+        elif count:
+            warnings.append(f'At {format_count(count, "point")} ("{caveat.mark}"), {caveat.text}.')
+    varied = [path for path in table.paths if len(table.levels(path)) > 1]
+    for name in headline_measures(table):
+        for path in find_redefining(name, varied)[:1]:
+            reason = explain_redefinition(name, path)
+            warnings.append(f"The points are not comparable in {measure_label(name)}: {reason}.")
+    return warnings
+
+
+def mark_points(table: SweepTable) -> dict[int, list[str]]:
+    """Return the marks of each point's caveats, except for the caveats that all points share."""
+    points = {row.point: row.caveats for row in table.rows}
+    shared = [each for each in CAVEATS if all(each in caveats for caveats in points.values())]
+    return {
+        point: [caveat.mark for caveat in caveats if caveat not in shared]
+        for point, caveats in points.items()
+    }
 
 
 def title_with_seeds(title: str, table: SweepTable) -> str:
@@ -380,17 +438,21 @@ def point_section(table: SweepTable, limit: int | None = None) -> Section:
     ]
     always = [CHURN_ENTRY.name, *table.custom] if table.rows_of(CHURN_ENTRY.name) else table.custom
     measures = [name for name in measures if name not in always] + [*always]
-    points = table.points()
-    headings = [with_unit(*setting) for setting in table.sweep.units.items()]
-    headings += map(table.heading, measures)
+    points, paths, marks = table.points(), table.named_paths(), mark_points(table)
+    has_marks = any(marks.values())
+    headings = [with_unit(path, table.sweep.units[path]) for path in paths]
+    headings += [*map(table.heading, measures), *["warning"] * has_marks]
     rows = []
     for figures in points[:limit]:
         first = next(iter(figures.values()))
         axes = [
             table.label(path, first.axes.get(path, "baseline" if first.is_baseline else None))
-            for path in table.paths
+            for path in paths
         ]
-        rows.append(axes + [str(figures.get(name, PLACEHOLDER)) for name in measures])
+        if first.is_baseline and DESCRIPTION in first.axes and "baseline" not in axes:
+            axes[paths.index(DESCRIPTION)] += " (baseline)"
+        cells = [str(figures.get(name, PLACEHOLDER)) for name in measures]
+        rows.append(axes + cells + [", ".join(marks[first.point])] * has_marks)
     notes = []
     constant = [
         f"{measure_label(name)} {_format_median(row)}"
@@ -403,12 +465,14 @@ def point_section(table: SweepTable, limit: int | None = None) -> Section:
     if omitted := len(points) - len(rows):
         notes.append(f"{omitted:,} more points are in the store: python -m priomon_sim points.")
     title = title_with_seeds("Points", table)
-    return Section(title, headings, rows, " ".join(notes), text_columns=len(table.paths))
+    return Section(title, headings, rows, " ".join(notes), text_columns=len(paths))
 
 
 def _format_median(row: SweepRow) -> str:
     if row.median is None:
         return NO_CHANGES if row.lacks_changes else "never"
+    if row.measure in SHARE_MEASURES:
+        return format_percent(row.median)
     return f"{format_number(row.median)} {row.unit}".replace(" %", "%")
 
 

@@ -19,6 +19,7 @@ from math import exp, inf, log
 from typing import Any, NamedTuple
 
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_number, with_unit
+from priomon_results.measure.caveats import WITHOUT_SAVING
 from priomon_results.measure.entry import Goal
 from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.sweep.store import SweepError
@@ -81,11 +82,12 @@ class Entry:
     def filter_saving(self) -> float | None:
         """The traffic without the filter divided by the traffic with it, if both are known.
 
-        It is unknown if a saturated line limited either of them.
+        It is unknown if either run did not do its job, as on a saturated line.
         """
         if self.unfiltered is None:
             return None
-        if any(row.is_congested for row in (*self.figures.values(), *self.unfiltered.values())):
+        rows = (*self.figures.values(), *self.unfiltered.values())
+        if any(caveat in WITHOUT_SAVING for row in rows for caveat in row.caveats):
             return None
         return (_median(self.unfiltered, BYTES_MEASURE) or inf) / self.bytes
 

@@ -9,9 +9,9 @@ import numpy as np
 from priomon_core.errors import SettingError
 from priomon_results.formatting import format_count
 from priomon_results.measure.catalog import resolve_measure_name
-from priomon_results.plots.chart import PALETTE, Axis, Chart, Panel
+from priomon_results.plots.chart import PALETTE, Chart, Panel
 from priomon_results.plots.colours import assign_colours
-from priomon_results.sweep.plots import check_varied, describe_points, fit_axis, sweep_chart
+from priomon_results.sweep.plots import check_varied, describe_points, fit_measure_axis, sweep_chart
 from priomon_results.sweep.store import SweepError
 from priomon_results.sweep.table import SweepRow, SweepTable, Value
 
@@ -45,7 +45,7 @@ def plot_trade_off(table: SweepTable, x: str, y: str, by: str = "") -> Chart:
             "choose another setting with `by`"
         )
 
-    panel = Panel(_fit_measure_axis(table, x), _fit_measure_axis(table, y))
+    panel = Panel(fit_measure_axis(table.rows_of(x)), fit_measure_axis(table.rows_of(y)))
     for value, colour in assign_colours(list(groups)).items():
         legend = "" if value is None else table.legend(by, value)
         _draw_group(panel, table, groups[value], colour, legend)
@@ -55,11 +55,6 @@ def plot_trade_off(table: SweepTable, x: str, y: str, by: str = "") -> Chart:
     if omitted := len(points) - sum(map(len, groups.values())):
         note += f" · not shown: {format_count(omitted, 'point')} without a value"
     return sweep_chart(table, [panel], note)
-
-
-def _fit_measure_axis(table: SweepTable, measure: str) -> Axis:
-    values = [value for row in table.rows_of(measure) for value in (row.median, *row.interval)]
-    return fit_axis(table.heading(measure), [value for value in values if value is not None])
 
 
 def _draw_group(

@@ -169,7 +169,7 @@ def _run_and_report(
     from priomon_results.sweep.notes import read_notes
     from priomon_results.sweep.store import planned_points
     from priomon_results.sweep.table import (
-        congestion_notes,
+        list_sweep_warnings,
         point_section,
         read_table,
         transpose_if_narrower,
@@ -192,7 +192,7 @@ def _run_and_report(
 
         table = read_table(store, sweep_id)
         findings, charts = _analyse(subcommand, plan, store, table)
-        notes = [*plan.notes(), *(congestion_notes(table) if is_users_sweep else ())]
+        notes = [*plan.notes(), *(list_sweep_warnings(table) if is_users_sweep else ())]
         findings = findings._replace(sentences=[*findings.sentences, *notes])
         findings = findings.with_notes(read_notes(store, sweep_id))
         failures = planned_points(store, sweep_id, ["failed"])
@@ -215,6 +215,7 @@ def _run_and_report(
             ],
             "database": str(store.path),
             "report": str(report),
+            "warnings": notes,
         }
         sentences = [*findings.sentences, describe_counts(counts)]
         sentences += [f"plot: {file}" for file in pictures if file.suffix != ".svg"]
@@ -333,6 +334,7 @@ def points(database: Path, sweep_id: int | None, file_format: Any, output: str) 
     from priomon_results.files import write_columns
     from priomon_results.store import Store
     from priomon_results.sweep.table import (
+        list_sweep_warnings,
         point_section,
         read_table,
         table_columns,
@@ -346,6 +348,8 @@ def points(database: Path, sweep_id: int | None, file_format: Any, output: str) 
         table = read_table(store, sweep_id)
     if file_format == "table":
         print_section(transpose_if_narrower(point_section(table)))
+        for warning in list_sweep_warnings(table):
+            click.echo(warning)
     else:
         write_columns(table_columns(table), file_format, output)
 
@@ -391,7 +395,7 @@ def sweep_plot(
     from priomon_results.plots.spec import PlotSpec
     from priomon_results.store import Store
     from priomon_results.sweep.figures import plot_sweep, save_sweep_plots
-    from priomon_results.sweep.plots import plot_overview
+    from priomon_results.sweep.plots import plot_headlines, plot_overview
     from priomon_results.sweep.table import read_table
 
     if (x is None) != (y is None) or (by is not None and x is None):
@@ -406,6 +410,7 @@ def sweep_plot(
             files = save_chart(chart, folder / re.sub(r"[^\w-]+", "-", name), **style)
         else:
             files = save_chart(plot_overview(table), folder / "sweep", **style)
+            files += save_chart(plot_headlines(table), folder / "headlines", **style)
             files += save_sweep_plots(store, table, folder, **style)
     for path in files:
         click.echo(path)

@@ -17,6 +17,7 @@ from priomon_results import overview
 from priomon_results.comparison.groups import differing_settings
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_less_or_more
 from priomon_results.measure.catalog import describe_warmup, metrics_of, reported_entries
+from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import with_saving_runs
 from priomon_results.overview_tables import error_section, metric_section, overview_rows
@@ -50,6 +51,7 @@ def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
     if len(summaries) > 1:
         print_section(seeds_section(summaries, "All seeds", details=False))
     _print_paragraph(overview.list_warnings(run))
+    _print_paragraph(overview.warn_of_seeds(summaries))
     _print_notes(summaries)
 
 
@@ -93,14 +95,14 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
     )
     if len(summaries) > 1:
         print_section(seeds_section(summaries, title))
+        _print_paragraph(overview.warn_of_seeds(summaries))
     else:
         run = _read_last_run(summaries)
         for section in (metric_section(run), error_section(run), _details_section(title, first)):
             print_section(section)
         _print_paragraph([*overview.list_warnings(run), *overview.list_details(run)])
-    warnings = [describe_warmup(summary) for summary in summaries if summary["settled"] is False]
-    for warning in dict.fromkeys(warnings):
-        click.echo(warning)
+        if first["settled"] is False:
+            click.echo(describe_warmup(first))
     _print_notes(summaries)
 
 
@@ -118,7 +120,7 @@ def _details_section(title: str, summary: dict[str, Any]) -> Section:
     for metric in metrics_of(summary):
         rows.append([f"{metric}: published", _format_published(summary, metric)])
         rows.append([f"{metric}: error in bounds (p50, p99)", _format_error(summary, metric)])
-    if baseline := summary["saving_vs_baseline"]:
+    if (baseline := summary["saving_vs_baseline"]) and allows_saving(summary):
         ratio = format_less_or_more(baseline["bytes_ratio"])
         rows.append([f"traffic compared with {baseline['scenario']}", ratio])
     rows.append(["wall time", f"{summary['wall_seconds']:.3g} s for {summary['events']:,} events"])

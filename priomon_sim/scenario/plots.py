@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from typing import Annotated, Literal, Self
 
-from pydantic import AfterValidator, model_validator
+from pydantic import AfterValidator, Field, model_validator
 
 from priomon_core.errors import SettingError
 from priomon_results.plots.render import parse_width
 from priomon_results.plots.spec import PlotSpec
 from priomon_sim.scenario.errors import describe_value
-from priomon_sim.scenario.fields import OrAuto, Settings, yaml_default
+from priomon_sim.scenario.fields import OrAuto, Settings, omit_if_empty, yaml_default
 
 
 def _check_name(name: str) -> str:
@@ -48,6 +48,12 @@ class Plot(Settings):
 
     Default: none if x is a setting or a measure, and otherwise the first varied setting.
     """
+    beside: Annotated[tuple[str, ...], Field(strict=False, max_length=3)] = ()
+    """Up to three more measures, such as the price of a saving, each in a panel of its own. It
+    needs a setting or a measure as x. The keys that start with y_ apply only to y.
+
+    Default: none.
+    """
     title: str = ""
     """The title. Default: automatic."""
     x_label: str = ""
@@ -73,6 +79,8 @@ class Plot(Settings):
     """
     width: Annotated[str, AfterValidator(_check_width)] = ""
     """The printed width, such as 85 mm. With it, the plot is also saved as PDF. Default: empty."""
+
+    _omit_unused = omit_if_empty("beside")
 
     @model_validator(mode="after")
     def _check_limits(self) -> Self:

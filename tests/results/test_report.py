@@ -310,12 +310,12 @@ CRASHES = {"crashes": 2, "unnoticed": 1, "seconds": {"t99": {"p50": 6.0}}}
     [
         ({}, "Convergence time", "14 s", "every node"),
         ({}, "Delivery rate", "90%", "within 5 s"),
-        ({}, "Low reaction time p50", "20 s", "from a sample"),
+        ({}, "Low reaction to a sample", "20 s", "from a sample"),
         ({}, "Traffic", "1 kB/s", "each node"),
         ({}, "Bandwidth saving", "90x", "JSON"),
         ({}, "Saving over baseline-demon", "25x", "lag is 1.5 s"),
         ({"queries": {"count": 1, "success": 0.5}}, "Query success", "50%", "1 quorum read "),
-        ({"budget_used": {"max": 80.0}}, "Data budget used", "80%", "largest"),
+        ({"budget_used": {"max": 80.0}}, "Data budget used max", "80%", "largest"),
         (
             {"within_bound": {"share": 0.9, "by_metric": {"cpu": 0.7, "memory": 1.0}}},
             "Accuracy against the samples",

@@ -327,6 +327,8 @@ def test_report_has_points_sensitivities_and_failures(
         table = read_table(store)
         write_sweep_report(store, table, tmp_path / "sweep.html", "repeat me")
     assert {picture.name for picture in (tmp_path / "plots").iterdir()} == {
+        "headlines.png",
+        "headlines.svg",
         "sweep.svg",
         "sweep.png",
     }

@@ -1,0 +1,89 @@
+"""Lists the warnings that runs, sweeps and comparisons all give.
+
+A caveat is something that went wrong in a run, or that limits the meaning of its figures. The
+summary of a single run adds its own numbers to each; see overview.py.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from priomon_results.measure.bottleneck import is_congested
+from priomon_results.measure.entry import Summary
+from priomon_results.measure.overload import is_overloaded
+
+MIN_COVERAGE = 0.5  # below this, most nodes have not even received each other's first update
+
+
+class Caveat(NamedTuple):
+    """A warning about the runs to which it `applies`: a `mark` for table cells, and its `text`."""
+
+    mark: str
+    text: str
+    applies: Callable[[Summary], bool]
+
+    def __str__(self) -> str:
+        return f"{self.text[0].upper()}{self.text[1:]}."
+
+
+def _lacks_convergence(summary: Summary) -> bool:
+    return summary.get("spreads_metrics", True) and summary.get("convergence_seconds", 0) is None
+
+
+def _loses_most_updates(summary: Summary) -> bool:
+    """Return whether fewer than half of the updates arrived, however late."""
+    delivery, coverage = summary.get("delivery") or {}, summary.get("coverage_final")
+    has_no_median = bool(delivery.get("count")) and delivery["p50"] is None
+    return has_no_median or (coverage is not None and coverage < MIN_COVERAGE)
+
+
+def _has_false_deaths(summary: Summary) -> bool:
+    detection = summary.get("detection")
+    return bool(detection and any(detection["false_deaths"].values()))
+
+
+NOT_CONVERGED = Caveat("not converged", "the cluster did not converge", _lacks_convergence)
+UNDELIVERED = Caveat(
+    "undelivered", "most updates never arrived, so there is no saving", _loses_most_updates
+)
+FALSE_DEATHS = Caveat(
+    "false deaths", "running, reachable nodes were declared dead", _has_false_deaths
+)
+SATURATED = Caveat(
+    "saturated",
+    "a line was the bottleneck and limited the traffic, so there is no saving",
+    is_congested,
+)
+TOO_SHORT = Caveat(
+    "too short",
+    "the run was too short to reach a steady state, so the warm-up may distort its figures",
+    lambda summary: summary.get("settled") is False,
+)
+OVERLOADED = Caveat(
+    "inconclusive",
+    "the host was overloaded, so the live run is inconclusive",
+    lambda summary: is_overloaded(summary.get("timers")),
+)
+CAVEATS = (NOT_CONVERGED, UNDELIVERED, FALSE_DEATHS, SATURATED, TOO_SHORT, OVERLOADED)
+WITHOUT_SAVING = (SATURATED, UNDELIVERED)
+
+
+def find_caveats(summary: Summary) -> list[Caveat]:
+    """Return the caveats that apply to a run."""
+    return [caveat for caveat in CAVEATS if caveat.applies(summary)]
+
+
+def allows_saving(summary: Summary) -> bool:
+    """Return whether a run did its job. One that did not sends little, which is no saving."""
+    return not any(caveat.applies(summary) for caveat in WITHOUT_SAVING)
+
+
+def describe_caveats(summaries: Sequence[Summary], which: str = "runs") -> list[str]:
+    """Return a sentence for each caveat of several runs, such as "In 2 of 6 runs, ..."."""
+    counts = {caveat: sum(map(caveat.applies, summaries)) for caveat in CAVEATS}
+    return [
+        f"In {count:,} of {len(summaries):,} {which}, {caveat.text}."
+        for caveat, count in counts.items()
+        if count
+    ]
