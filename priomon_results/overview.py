@@ -108,7 +108,7 @@ def _explain_caveat(caveat: Caveat, summary: Summary) -> list[str]:
 
 def warn_of_seeds(summaries: Sequence[Summary]) -> list[str]:
     """Return the warnings about runs that differ only in their seed, if there are several."""
-    return describe_caveats(summaries, "seeds") if len(summaries) > 1 else []
+    return describe_caveats(summaries) if len(summaries) > 1 else []
 
 
 def list_details(run: Run) -> list[str]:

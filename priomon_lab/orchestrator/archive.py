@@ -7,7 +7,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from priomon_core.errors import PriomonError
-from priomon_lab.orchestrator.records import Record, RecordError, find_records, read_record
+from priomon_lab.orchestrator.records import (
+    Record,
+    RecordError,
+    find_records,
+    is_conclusive,
+    read_record,
+)
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.groups import (
     CompareError,
@@ -37,7 +43,7 @@ class NotFoundError(PriomonError):
 
 @dataclass(frozen=True, slots=True)
 class LiveRunRow:
-    """A live run with all of its seeds, and its `trade` against the previous complete one.
+    """A live run with all of its seeds, and its `trade` against the previous conclusive one.
 
     A run that did not finish, or that an earlier release stored, has no `record`.
     """
@@ -82,7 +88,8 @@ class Results:
             if runs[0].status == "complete":
                 figures = read_figures([run.summary for run in runs])
                 trade = weigh_change(previous, runs) if previous else None
-                previous = runs
+                if is_conclusive(runs):
+                    previous = runs
             rows.append(LiveRunRow(runs, record, figures, trade))
         return rows[::-1]
 

@@ -17,6 +17,7 @@ from priomon_core.errors import PriomonError
 from priomon_results.comparison.runs import Comparison
 from priomon_results.comparison.trade import weigh_change
 from priomon_results.files import replace_file
+from priomon_results.measure.caveats import OVERLOADED
 from priomon_results.measure.headlines import TRAFFIC, read_figures
 from priomon_results.overview import describe_scope
 from priomon_results.overview_tables import metric_section, overview_rows
@@ -87,17 +88,30 @@ def read_record(path: Path) -> Record:
         raise RecordError(f"{path}: the file is damaged, or is from a later release") from None
 
 
+def is_conclusive(runs: Sequence[Run]) -> bool:
+    """Return whether a live run can be the baseline for later ones."""
+    return not any(OVERLOADED.applies(run.summary) for run in runs)
+
+
 def describe_latest(folder: Path) -> dict[str, Any]:
-    """Return the latest run's summary for the live page, and its trade against the previous run."""
+    """Return the latest run's summary for the live page, and its trade against a baseline.
+
+    The baseline is the previous conclusive run.
+    """
     *earlier, latest = find_records(folder)
     record = read_record(latest)
-    run, trade, effects = record.runs[-1], None, []
-    if earlier:
-        try:
-            found = weigh_change(read_record(earlier[-1]).runs, record.runs)
-            trade, effects = found.section()._asdict(), found.sentences()
-        except RecordError as error:
-            effects = [str(error)]
+    run, trade = record.runs[-1], None
+    effects: list[str] = []
+    try:
+        for previous in map(read_record, reversed(earlier)):
+            if is_conclusive(previous.runs):
+                found = weigh_change(previous.runs, record.runs)
+                trade = found.section()._asdict()
+                effects += found.sentences()
+                break
+            effects.append(f"Run {previous.number} was inconclusive, so it is no baseline.")
+    except RecordError as error:
+        effects.append(str(error))
     figures = {each.kind: str(figure) for each, figure in read_figures([run.summary]).items()}
     return {
         "number": record.number,

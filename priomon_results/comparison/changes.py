@@ -1,15 +1,21 @@
-"""Finds the settings in which stored runs differ."""
+"""Finds everything in which two runs or sweeps differ: settings, release, files and users' code."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
-from priomon_results.schema import Run
+from priomon_core.formatting import format_names
+from priomon_results.schema import RunHeader
+from priomon_results.sweep.store import Sweep
 
-# These settings label a run or choose its random numbers, and do not describe the cluster.
-INCIDENTAL_SETTINGS = ("name", "description", "seed", "fault_seed", "sweep", "plots")
+# These settings label a run or choose its seed, and do not describe the cluster.
+INCIDENTAL_SETTINGS = ("name", "description", "seed", "sweep", "plots")
+UNNAMED_INPUT = "a file or a custom class that the scenario uses"
+MAX_LISTED_UNKNOWN = 6
 
 
 class SettingChange(NamedTuple):
@@ -29,14 +35,95 @@ class SettingChange(NamedTuple):
         return f"{self.path} from {before} to {after}"
 
 
-def find_changes(before: Run, after: Run) -> list[SettingChange]:
-    """Return the settings that differ between two runs."""
-    old, new = (dict(flatten_settings(run.parameters)) for run in (before, after))
-    return [
+class OtherChange(NamedTuple):
+    """A difference that is not a setting. For a file or for code, the values are hashes."""
+
+    kind: Literal["release", "mode", "file", "code"]
+    name: str
+    before: str
+    after: str
+
+    def __str__(self) -> str:
+        if self.kind == "code":
+            return f"the code of {self.name}"
+        if self.kind == "file":
+            return self.name if self.name == UNNAMED_INPUT else f"the content of {self.name}"
+        return f"{self.name} from {self.before} to {self.after}"
+
+
+@dataclass(frozen=True, slots=True)
+class Changes:
+    """The differences between two runs or sweeps.
+
+    `unknown` names the settings, files and classes that only one of them has stored.
+    """
+
+    settings: Sequence[SettingChange]
+    others: Sequence[OtherChange]
+    unknown: Sequence[str]
+
+    def describe_doubts(self) -> list[str]:
+        """Say why an effect need not be due to the changed settings."""
+        notes = []
+        if self.settings and self.others:
+            notes.append("More than settings changed, so an effect may be due to any of these.")
+        if self.unknown:
+            names = format_names(self.unknown, MAX_LISTED_UNKNOWN)
+            notes.append(f"Not compared, because only one of the releases stored them: {names}.")
+        return notes
+
+
+def find_changes(before: RunHeader | Sweep, after: RunHeader | Sweep) -> Changes:
+    """Return everything in which two runs, or two sweeps, differ."""
+    is_upgrade = before.code_version != after.code_version
+    old, new = (
+        {key: value for key, value in side.parameters.items() if key not in INCIDENTAL_SETTINGS}
+        for side in (before, after)
+    )
+    unknown: list[str] = []
+    if is_upgrade:  # releases add settings
+        old, new = _keep_shared(old, new, "", unknown), _keep_shared(new, old, "", unknown)
+    old, new = dict(flatten_settings(old)), dict(flatten_settings(new))
+    settings = [
         SettingChange(path, old.get(path), new.get(path))
         for path in differing_paths([old, new], ())
-        if path.partition(".")[0] not in INCIDENTAL_SETTINGS
     ]
+
+    others = []
+    if is_upgrade:
+        others.append(OtherChange("release", "PrioMon", before.code_version, after.code_version))
+    if isinstance(before, RunHeader) and isinstance(after, RunHeader) and before.mode != after.mode:
+        others.append(OtherChange("mode", "the mode", before.mode, after.mode))
+    for name in {**before.inputs, **after.inputs}:
+        first, second = before.inputs.get(name), after.inputs.get(name)
+        if first is None or second is None:
+            if name in old.values() and name in new.values():
+                unknown.append(name)
+        elif first != second:
+            is_class = re.fullmatch(r"[\w.]+:[\w.]+", name)
+            others.append(OtherChange("code" if is_class else "file", name, first, second))
+    # Within a release, the hash of a scenario changes only with its settings and its inputs.
+    hashes = before.scenario_hash, after.scenario_hash
+    if not (settings or others) and hashes[0] != hashes[1]:
+        others.append(OtherChange("file", UNNAMED_INPUT, *hashes))
+    return Changes(settings, others, [*dict.fromkeys(unknown)])
+
+
+def _keep_shared(own: Any, other: Any, path: str, dropped: list[str]) -> Any:
+    """Return `own` without the single settings that `other` lacks, and add those to `dropped`."""
+    if isinstance(own, list) and isinstance(other, list) and len(own) == len(other):
+        return [_keep_shared(*pair, path, dropped) for pair in zip(own, other, strict=True)]
+    if not (isinstance(own, Mapping) and isinstance(other, Mapping)):
+        return own
+    if any(own.get(tag) != other.get(tag) for tag in ("kind", "model")):
+        return own  # another kind has other settings
+    kept = {}
+    for key, value in own.items():
+        if key in other or isinstance(value, Mapping):
+            kept[key] = _keep_shared(value, other.get(key), f"{path}{key}.", dropped)
+        else:
+            dropped.append(path + key)
+    return kept
 
 
 def differing_paths(all_settings: Sequence[Mapping[str, Any]], ignored: Sequence[str]) -> list[str]:

@@ -11,7 +11,7 @@ from itertools import combinations
 from typing import Any
 
 from priomon_core.errors import PriomonError
-from priomon_results.comparison.changes import differing_paths, find_changes, flatten_settings
+from priomon_results.comparison.changes import differing_paths, flatten_settings
 from priomon_results.comparison.tolerances import (
     used_kernel_network,
 )
@@ -33,7 +33,7 @@ _COMPARABLE_HINT = "only runs with the same size and duration can be compared"
 class CompareError(PriomonError):
     """The runs do not form two groups that can be compared.
 
-    If two groups are too different for a verdict, `trade` still has the effect of their settings.
+    If two groups are too different for a verdict, `trade` still has the effect of their changes.
     """
 
     def __init__(self, message: str, trade: Trade | None = None) -> None:
@@ -133,10 +133,11 @@ def label_groups(a: Group, b: Group, stores: tuple[str, str]) -> tuple[str, str]
 
 
 def find_trade(a: Group, b: Group) -> Trade | None:
-    """Return the effect of the settings that differ between two groups, if there are any."""
-    if a[0].scenario_hash == b[0].scenario_hash or not find_changes(a[0], b[0]):
+    """Return the effect of what differs between two groups, unless that is only their mode."""
+    if (a[0].scenario_hash, a[0].code_version) == (b[0].scenario_hash, b[0].code_version):
         return None
-    return weigh_change(a, b)
+    trade = weigh_change(a, b)
+    return trade if trade.changes else None
 
 
 def _group_runs(runs: Sequence[Run], where: str) -> list[Group]:

@@ -32,6 +32,7 @@ from priomon_results.formatting import (
     Section,
 )
 from priomon_results.measure.catalog import warmup_mismatch_warning
+from priomon_results.measure.caveats import describe_caveats
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import read_figures
 from priomon_results.measure.names import measure_label
@@ -123,17 +124,23 @@ class Comparison:
     def findings(self, details: bool = False) -> Findings:
         """Return the comparison as sentences, tables and a JSON document.
 
-        Groups with different settings are shown as a trade. `details` adds all other measures.
+        Groups that differ in more than the mode are shown as a trade.
+        `details` adds all other measures.
         """
         section = self.section(details)
         sections, sentences = [section], [*filter(None, [self.verdict, section.note])]
         document = self._document() | {"trade": None}
         if trade := find_trade(*self.groups):
             found = trade.findings()
-            sections = [*found.sections, *(sections if details else ())]
+            is_same_input = all(each.kind in ("release", "mode") for each in trade.causes.others)
+            should_agree = is_same_input and not trade.causes.settings
+            sections = [*found.sections, *(sections if details or should_agree else ())]
             exit_note = f"The exit code only says whether the runs agree ({self.verdict})."
             sentences = [*found.sentences, exit_note]
             document["trade"] = found.document
+        else:
+            for name, group in zip(self.names, self.groups, strict=True):
+                sentences += describe_caveats([run.summary for run in group], f"({name})")
         warning = warmup_mismatch_warning(
             *([run.summary for run in group] for group in self.groups)
         )

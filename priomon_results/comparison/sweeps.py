@@ -1,5 +1,8 @@
 """Compares two sweeps over the same parameter points, and finds significant differences.
 
+The headlines are judged as those of any two groups of runs are; see trade.py. In addition, all
+measures are searched for differences, which decides the exit code.
+
 Runs are paired by point and seed, because such runs had the same network and workload. Each pair's
 difference is relative to the pair's mean, and a paired t test is applied to these differences: once
 over all points, and once at each point. A single point has few seeds, so its variance is blended
@@ -20,30 +23,39 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from statistics import fmean
+from typing import NamedTuple
 
 from priomon_results.comparison.groups import CompareError
-from priomon_results.formatting import Findings, Section
+from priomon_results.comparison.trade import Side, Trade, judge_difference
+from priomon_results.formatting import Findings, Section, format_count, format_percent
 from priomon_results.measure.catalog import (
     custom_entries,
     measures_in,
     truth_entries,
     warmup_mismatch_warning,
 )
+from priomon_results.measure.definitions import find_redefining
 from priomon_results.measure.entry import Summary
-from priomon_results.measure.names import measure_label
-from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, holm_correction, t_test_p_value
+from priomon_results.measure.names import SHARE_MEASURES, measure_label
+from priomon_results.stats.significance import (
+    SIGNIFICANCE_LEVEL,
+    holm_correction,
+    paired_p_value,
+    relative_difference,
+    sum_of_squares,
+)
 from priomon_results.store import Store
-from priomon_results.sweep.store import Sweep, find_sweep, parse_axes
-from priomon_results.workload_speed import note_different_speeds
+from priomon_results.sweep.store import FILE_HASHES_KEY, Sweep, find_sweep, parse_axes
+from priomon_results.sweep.table import format_level
 
 # Tuned on sweeps that differed only in their seeds: a higher weight flags noisy points too often.
 POOLED_WEIGHT = 3
-MIN_RELATIVE_DIFFERENCE = 1e-9  # smaller differences are rounding errors
 ALL_POINTS = "all points"
 MAX_LISTED = 20  # the maximum number of per-point differences in the table
 
 # One measure in a pair of runs. None means that the run has no value.
 Pair = tuple[float | None, float | None]
+RunKey = tuple[str, int]  # the settings of a point as JSON, and the seed
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,8 +84,8 @@ class Difference:
             return self.relative != 0
         return self.chance <= SIGNIFICANCE_LEVEL
 
-    def cells(self) -> list[str]:
-        """Return the difference as table cells."""
+    def cells(self, point: str) -> list[str]:
+        """Return the difference as table cells, with a readable name of its `point`."""
         relative = f"{self.relative * 100:+.3g}%"
         if self.never:
             relative += f" ({self.never} only on one side)"
@@ -83,11 +95,14 @@ class Difference:
             p_value = "< 0.01%"
         else:
             p_value = f"{self.chance * 100:.2g}%"
+        means = [
+            format_percent(mean) if self.measure in SHARE_MEASURES else f"{mean:.4g}"
+            for mean in (self.a, self.b)
+        ]
         return [
             measure_label(self.measure),
-            self.point,
-            f"{self.a:.4g}",
-            f"{self.b:.4g}",
+            point,
+            *means,
             relative,
             p_value,
         ]
@@ -99,6 +114,7 @@ class SweepComparison:
 
     The fields `points` and `runs` count the parameter combinations and runs that both sweeps have.
     `true_differences` has the measures against the true values, which do not decide the verdict.
+    `trade` has what differs between the sweeps, and its effect on the headlines.
     """
 
     a: Sweep
@@ -106,6 +122,7 @@ class SweepComparison:
     points: int
     runs: int
     differences: Sequence[Difference]
+    trade: Trade
     warning: str = ""
     true_differences: Sequence[Difference] = ()
 
@@ -115,41 +132,69 @@ class SweepComparison:
         return [difference for difference in self.differences if difference.is_significant]
 
     def findings(self) -> Findings:
-        """Return the significant differences, largest first, as sentences, tables and JSON."""
+        """Return the trade and the other significant differences, as sentences, tables and JSON."""
+        trade = self.trade.findings()
         sentences = [
             f"A: {self.a.scenario}, PrioMon {self.a.code_version}",
             f"B: {self.b.scenario}, PrioMon {self.b.code_version}",
-            f"the sweeps share {self.points:,} points and {self.runs:,} runs",
+            f"the sweeps share {format_count(self.points, 'point')} and "
+            + format_count(self.runs, "run"),
+            *trade.sentences,
+            *filter(None, [self.warning]),
         ]
-        sentences += note_different_speeds(self.a.parameters, self.b.parameters)
-        if self.warning:
-            sentences.append(self.warning)
-        shown = self.significant + [each for each in self.true_differences if each.is_significant]
-        if not shown:
+        found = [each for each in (*self.differences, *self.true_differences) if self._counts(each)]
+        if not found:
             sentences.append("no measure differs significantly")
 
-        ordered = sorted(shown, key=lambda difference: -abs(difference.relative))
-        overall = [difference.cells() for difference in ordered if difference.point == ALL_POINTS]
-        by_point = [difference.cells() for difference in ordered if difference.point != ALL_POINTS]
-        headings = ("measure", "point", "mean of A", "mean of B", "difference", "p-value")
-        title = f"Largest of {len(by_point):,} differences at single points (--json has all)"
-        sections = [
-            Section("Differences over all points", headings, overall, text_columns=2),
-            Section(title, headings, by_point[:MAX_LISTED], text_columns=2),
-        ]
-
         rows = []
-        for difference in shown:  # JSON has no NaN
-            values = asdict(difference).items()
-            rows.append({key: None if value is math.nan else value for key, value in values})
+        for difference in found:  # JSON has no NaN
+            values = asdict(difference) | {"comparable": self._is_comparable(difference)}
+            rows.append(
+                {key: None if value is math.nan else value for key, value in values.items()}
+            )
         document = {
             "a": {"scenario": self.a.scenario, "code_version": self.a.code_version},
             "b": {"scenario": self.b.scenario, "code_version": self.b.code_version},
             "points": self.points,
             "runs": self.runs,
             "differences": rows,
+            "trade": trade.document,
         }
-        return Findings(sentences, sections, document)
+        return Findings(sentences, [*trade.sections, *self._sections(found)], document)
+
+    def _effect_on(self, difference: Difference) -> str:
+        """Return the trade's label if a difference is that of a headline over all points."""
+        rows = self.trade.rows if difference.point == ALL_POINTS else ()
+        return next((row.effect for row in rows if row.headline.name == difference.measure), "")
+
+    def _counts(self, difference: Difference) -> bool:
+        return difference.is_significant or self._effect_on(difference) in ("better", "worse")
+
+    def _is_comparable(self, difference: Difference) -> bool:
+        paths = [change.path for change in self.trade.causes.settings]
+        return not find_redefining(difference.measure, paths)
+
+    def _sections(self, found: Sequence[Difference]) -> list[Section]:
+        """Return tables of the differences that the trade does not show, the largest first."""
+        overall, by_point = [], []
+        for each in sorted(found, key=lambda difference: -abs(difference.relative)):
+            remark = "" if self._is_comparable(each) else "not comparable"
+            if each.point != ALL_POINTS:
+                by_point.append([*each.cells(self._name_point(each.point)), remark])
+            elif not self._effect_on(each):
+                overall.append([*each.cells(ALL_POINTS), remark])
+        headings = ("measure", "point", "mean of A", "mean of B", "difference", "p-value", "")
+        title = f"Largest of {len(by_point):,} differences at single points (--json has all)"
+        return [
+            Section("Other differences over all points", headings, overall, text_columns=2),
+            Section(title, headings, by_point[:MAX_LISTED], text_columns=2),
+        ]
+
+    def _name_point(self, point: str) -> str:
+        return ", ".join(
+            f"{path}={format_level(value)} {self.a.units.get(path, '')}".rstrip()
+            for path, value in json.loads(point).items()
+        )
 
 
 def is_sweep_store(store: Store) -> bool:
@@ -178,8 +223,11 @@ def compare_sweeps(first: Store, second: Store) -> SweepComparison:
         if key in shared and key[:2] in reached:
             measure, point, _ = key
             pairs[measure][point].append((values_a[key], values_b[key]))
-    summaries = _load_summaries(first, a.id)
-    warning = warmup_mismatch_warning(summaries, _load_summaries(second, b.id))
+    runs_a, runs_b = _load_runs(first, a.id), _load_runs(second, b.id)
+    summaries = [run.summary for run in runs_a.values()]
+    warning = warmup_mismatch_warning(summaries, (run.summary for run in runs_b.values()))
+    keys = [key for key in runs_a if key in runs_b]
+    keys = [key for key in keys if not runs_a[key].is_baseline] or keys
     true = {each.name for summary in summaries for each in measures_in(truth_entries([summary]))}
     true -= {each.name for each in measures_in(custom_entries(summaries))}
     return SweepComparison(
@@ -188,6 +236,7 @@ def compare_sweeps(first: Store, second: Store) -> SweepComparison:
         len({key[1] for key in shared}),
         len({key[1:] for key in shared}),
         find_differences({name: points for name, points in pairs.items() if name not in true}),
+        judge_difference(_to_side(a, runs_a, keys), _to_side(b, runs_b, keys)),
         warning,
         find_differences({name: points for name, points in pairs.items() if name in true}),
     )
@@ -225,21 +274,40 @@ def _load_values(store: Store, sweep: int) -> dict[tuple[str, str, int], float |
     }
 
 
-def _load_summaries(store: Store, sweep: int) -> list[Summary]:
-    rows = store.query(
-        "SELECT summary FROM point WHERE sweep = ? AND status = 'complete' AND number IS NOT NULL",
+class _SweepRun(NamedTuple):
+    is_baseline: bool
+    inputs: Mapping[str, str]  # the hashes of the files and classes that its point names
+    summary: Summary
+
+
+def _load_runs(store: Store, sweep: int) -> dict[RunKey, _SweepRun]:
+    rows = store.each(
+        "SELECT axes, seed, is_baseline, parameters, summary FROM point"
+        " WHERE sweep = ? AND status = 'complete' AND number IS NOT NULL ORDER BY number, seed",
         sweep,
     )
-    return [json.loads(text) for (text,) in rows]
+    return {
+        (json.dumps(parse_axes(axes)), seed): _SweepRun(
+            is_baseline, json.loads(parameters).get(FILE_HASHES_KEY, {}), json.loads(summary)
+        )
+        for axes, seed, is_baseline, parameters, summary in rows
+    }
+
+
+def _to_side(sweep: Sweep, runs: Mapping[RunKey, _SweepRun], keys: Sequence[RunKey]) -> Side:
+    inputs = dict(sweep.inputs)
+    for key in keys:
+        inputs |= runs[key].inputs
+    return Side(replace(sweep, inputs=inputs), keys, [runs[key].summary for key in keys])
 
 
 def _measure_differences(
     measure: str, points: Mapping[str, Sequence[Pair]]
 ) -> Iterator[Difference]:
     """Yield one measure's difference overall and at each point, with unadjusted p-values."""
-    relative = [[_relative_difference(*pair) for pair in pairs] for pairs in points.values()]
+    relative = [[relative_difference(*pair) for pair in pairs] for pairs in points.values()]
     freedom = sum(len(point_differences) - 1 for point_differences in relative)
-    pooled_variance = sum(map(_sum_of_squares, relative)) / freedom if freedom else None
+    pooled_variance = sum(map(sum_of_squares, relative)) / freedom if freedom else None
     yield _test_difference(
         measure, ALL_POINTS, [pair for pairs in points.values() for pair in pairs], 0, 0.0
     )
@@ -254,23 +322,11 @@ def _test_difference(
     pooled_weight: int,
     pooled_variance: float | None,
 ) -> Difference:
-    """Run a paired t test on the differences between two sweeps.
-
-    The variance is blended with `pooled_variance`, which counts for `pooled_weight` degrees of
-    freedom.
-    """
-    relative = [_relative_difference(*pair) for pair in pairs]
-    mean = fmean(relative)
-    freedom = len(relative) - 1 + pooled_weight
+    """Run a paired t test, unless the variance is unknown."""
+    relative = [relative_difference(*pair) for pair in pairs]
     chance = None
-    if pooled_variance is not None and freedom:
-        variance = (_sum_of_squares(relative) + pooled_weight * pooled_variance) / freedom
-        if variance > 0:
-            standard_error = math.sqrt(variance / len(relative))
-            chance = t_test_p_value(mean / standard_error, freedom)
-        else:
-            # All pairs differ by the same amount, so any difference is certain.
-            chance = float(mean == 0)
+    if pooled_variance is not None:
+        chance = paired_p_value(relative, pooled_variance, pooled_weight)
     a, b = ([value for value in side if value is not None] for side in zip(*pairs, strict=True))
     never = sum(pair.count(None) == 1 for pair in pairs)
     return Difference(
@@ -279,24 +335,7 @@ def _test_difference(
         fmean(a) if a else math.nan,
         fmean(b) if b else math.nan,
         len(pairs),
-        mean,
+        fmean(relative),
         chance,
         never,
     )
-
-
-def _relative_difference(a: float | None, b: float | None) -> float:
-    """Return `b - a` over their mean magnitude, from -2 to 2. None counts as infinite."""
-    if a is None and b is None:
-        return 0.0
-    if a is None or b is None:
-        return 2.0 if b is None else -2.0
-    magnitude = (abs(a) + abs(b)) / 2
-    relative = (b - a) / magnitude if magnitude else 0.0
-    return relative if abs(relative) > MIN_RELATIVE_DIFFERENCE else 0.0
-
-
-def _sum_of_squares(values: Sequence[float]) -> float:
-    """Return the sum of the squared deviations from the mean."""
-    mean = fmean(values)
-    return sum((value - mean) ** 2 for value in values)

@@ -1,21 +1,31 @@
-"""Says what a change of settings gained, what it cost, and what may be chance."""
+"""Says what a difference gained, what it cost, and what may be chance.
+
+`judge_difference` gives these labels for two runs, two groups of seeds, two sweeps and the live
+page. They never decide an exit code.
+"""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass
+from statistics import fmean
 from typing import Any, Literal, NamedTuple
 
-from priomon_results.comparison.changes import SettingChange, find_changes
+from priomon_results.comparison.changes import Changes, OtherChange, SettingChange, find_changes
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_factor, format_number
 from priomon_results.measure.catalog import describe_yardstick
+from priomon_results.measure.caveats import OVERLOADED, describe_caveats
+from priomon_results.measure.definitions import explain_redefinition, find_redefining
+from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import (
     ACCURACY,
+    BUDGET,
     CONVERGENCE,
     DELIVERY,
     DETECTION,
     HIGHER_IS_BETTER,
+    QUERIES,
     REACTION,
     SAVING,
     TRAFFIC,
@@ -25,7 +35,13 @@ from priomon_results.measure.headlines import (
 )
 from priomon_results.schema import Run
 from priomon_results.stats.quantiles import finite_or_none, median
-from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, welch_p_value
+from priomon_results.stats.significance import (
+    SIGNIFICANCE_LEVEL,
+    paired_p_value,
+    relative_difference,
+    welch_p_value,
+)
+from priomon_results.sweep.store import Sweep
 from priomon_results.workload_speed import note_different_speeds
 
 Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
@@ -35,10 +51,27 @@ Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
 CHANCE_FACTORS = {CONVERGENCE: 3.0, REACTION: 2.0, TRAFFIC: 1.3, SAVING: 1.3, DETECTION: 1.75}
 # Traffic mostly follows the workload, which runs with the same seed share.
 SAME_SEED_FACTORS = CHANCE_FACTORS | {TRAFFIC: 1.15, SAVING: 1.15}
-CHANCE_POINTS = {DELIVERY: 2.0, ACCURACY: 10.0}
+CHANCE_POINTS = {DELIVERY: 2.0, ACCURACY: 10.0, QUERIES: 5.0, BUDGET: 10.0}
+# Smaller differences count as none.
+SAME_SHARE = 0.001
+SAME_POINTS = 0.01
 # A reaction time leaves out missed changes, so a larger difference in their share outweighs it.
 CHANCE_MISSED_SHARE = 0.4
 SINGLE_RUN_NOTE = "With a single run, only a large change counts; several seeds can tell more."
+
+
+Pairs = Sequence[tuple[float, float]]  # a headline's values in runs with the same seed
+
+
+class Side(NamedTuple):
+    """The complete runs on one side of a comparison, and the run or sweep that describes them.
+
+    Runs of the two sides are paired by their `keys`: the seed, and in a sweep also the point.
+    """
+
+    source: Run | Sweep
+    keys: Sequence[Hashable]
+    summaries: Sequence[Summary]
 
 
 class TradeRow(NamedTuple):
@@ -48,6 +81,7 @@ class TradeRow(NamedTuple):
     before: Figure | None
     after: Figure | None
     effect: Effect
+    pairs: Pairs = ()
 
     def cells(self) -> list[str]:
         """Return the row as table cells."""
@@ -60,27 +94,33 @@ class TradeRow(NamedTuple):
     def _format_change(self) -> str:
         if not self.before or not self.after or self.effect == "same":
             return ""
-        before, after = self.before.median, self.after.median
+        pairs = self.pairs or [(self.before.median, self.after.median)]
         if self.headline.kind in CHANCE_POINTS:
-            return f"{after - before:+z.1f} points"
-        if not before or math.isinf(before + after):
+            return f"{fmean(after - before for before, after in pairs):+z.1f} points"
+        relative = _mean_difference(pairs)
+        if relative == 2 or any(math.inf in pair for pair in pairs):
             return ""
-        ratio = after / before
+        ratio = (2 + relative) / (2 - relative)
         return format_factor(ratio) if ratio >= 2 else f"{ratio - 1:+z.0%}"
 
 
 @dataclass(frozen=True, slots=True)
 class Trade:
-    """The settings that differ between two groups of runs, and the effect on each headline."""
+    """Everything that differs between two sides, and the effect on each headline."""
 
-    changes: Sequence[SettingChange]
+    causes: Changes
     rows: Sequence[TradeRow]
     notes: Sequence[str]
 
+    @property
+    def changes(self) -> list[SettingChange | OtherChange]:
+        """The changed settings, followed by the other differences."""
+        return [*self.causes.settings, *self.causes.others]
+
     def section(self) -> Section:
-        """Return the table of all headlines, with the changed settings as its title."""
-        settings = "; ".join(map(str, self.changes))
-        title = f"Changed {settings}" if settings else "No setting changed"
+        """Return the table of all headlines, with the changes as its title."""
+        changes = "; ".join(map(str, self.changes))
+        title = f"Changed {changes}" if changes else "No setting changed"
         headings = ["measure", "before", "after", "change", "effect"]
         return Section(title, headings, [row.cells() for row in self.rows], " ".join(self.notes))
 
@@ -95,7 +135,9 @@ class Trade:
     def findings(self) -> Findings:
         """Return the trade as sentences, a table and a JSON document."""
         document: dict[str, Any] = {
-            "settings": [change._asdict() for change in self.changes],
+            "settings": [change._asdict() for change in self.causes.settings],
+            "other_changes": [change._asdict() for change in self.causes.others],
+            "unknown": self.causes.unknown,
             "rows": [
                 {
                     "measure": headline.name,
@@ -103,7 +145,7 @@ class Trade:
                     "after": after and finite_or_none(after.median),
                     "effect": effect,
                 }
-                for headline, before, after, effect in self.rows
+                for headline, before, after, effect, _ in self.rows
             ],
             "notes": self.notes,
         }
@@ -112,55 +154,85 @@ class Trade:
 
 def weigh_change(before: Sequence[Run], after: Sequence[Run]) -> Trade:
     """Compare the headlines of two groups of complete runs."""
-    changes = find_changes(before[0], after[0])
-    paths = {change.path for change in changes}
-    has_truth = all(run.summary.get("truth") for run in (*before, *after))
-    old, new = (
-        read_figures([run.summary if has_truth else {**run.summary, "truth": {}} for run in runs])
+    first, second = (
+        Side(runs[0], [run.seed for run in runs], [run.summary for run in runs])
         for runs in (before, after)
     )
-    factors = SAME_SEED_FACTORS if before[0].seed == after[0].seed else CHANCE_FACTORS
-    rows, notes = [], note_different_speeds(before[0].parameters, after[0].parameters)
+    return judge_difference(first, second)
+
+
+def judge_difference(before: Side, after: Side) -> Trade:
+    """Name everything that differs between two sides, and judge its effect on each headline."""
+    changes = find_changes(before.source, after.source)
+    paths = [change.path for change in changes.settings]
+    summaries = [*before.summaries, *after.summaries]
+    has_truth = all(summary.get("truth") for summary in summaries)
+    old, new = (
+        read_figures([each if has_truth else {**each, "truth": {}} for each in side.summaries])
+        for side in (before, after)
+    )
+    factors = SAME_SEED_FACTORS if before.keys[0] == after.keys[0] else CHANCE_FACTORS
+    is_paired = _can_pair(before, after)
+    has_baseline = not any(map(OVERLOADED.applies, before.summaries))
+    rows, notes = [], changes.describe_doubts()
+    notes += note_different_speeds(before.source.parameters, after.source.parameters)
     for headline in max(old, new, key=len) | old | new:
         a, b = old.get(headline), new.get(headline)
-        is_redefined = _is_redefined(headline, paths)
-        effect = _judge(a, b, factors) if a and b and not is_redefined else "not comparable"
-        rows.append(TradeRow(headline, a, b, effect))
-        if a and b and is_redefined and headline.metric and headline.kind == ACCURACY:
-            notes.append(_compare_errors(headline.metric, before, after))
-    uses_samples = describe_yardstick(run.summary for run in (*before, *after))
-    if uses_samples and any(headline.kind == ACCURACY for headline in new):
+        redefining = find_redefining(headline.name, paths)
+        if a and b and has_baseline and not redefining:
+            pairs = _pair_values(a, before, b, after) if is_paired else []
+            rows.append(TradeRow(headline, a, b, _judge(a, b, pairs, factors), pairs))
+        else:
+            rows.append(TradeRow(headline, a, b, "not comparable"))
+        if a and b and redefining:
+            notes += _explain_redefined(headline, redefining[0], before, after)
+    if describe_yardstick(summaries) and any(headline.kind == ACCURACY for headline in new):
         notes.append("Reaction time and accuracy are measured against the samples.")
-    if min(len(before), len(after)) == 1:
-        notes.append(SINGLE_RUN_NOTE)
-    else:
-        notes.append(f"The figures are medians of {len(before)} and {len(after)} seeds.")
+    notes += describe_caveats(before.summaries, "before the change")
+    notes += describe_caveats(after.summaries, "after the change")
+    notes.append(_describe_method(before, after, is_paired))
     return Trade(changes, rows, notes)
 
 
-def _is_redefined(headline: Headline, paths: Collection[str]) -> bool:
-    """Return whether a changed setting is part of a measure's definition.
+def _can_pair(before: Side, after: Side) -> bool:
+    """Return whether there are several runs, and each one of the smaller side has one partner."""
+    fewer, more = sorted((set(before.keys), set(after.keys)), key=len)
+    are_distinct = len(fewer) + len(more) == len(before.keys) + len(after.keys)
+    return are_distinct and len(fewer) > 1 and fewer <= more
 
-    A wider error bound, for example, is easier to meet, although the values are further off.
-    """
-    if headline.kind == DELIVERY:
-        return "measure.deadline" in paths
-    if headline.is_alarm:
-        return headline.kind == ACCURACY and "measure.alarm_within" in paths
-    prefix = f"metrics.{headline.metric}." if headline.metric else "metrics."
-    return headline.kind in (REACTION, ACCURACY) and any(
-        path.startswith(prefix) and path.endswith((".bound", ".scale", ".floor")) for path in paths
+
+def _pair_values(a: Figure, before: Side, b: Figure, after: Side) -> Pairs:
+    """Return the values of the partners that both measured a headline, if there are several."""
+    first, second = (
+        {side.keys[at]: value for at, value in zip(figure.positions, figure.values, strict=True)}
+        for figure, side in ((a, before), (b, after))
     )
+    pairs = [(value, second[key]) for key, value in first.items() if key in second]
+    return pairs if len(pairs) > 1 else []
 
 
-def _compare_errors(metric: str, *groups: Sequence[Run]) -> str:
-    results = [[run.summary["truth"]["metrics"][metric] for run in runs] for runs in groups]
+def _describe_method(before: Side, after: Side, is_paired: bool) -> str:
+    if min(len(before.keys), len(after.keys)) == 1:
+        return SINGLE_RUN_NOTE
+    noun = "runs" if isinstance(before.source, Sweep) else "seeds"
+    text = f"The figures are medians of {len(before.keys):,} and {len(after.keys):,} {noun}"
+    return f"{text}; the change is the mean over equal seeds." if is_paired else f"{text}."
+
+
+def _explain_redefined(headline: Headline, path: str, *sides: Side) -> list[str]:
+    if not headline.metric:
+        reason = explain_redefinition(headline.name, path)
+        return [f"The {headline.label} is not comparable: {reason}."]
+    if headline.kind != ACCURACY:
+        return []  # the note on the metric's accuracy covers its reaction time
+    metric = headline.metric
+    results = [[each["truth"]["metrics"][metric] for each in side.summaries] for side in sides]
     old, new = (format_number(median([each["error"]["mean"] for each in side])) for side in results)
     unit = results[0][0]["unit"].replace("%", "points")
-    return (
+    return [
         f"Reaction time and accuracy refer to the bound of {metric}, which changed. "
         f"Its mean error went from {old} to {f'{new} {unit}'.strip()}."
-    )
+    ]
 
 
 def _format_side(figure: Figure | None) -> str:
@@ -169,23 +241,37 @@ def _format_side(figure: Figure | None) -> str:
     return f"{figure}, {figure.missed:.0%} missed" if figure.missed >= 0.01 else str(figure)
 
 
-def _judge(before: Figure, after: Figure, factors: Mapping[str, float]) -> Effect:
+def _judge(before: Figure, after: Figure, pairs: Pairs, factors: Mapping[str, float]) -> Effect:
     more_missed = after.missed - before.missed
     if abs(more_missed) > CHANCE_MISSED_SHARE and not (before.is_scarce and after.is_scarce):
         return "worse" if more_missed > 0 else "better"
-    if str(before) == str(after):
+    kind, compared = before.headline.kind, pairs or [(before.median, after.median)]
+    if all(_are_same(kind, *pair) for pair in compared):
         return "same"
-    if _may_be_chance(before, after, factors):
+    if _may_be_chance(before, after, pairs, factors):
         return "may be chance"
-    has_risen = after.median > before.median
-    return "better" if has_risen == (before.headline.kind in HIGHER_IS_BETTER) else "worse"
+    has_risen = _mean_difference(compared) > 0
+    return "better" if has_risen == (kind in HIGHER_IS_BETTER) else "worse"
 
 
-def _may_be_chance(before: Figure, after: Figure, factors: Mapping[str, float]) -> bool:
-    if math.inf not in (*before.values, *after.values):
+def _are_same(kind: str, a: float, b: float) -> bool:
+    if kind in CHANCE_POINTS:
+        return abs(a - b) <= SAME_POINTS
+    return math.isclose(a, b, rel_tol=SAME_SHARE)
+
+
+def _mean_difference(pairs: Pairs) -> float:
+    return fmean(relative_difference(*pair) for pair in pairs)
+
+
+def _may_be_chance(
+    before: Figure, after: Figure, pairs: Pairs, factors: Mapping[str, float]
+) -> bool:
+    p_value = paired_p_value([relative_difference(*pair) for pair in pairs])
+    if p_value is None and math.inf not in (*before.values, *after.values):
         p_value = welch_p_value(before.values, after.values)
-        if p_value is not None:
-            return p_value > SIGNIFICANCE_LEVEL
+    if p_value is not None:
+        return p_value > SIGNIFICANCE_LEVEL
     kind = before.headline.kind
     low, high = sorted((before.median, after.median))
     margins = 3 if before.is_scarce or after.is_scarce else 1

@@ -57,12 +57,12 @@ SATURATED = Caveat(
 )
 TOO_SHORT = Caveat(
     "too short",
-    "the run was too short to reach a steady state, so the warm-up may distort its figures",
+    "the duration was too short to reach a steady state, so the warm-up may distort the figures",
     lambda summary: summary.get("settled") is False,
 )
 OVERLOADED = Caveat(
     "inconclusive",
-    "the host was overloaded, so the live run is inconclusive",
+    "the host was overloaded, so the result is inconclusive",
     lambda summary: is_overloaded(summary.get("timers")),
 )
 CAVEATS = (NOT_CONVERGED, UNDELIVERED, FALSE_DEATHS, SATURATED, TOO_SHORT, OVERLOADED)
@@ -79,11 +79,14 @@ def allows_saving(summary: Summary) -> bool:
     return not any(caveat.applies(summary) for caveat in WITHOUT_SAVING)
 
 
-def describe_caveats(summaries: Sequence[Summary], which: str = "runs") -> list[str]:
-    """Return a sentence for each caveat of several runs, such as "In 2 of 6 runs, ..."."""
-    counts = {caveat: sum(map(caveat.applies, summaries)) for caveat in CAVEATS}
-    return [
-        f"In {count:,} of {len(summaries):,} {which}, {caveat.text}."
-        for caveat, count in counts.items()
-        if count
-    ]
+def describe_caveats(summaries: Sequence[Summary], when: str = "") -> list[str]:
+    """Return a sentence for each caveat of some runs, such as "In 2 of 6 runs, ...".
+
+    `when` tells these runs from others, such as "before the change".
+    """
+    sentences = []
+    for caveat in CAVEATS:
+        if count := sum(map(caveat.applies, summaries)):
+            runs = f"{count:,} of {len(summaries):,} runs" if len(summaries) > 1 else "the run"
+            sentences.append(f"In {runs} {when}".rstrip() + f", {caveat.text}.")
+    return sentences

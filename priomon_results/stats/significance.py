@@ -8,6 +8,7 @@ from statistics import fmean, variance
 
 SIGNIFICANCE_LEVEL = 0.05
 POWER_Z_SCORE = 0.84  # the z-score for a statistical power of 80%
+MIN_RELATIVE_DIFFERENCE = 1e-9  # smaller differences are rounding errors
 
 
 def t_test_p_value(t: float, freedom: int) -> float:
@@ -46,6 +47,41 @@ def welch_p_value(a: Sequence[float], b: Sequence[float]) -> float | None:
         return float(a[0] == b[0])
     freedom = error**2 / (error_a**2 / (len(a) - 1) + error_b**2 / (len(b) - 1))
     return t_test_p_value((fmean(a) - fmean(b)) / math.sqrt(error), max(int(freedom), 1))
+
+
+def relative_difference(a: float | None, b: float | None) -> float:
+    """Return `b - a` over their mean magnitude, from -2 to 2. None counts as infinite."""
+    a, b = (math.inf if value is None else value for value in (a, b))
+    if a == b:
+        return 0.0
+    if math.inf in (a, b):
+        return 2.0 if b > a else -2.0
+    relative = (b - a) / ((abs(a) + abs(b)) / 2)
+    return relative if abs(relative) > MIN_RELATIVE_DIFFERENCE else 0.0
+
+
+def paired_p_value(
+    differences: Sequence[float], pooled_variance: float = 0.0, pooled_weight: int = 0
+) -> float | None:
+    """Return the p-value of a t test on the differences of pairs, or None if there are too few.
+
+    Their variance is blended with `pooled_variance`, which counts for `pooled_weight` degrees of
+    freedom.
+    """
+    freedom = len(differences) - 1 + pooled_weight
+    if freedom < 1:
+        return None
+    mean = fmean(differences)
+    blended = (sum_of_squares(differences) + pooled_weight * pooled_variance) / freedom
+    if blended <= 0:  # all pairs differ by the same amount, so any difference is certain
+        return float(mean == 0)
+    return t_test_p_value(mean / math.sqrt(blended / len(differences)), freedom)
+
+
+def sum_of_squares(values: Sequence[float]) -> float:
+    """Return the sum of the squared deviations from the mean."""
+    mean = fmean(values)
+    return sum((value - mean) ** 2 for value in values)
 
 
 def required_sample_size(a: Sequence[float], b: Sequence[float], limit: int) -> int:

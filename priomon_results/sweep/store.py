@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from datetime import UTC, datetime
 from itertools import chain
 from typing import Any, Literal, NamedTuple
@@ -38,6 +38,8 @@ from priomon_results.measure.curves import MeasureCurve
 from priomon_results.store import Store
 
 PointStatus = Literal["pending", "complete", "failed"]
+# The key in a stored point's parameters that holds the hashes of the files that it uses.
+FILE_HASHES_KEY = "files"
 
 
 class SweepError(PriomonError):
@@ -49,7 +51,8 @@ class Sweep:
     """A parameter sweep as stored in the results database.
 
     The field `units` maps each varying setting, in order, to the unit of its values. The field
-    `started` is when the sweep was last started or resumed, as an ISO 8601 time in UTC.
+    `started` is when the sweep was last started or resumed, as an ISO 8601 time in UTC. `inputs`
+    is as in `RunHeader`.
     """
 
     scenario: str
@@ -60,6 +63,7 @@ class Sweep:
     machine: Mapping[str, Any]
     started: str = ""
     id: int = 0
+    inputs: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,6 +132,7 @@ def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
         "units": json.dumps(dict(sweep.units)),
         "parameters": json.dumps(sweep.parameters),
         "machine": json.dumps(sweep.machine),
+        "inputs": json.dumps(sweep.inputs),
         "started": datetime.now(UTC).isoformat(timespec="microseconds"),
     }
     with store.transaction() as connection:
@@ -288,8 +293,8 @@ def find_sweep(store: Store, number: int | None = None) -> Sweep:
             f"{store.path}: the store has no {wanted} (its sweeps are: {available}); "
             "run one with: python -m priomon_sim sweep SCENARIO"
         )
-    values = {field.name: matches[-1][field.name] for field in fields(Sweep)}
-    for name in ("units", "parameters", "machine"):
+    values = {each.name: matches[-1][each.name] for each in fields(Sweep)}
+    for name in ("units", "parameters", "machine", "inputs"):
         values[name] = json.loads(values[name])
     return Sweep(**values)
 

@@ -45,14 +45,15 @@ def compare(
 ) -> None:
     """Compare two groups of runs, or two sweeps.
 
-    A group consists of all complete runs that differ only in their seed. If the groups have
-    different settings, the output names them, and says what got better and what got worse.
+    A group consists of all complete runs that differ only in their seed. The output names
+    everything that differs between the groups: settings, release, input files and your own code.
+    It then says what got better and what got worse.
 
     With one database, live runs are compared with simulated runs of the same scenario, if it has
     both. Otherwise, the two latest scenarios or code versions are compared.
 
     With two databases, the latest scenario of each is compared. If both contain sweeps, their
-    latest sweeps are compared run by run, and the significant differences are listed.
+    latest sweeps are compared in the same way, and other significant differences are listed.
 
     \b
     python -m priomon_sim compare results/loss20/loss20.db

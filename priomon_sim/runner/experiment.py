@@ -298,6 +298,7 @@ def run_header(scenario: Scenario, mode: Literal["sim", "live"], notes: Sequence
         nodes=scenario.nodes,
         parameters=scenario.dump(),
         machine=machine_info(),
+        inputs=scenario.hash_inputs(),
         notes=notes,
     )
 

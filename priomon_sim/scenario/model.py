@@ -313,6 +313,18 @@ class Scenario(Settings):
             content["classes"] = classes
         return blake2b(dumps(content).encode(), digest_size=6).hexdigest()
 
+    def hash_inputs(self) -> dict[str, str]:
+        """Return a hash of each input file and custom class, by its name in the scenario."""
+        paths: list[str] = []
+
+        def collect(path: str) -> str:
+            paths.append(path)
+            return path
+
+        self.model_dump(mode="json", context=collect)
+        files = {path: hash_file(self.locate(path)) for path in paths}
+        return files | {name: hash_class(cls) for name, cls in self.classes.items()}
+
 
 def find_source_file(cls: type) -> Path | None:
     """Return the file that defines a class, or None if there is none, as in a notebook."""

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
+from priomon_core.formatting import format_names
+from priomon_results.comparison.changes import find_changes
 from priomon_results.store import Store
-from priomon_results.sweep.store import planned_points
-from priomon_sim.scenario.model import UNHASHED_KEYS
+from priomon_results.sweep.store import FILE_HASHES_KEY, Sweep, find_sweep, planned_points
+from priomon_sim.runner.experiment import machine_info
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.plan import Plan
-from priomon_sim.sweeps.worker import FILE_HASHES_KEY
 
 MAX_LISTED_SETTINGS = 5
 HAS_RESULTS = "id IN (SELECT sweep FROM point WHERE status = 'complete')"
@@ -37,8 +37,21 @@ def explain_restart(plan: Plan, store: Store) -> str | None:
     same_name = [sweep for sweep in sweeps if sweep["scenario"] == plan.scenario.name]
     if not same_name:
         return None
-    latest = same_name[-1]
-    return describe_restart("; ".join(_differences(plan, latest)), store, latest["id"])
+    latest = find_sweep(store, same_name[-1]["id"])
+    return describe_restart("; ".join(_differences(latest, describe_plan(plan))), store, latest.id)
+
+
+def describe_plan(plan: Plan) -> Sweep:
+    """Return the row under which a plan's sweep is stored."""
+    return Sweep(
+        scenario=plan.scenario.name,
+        scenario_hash=plan.hash,
+        code_version=plan.base.code_version,
+        units=plan.units(),
+        parameters=plan.scenario.dump(),
+        machine=machine_info(),
+        inputs=plan.scenario.hash_inputs(),
+    )
 
 
 def describe_restart(reason: str, store: Store, sweep: int) -> str:
@@ -56,42 +69,19 @@ def find_resumable(plan: Plan, store: Store) -> int | None:
     return next((sweep["id"] for sweep in store.select("sweep", condition, *key)), None)
 
 
-def _differences(plan: Plan, sweep: Mapping[str, Any]) -> Iterator[str]:
-    """Yield each difference between `plan` and a stored sweep, given as its database row."""
-    if is_upgrade := sweep["code_version"] != plan.base.code_version:
-        yield f"PrioMon has changed from {sweep['code_version']} to {plan.base.code_version}"
-    paths = json.loads(sweep["paths"])
-    if paths != list(plan.paths):
-        yield f"the sweep now varies {', '.join(plan.paths)} instead of {', '.join(paths)}"
-    if sweep["scenario_hash"] != plan.hash:
-        changed = _changed_settings(
-            json.loads(sweep["parameters"]), plan.scenario.dump(), is_upgrade
-        )
-        changed = [path for path in changed if path.partition(".")[0] not in UNHASHED_KEYS]
-        if len(changed) > MAX_LISTED_SETTINGS:
-            changed[MAX_LISTED_SETTINGS:] = [f"and {len(changed) - MAX_LISTED_SETTINGS} more"]
-        if changed:
-            yield f"the scenario has changed ({', '.join(changed)})"
-        elif not is_upgrade:  # hashes differ between releases
-            yield "a file or a custom class that the scenario uses has changed"
-
-
-def _changed_settings(old: Any, new: Any, is_upgrade: bool, path: str = "") -> list[str]:
-    """Return the dotted paths at which two dumps of a scenario differ.
-
-    After an upgrade, a key that only one dump has does not count, because releases add settings.
-    """
-    if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
-        pairs = zip(old, new, strict=True)
-        return [path] if any(_changed_settings(a, b, is_upgrade) for a, b in pairs) else []
-    if not (isinstance(old, dict) and isinstance(new, dict)):
-        return [] if old == new else [path]
-    changed = []
-    for key in old | new:
-        if not is_upgrade or (key in old and key in new):
-            inner = f"{path}.{key}" if path else key
-            changed += _changed_settings(old.get(key), new.get(key), is_upgrade, inner)
-    return changed
+def _differences(stored: Sweep, planned: Sweep) -> Iterator[str]:
+    """Yield each difference between a stored sweep and a planned one."""
+    changes = find_changes(stored, planned)
+    for other in changes.others:
+        if other.kind == "release":
+            yield f"PrioMon has changed from {other.before} to {other.after}"
+        else:
+            yield f"{other} has changed"
+    if [*stored.units] != [*planned.units]:
+        old, new = (", ".join(sweep.units) for sweep in (stored, planned))
+        yield f"the sweep now varies {new} instead of {old}"
+    if paths := [change.path for change in changes.settings]:
+        yield f"the scenario has changed ({format_names(paths, MAX_LISTED_SETTINGS)})"
 
 
 def _changed_files(plan: Plan, store: Store, sweep: int) -> list[str]:

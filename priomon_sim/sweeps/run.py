@@ -28,7 +28,7 @@ from priomon_results.sweep.store import (
     retire_sweep,
 )
 from priomon_sim.runner.dask_pool import DaskPool
-from priomon_sim.runner.experiment import InterruptedRunError, machine_info
+from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.runner.pools import (
     GRACE_SECONDS,
     Pool,
@@ -43,7 +43,12 @@ from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.isolation import IsolatedRunner
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point
 from priomon_sim.sweeps.recheck import find_change
-from priomon_sim.sweeps.resume import describe_restart, find_resumable, print_restart_note
+from priomon_sim.sweeps.resume import (
+    describe_plan,
+    describe_restart,
+    find_resumable,
+    print_restart_note,
+)
 from priomon_sim.sweeps.worker import FILE_HASHES_KEY
 
 MAX_WORKER_DEATHS = 3  # per run; after that, the run itself is assumed to be the cause
@@ -122,15 +127,6 @@ def store_plan(plan: Plan, store: Store) -> int:
 
 
 def _describe_plan(plan: Plan) -> tuple[Sweep, Iterator[stored.Point]]:
-    sweep = Sweep(
-        scenario=plan.scenario.name,
-        scenario_hash=plan.hash,
-        code_version=plan.base.code_version,
-        units=plan.units(),
-        parameters=plan.scenario.dump(),
-        machine=machine_info(),
-    )
-
     inputs = InputHashes(plan.base)
 
     def to_stored(point: Point, seed: int) -> stored.Point:
@@ -141,7 +137,7 @@ def _describe_plan(plan: Plan) -> tuple[Sweep, Iterator[stored.Point]]:
         axes = {path: to_plain_value(value)[0] for path, value in point.values.items()}
         return stored.Point(point.number, seed, parameters, axes, point.is_baseline, point.baseline)
 
-    return sweep, (to_stored(point, seed) for point, seed in plan.runs())
+    return describe_plan(plan), (to_stored(point, seed) for point, seed in plan.runs())
 
 
 def run_sweep(

@@ -17,15 +17,12 @@ from priomon_core.errors import PriomonError
 from priomon_results.measure.curves import CURVE_TABLES, all_curves
 from priomon_results.schema import Rows, RunHeader
 from priomon_results.store import Store, column_types, to_arrays
-from priomon_results.sweep.store import Outcome, Point
+from priomon_results.sweep.store import FILE_HASHES_KEY, Outcome, Point
 from priomon_sim.engine.workload import load_trace
 from priomon_sim.runner.experiment import InterruptedRunError, execute
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.workload import Trace
 from priomon_sim.sweeps.plan import BaseScenario
-
-# The key in a stored point's parameters that holds the hashes of the files that it uses.
-FILE_HASHES_KEY = "files"
 
 
 class TimeLimitError(PriomonError):

@@ -1,11 +1,14 @@
 """Tests what a comparison calls better, worse or chance."""
 
+import json
 from copy import deepcopy
-from dataclasses import replace
+from dataclasses import asdict, replace
 
 import pytest
 
 import priomon_sim as sim
+from priomon_lab.orchestrator.archive import Results
+from priomon_lab.orchestrator.records import Record, describe_latest
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.runs import Comparison
 from priomon_results.comparison.trade import weigh_change
@@ -91,6 +94,84 @@ def test_wider_bound_is_not_called_more_accurate(vary):
     assert effects(trade)["cpu: accuracy"] == "not comparable"
     assert effects(trade)["memory: accuracy"] == "same"
     assert "mean error went from 2 to 7 points" in trade.notes[0]
+
+
+def set_setting(run, path, value):
+    *parents, key = path.split(".")
+    place = run.parameters
+    for parent in parents:
+        place = place[parent]
+    place[key] = value
+    return run
+
+
+@pytest.mark.parametrize(
+    ("setting", "labels"),
+    [
+        ("measure.deadline", {"delivery rate"}),
+        ("measure.alarm_within", {"alarm accuracy"}),
+        ("gossip.period", {"bandwidth saving"}),
+        ("metrics.cpu.floor", {"cpu: accuracy", "cpu: reaction time"}),
+        ("gossip.fanout", set()),
+    ],
+)
+def test_setting_that_defines_a_measure_makes_it_not_comparable(vary, setting, labels):
+    after = set_setting(vary({"delivery.rate": 1.0}), setting, "30 s")
+    found = effects(weigh_change([vary({"delivery.rate": 0.5})], [after]))
+    assert {label for label, effect in found.items() if effect == "not comparable"} == labels
+
+
+@pytest.mark.parametrize(("first_seed", "effect"), [(1, "better"), (11, "may be chance")])
+def test_equal_seeds_are_paired(vary, first_seed, effect):
+    traffic = [100, 300, 200, 500]
+    before = [vary({TRAFFIC: value}, seed=seed) for seed, value in enumerate(traffic, 1)]
+    after = [vary({TRAFFIC: 0.9 * v + 1}, seed=seed) for seed, v in enumerate(traffic, first_seed)]
+    assert effects(weigh_change(before, after[::-1]))["traffic"] == effect
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "title"),
+    [
+        ({"code_version": "0.6.0"}, {"code_version": "0.7.0"}, "PrioMon from 0.6.0 to 0.7.0"),
+        ({"inputs": {"a.csv": "1"}}, {"inputs": {"a.csv": "2"}}, "the content of a.csv"),
+        ({"inputs": {"my:Filter": "1"}}, {"inputs": {"my:Filter": "2"}}, "the code of my:Filter"),
+        ({}, {"mode": "live"}, "the mode from sim to live"),
+    ],
+)
+def test_everything_that_differs_is_named_beside_a_setting(vary, before, after, title):
+    trade = weigh_change([vary({}, **before)], [set_setting(vary({}, **after), "gossip.fanout", 9)])
+    assert trade.section().title.endswith(f"to 9; {title}")
+    assert "may be due to any of these" in trade.notes[0]
+
+
+def test_what_an_older_run_lacks_is_unknown_and_not_changed(vary):
+    old = set_setting(vary({}, code_version="0.6.0", inputs={}), "measured", "a.json")
+    new = set_setting(vary({}, inputs={"a.json": "2"}), "measured", "a.json")
+    del old.parameters["measure"]["custom_after"]
+    new.parameters["metrics"]["gpu"] = {"unit": "%"}
+    trade = weigh_change([old], [new])
+    assert [change[0] for change in trade.changes] == ["metrics.gpu.unit", "release"]
+    assert trade.causes.unknown == ["measure.custom_after", "a.json"]
+
+
+def test_warnings_of_the_runs_reach_their_comparison(vary):
+    trade = weigh_change([vary({"settled": None})], [vary({"settled": False})])
+    assert "In the run after the change, the duration was too short" in " ".join(trade.notes)
+
+
+def test_inconclusive_live_run_is_no_baseline(vary, tmp_path):
+    late = {"late_share": 0.5, "longest_delay_seconds": 1, "late_after_seconds": 0.02}
+    summaries = [{TRAFFIC: 100}, {TRAFFIC: 900, "timers": late}, {TRAFFIC: 200}]
+    runs = [vary(each, mode="live", id=n, started=str(n)) for n, each in enumerate(summaries, 1)]
+    assert set(effects(weigh_change(runs[1:2], runs[2:])).values()) == {"not comparable"}
+    latest = Results("site", runs[::-1], frozenset()).live_runs()[0]
+    assert effects(latest.trade)["traffic"] == "worse"
+    for run in runs:
+        path = tmp_path / f"runs/{run.id}/run.json"
+        path.parent.mkdir(parents=True)
+        path.write_text(json.dumps(asdict(Record(run.id, [run], "agrees", ""))))
+    skipped, _, worse = describe_latest(tmp_path)["effects"]
+    assert "Run 2 was inconclusive" in skipped and "traffic" in worse
 
 
 def test_run_of_an_earlier_release_is_compared_against_the_samples(vary):

@@ -8,8 +8,12 @@ from pathlib import Path
 from shutil import copy
 
 import pytest
+from click.testing import CliRunner
 
+import priomon_sim as sim
+from priomon_results.comparison.trade import weigh_change
 from priomon_results.plots.run import OVERLAYS
+from priomon_sim.cli.main import main
 from priomon_sim.runner import experiment
 from tests.support.sim_cli import invoke
 
@@ -219,3 +223,40 @@ def test_missing_database_is_reported_and_not_created(
     paths.insert(position, tmp_path / "typo.db")
     assert "typo.db: there is no such file" in invoke("compare", *paths).output
     assert not list(tmp_path.iterdir())
+
+
+def test_run_stores_the_hash_of_its_trace(tmp_path):
+    runs = []
+    for cpu in (90, 1):
+        rows = "".join(f"{second},{cpu},40,1000,50\n" for second in range(9))
+        (tmp_path / "week.csv").write_text("time,cpu,memory,network,storage\n" + rows)
+        workload = {"kind": "trace", "path": str(tmp_path / "week.csv")}
+        runs.append([sim.run(nodes=3, duration=2, workload=workload, quiet=True)._rows.run])
+    assert [*map(str, weigh_change(*runs).changes)] == [f"the content of {workload['path']}"]
+
+
+@pytest.mark.verify
+def test_seeds_and_sweeps_of_the_same_runs_get_the_same_verdict(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("priomon_results.plots.render._save_with_matplotlib", lambda *_, **__: None)
+    Path("site.yaml").write_text(
+        "nodes: 5\nduration: 12 s\nstart: known\nmeasure: {after: 0 s}\n"
+        "sweep: {grid: {gossip.fanout: [1]}, seeds: 4}"
+    )
+
+    def call(words):
+        return CliRunner().invoke(main, words, catch_exceptions=False).stdout
+
+    for bound in (5, 20):
+        options = f"site.yaml --set metrics.cpu.bound={bound} --set gossip.fanout=1"
+        call(f"run {options} --seeds 1..4 --jobs 1 -o runs")
+        call(f"sweep {options} --on serial -o {bound}")
+    sweeps = "compare 5/site-sweep.db 20/site-sweep.db"
+    as_runs = json.loads(call("compare runs/site.db --json"))["trade"]
+    as_sweeps = json.loads(call(f"{sweeps} --json"))
+    for key in ("rows", "settings"):
+        assert as_sweeps["trade"][key] == as_runs[key]
+    effects = {row["measure"]: row["effect"] for row in as_runs["rows"]}
+    assert (effects["bytes per node"], effects["cpu: accuracy"]) == ("better", "not comparable")
+    assert "bytes per node" in {row["measure"] for row in as_sweeps["differences"]}
+    assert "share 1 point and 4 runs" in call(sweeps)

@@ -54,7 +54,10 @@ def test_older_sweep_in_the_store_can_be_resumed(small, store):
     [
         ([("gossip.period", "2 s"), ("seed", "5")], "the scenario has changed (gossip.period)"),
         ([("sweep.grid", "{nodes: [4]}")], "the sweep now varies nodes instead of gossip.fanout"),
-        ([("filter", "none"), ("nodes", "9")], "metrics.network.filter, and 1 more)"),
+        (
+            [("filter", "none"), ("nodes", "9")],
+            "metrics.network.filter and metrics.storage.filter)",
+        ),
     ],
 )
 def test_restart_notice_names_the_changed_settings(small, store, changes, reason):
@@ -77,7 +80,7 @@ def test_restart_notice_names_the_old_and_the_new_code_version(small, store):
     [
         (
             ("workload", "{kind: trace, path: a.csv}"),
-            "a file or a custom class that the scenario uses has changed",
+            "the content of a.csv has changed",
         ),
         (
             ("sweep.grid", "{workload: [{kind: trace, path: a.csv}]}"),
