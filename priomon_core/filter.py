@@ -278,6 +278,12 @@ class MetricGate:
             return True
         if self.rule.lasting_error < inf and self._has_error_lasted(now):
             return True
+        return self.crosses(value)
+
+    def crosses(self, value: float) -> bool:
+        """Return whether a value and the published one are on different sides of the threshold."""
+        if self.held >= ABSENT or not -inf < value < inf:
+            return False
         return (value >= self.rule.alarm) != (self.held >= self.rule.alarm_level)
 
     def _has_error_lasted(self, now: int) -> bool:

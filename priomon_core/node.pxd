@@ -3,6 +3,7 @@
 cimport cython
 
 from priomon_core.activity cimport Activity
+from priomon_core.alarm_checks cimport AlarmChecks
 from priomon_core.failure.detection cimport FailureDetection
 from priomon_core.filter cimport Publisher
 from priomon_core.state.messages cimport Message
@@ -14,21 +15,28 @@ cdef dict HANDLERS
 cdef class GossipNode(Receiver):
     cdef public Replica replica
     cdef public Publisher publisher
+    cdef readonly AlarmChecks checks
     cdef public object peers, reads
     cdef public Activity congestion
     cdef public object monitor
     cdef bint _is_counting
     cdef public int fanout
-    cdef public long long deadline, round_due, sample_due
+    cdef public long long deadline, round_due, sample_due, check_due
     cdef long long _period, _round_interval, _sample_every, _sample_interval, _nominal_sample_at
+    cdef long long _alarm_every
     cdef double _silence_phase
     cdef object _random, _directory, _settings, _stores, _notes
     cdef public Strategy strategy, hooks
     cdef public list outbox
     cdef public FailureDetection detection
 
-    @cython.locals(drift=cython.longlong, start=cython.Py_ssize_t)
+    @cython.locals(drift=cython.longlong)
     cpdef sample(self, object values, long long now)
+    @cython.locals(changes=list)
+    cpdef dict check(self, object readings, long long now)
+    cdef _schedule_check(self, long long now)
+    @cython.locals(start=cython.Py_ssize_t)
+    cdef _publish(self, list changes, long long now)
     @cython.locals(
         detection=FailureDetection, strategy=Strategy, start=cython.Py_ssize_t,
         late=cython.longlong,

@@ -1,9 +1,10 @@
 """One node of the protocol: a state machine without a clock, socket or random source of its own.
 
-A *driver*, such as the agent or the simulator, feeds the node three kinds of input, each with the
+A *driver*, such as the agent or the simulator, feeds the node four kinds of input, each with the
 current time:
 
     node.sample(values, now)              when `sample_due` is reached
+    node.check(readings, now)             when `check_due` is reached; see alarm_checks.py
     node.wake(now)                        when `deadline` is reached
     node.receive(message, source, now)    when a datagram arrives; wire/ decodes it
 
@@ -13,15 +14,16 @@ refer to slots of the replica, which the next input may move.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from random import Random
 
+from priomon_core.alarm_checks import AlarmChecks, select_checked
 from priomon_core.config import NEVER, DetectionSettings, GossipSettings
 from priomon_core.congestion.echoes import Echo, LineMonitor
 from priomon_core.dispatch import HANDLERS, NotesHandler, create_notes_handler
 from priomon_core.failure.detection import FailureDetection
 from priomon_core.failure.unreachable import Unreachable
-from priomon_core.filter import Publisher
+from priomon_core.filter import Change, Publisher
 from priomon_core.metrics import Metric
 from priomon_core.reads import Level, Outcome, Reads
 from priomon_core.relays import Directory
@@ -50,10 +52,13 @@ class GossipNode(Receiver):
         reads: Whether the node takes part in quorum reads.
         sample_every: The sampling interval, by default one period. A sample is moved to a nearby
             round, so that its changes are sent at once.
+        alarm_every: The interval at which alarm thresholds are checked between samples, or 0.
 
     Attributes:
         deadline: When to call `wake`.
         sample_due: When to call `sample`. If both are due, `sample` comes first.
+        check_due: When to call `check`, with readings of the metrics in `checks.indexes`. A sample
+            takes the place of a check.
         round_due: When the next round starts.
         strategy: Spreads updates.
         detection: Tracks which nodes are alive, or is None for the detector `none`. A cluster needs
@@ -76,6 +81,7 @@ class GossipNode(Receiver):
         phase: int | None = None,
         reads: bool = True,
         sample_every: int | None = None,
+        alarm_every: int = 0,
     ) -> None:
         self.replica = replica
         self.peers = peers
@@ -85,7 +91,9 @@ class GossipNode(Receiver):
         self._sample_every = gossip.period if sample_every is None else sample_every
         self._init_timers(now, phase)
         self._silence_phase = self._random.random()
+        self._alarm_every = alarm_every
         self.set_metrics(metrics)
+        self._schedule_check(now)
 
         self.strategy = strategy(replica, gossip)._core_adapt()
         self.hooks = guard_hooks(self.strategy)
@@ -154,6 +162,8 @@ class GossipNode(Receiver):
     def set_metrics(self, metrics: Sequence[Metric]) -> None:
         """Expect samples of these metrics from now on. The first value of each is published."""
         self.publisher = Publisher(metrics, self._silence_phase)
+        checked = select_checked(metrics, self._sample_every, self._alarm_every)
+        self.checks = AlarmChecks(self.publisher.gates, checked)
 
     # Inputs
 
@@ -172,7 +182,24 @@ class GossipNode(Receiver):
             if self._nominal_sample_at <= now:  # the machine was suspended; do not catch up
                 self._nominal_sample_at = now + self._sample_every
             self.sample_due = self._next_sample_time()
-        changes = self.publisher.select(values, now, self.hooks.batches_updates())
+        self._schedule_check(now)
+        self.checks.has_published = False
+        self._publish(self.publisher.select(values, now, self.hooks.batches_updates()), now)
+
+    def check(self, readings: Mapping[int, float], now: int) -> dict[int, float]:
+        """Publish the readings that have crossed an alarm threshold, and return them.
+
+        Readings are keyed by the index of their metric. Raises `VersionOverflowError`.
+        """
+        self._schedule_check(now)
+        changes = self.checks.select(readings, now)
+        self._publish(changes, now)
+        return {index: readings[index] for index, _ in changes}
+
+    def _schedule_check(self, now: int) -> None:
+        self.check_due = now + self._alarm_every if self.checks.indexes else NEVER
+
+    def _publish(self, changes: list[Change], now: int) -> None:
         if changes:
             self.replica.publish(changes, now)
             start = len(self.outbox)

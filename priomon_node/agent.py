@@ -14,7 +14,7 @@ import asyncio
 import math
 import time
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from errno import ECONNREFUSED
 from ipaddress import ip_address
@@ -68,6 +68,8 @@ STALL_THRESHOLD_NS = 2 * SECOND
 MAX_FORMER_NAMES = 2048
 
 Report = Callable[..., None]  # called as report(event_name, **fields); see `Log.report`
+# Called with the indexes of some metrics and the time. Returns their readings by index.
+QuickReader = Callable[[Sequence[int], int], Mapping[int, float]]
 
 
 def _is_ping(message: Message) -> bool:
@@ -96,6 +98,9 @@ class Tracer:
     def on_sample(self, values: Sequence[float], now: int) -> None:
         """Run after the node was given a sample, whether or not it published the values."""
 
+    def on_offer(self, values: Mapping[int, float], is_sample: bool) -> None:
+        """Run with the values that the filter gets, by index: a sample, or a published check."""
+
     def on_path_response(self, response: bytes) -> None:
         """Run when a peer has answered a challenge; see network/paths.py."""
 
@@ -106,7 +111,8 @@ class Agent(asyncio.DatagramProtocol):
     `sample` returns the values of `metrics` in their declared order. All times are in nanoseconds,
     as measured by `clock`, which must never run backwards. `started` is the node's start time and
     defaults to now. `random` is the random number generator for gossip, and `watching` is
-    the generator for failure detection.
+    the generator for failure detection. Every `alarm_every`, `check` reads the metrics whose alarm
+    thresholds are checked between samples.
     """
 
     def __init__(
@@ -126,6 +132,8 @@ class Agent(asyncio.DatagramProtocol):
         clock: Callable[[], int] = now_ns,
         started: int | None = None,
         tracer: Tracer | None = None,
+        check: QuickReader = lambda indexes, now: {},
+        alarm_every: int = 0,
     ) -> None:
         self.metrics = tuple(metrics)
         self.peers = peers
@@ -138,6 +146,7 @@ class Agent(asyncio.DatagramProtocol):
         self.started_ns = clock() if started is None else started
         self.period = settings.period
         self.sample_every = sample_every
+        self.alarm_every = alarm_every
         self.last_round: int | None = None
         """The time of the last gossip round, or None while the agent is stopped."""
         self.last_heard = self.started_ns
@@ -187,6 +196,7 @@ class Agent(asyncio.DatagramProtocol):
         self._received_interface_bytes = 0
         self._seal = seal
         self._sample = sample
+        self._check = check
         self._due = self.started_ns
         self._running_since = self.started_ns
         self._report = report
@@ -205,6 +215,7 @@ class Agent(asyncio.DatagramProtocol):
             self.started_ns,
             streams.__getitem__,
             sample_every=sample_every,
+            alarm_every=alarm_every,
         )
         self.node.stores.start(STARTUP_COMPARISONS)
         self.detection = self.node.detection
@@ -566,7 +577,7 @@ class Agent(asyncio.DatagramProtocol):
         if self._timer is not None:
             self._timer.cancel()
         node = self.node
-        due = min(node.deadline, node.forward_due, node.read_due, node.sample_due)
+        due = min(node.deadline, node.forward_due, node.read_due, node.sample_due, node.check_due)
         self._due = max(earliest, due)
         delay = max(0, self._due - self.now_ns()) / SECOND / self.clock_rate
         self._timer = asyncio.get_running_loop().call_later(delay, self._wake)
@@ -602,10 +613,12 @@ class Agent(asyncio.DatagramProtocol):
         if now >= self.node.sample_due or self.replica.key != own_key:
             self.before_sampling()
             self._take_sample(now)
-            # Flush urgent updates first: they refer to nodes by replica slot, and the gossip round
-            # may reassign slots.
-            if self.node.outbox:
-                self.flush()
+        elif now >= self.node.check_due:
+            self._check_alarms(now)
+        # Flush urgent updates first: they refer to nodes by replica slot, and the gossip round may
+        # reassign slots.
+        if self.node.outbox:
+            self.flush()
         self.node.wake(now)
         if self.replica.latest.identity_changes != identity_changes:
             self._update_known_peers()
@@ -643,8 +656,13 @@ class Agent(asyncio.DatagramProtocol):
 
     def _take_sample(self, now: int) -> None:
         try:
-            values = self._sample(now)
-            self.node.sample(values, now)
+            offered = values = self._sample(now)
+            checks = self.node.checks
+            if checks.has_published:
+                offered = checks.reconcile(values, self._check(checks.indexes, now))
+            for tracer in self.tracers:
+                tracer.on_offer(dict(enumerate(offered)), True)
+            self.node.sample(offered, now)
             self.counters["samples"] += 1
         except Exception as error:  # a broken sensor must not stop the gossip rounds
             self.counters["samples_failed"] += 1
@@ -656,6 +674,14 @@ class Agent(asyncio.DatagramProtocol):
         self.after_sampling(values, now)
         for tracer in self.tracers:
             tracer.on_sample(values, now)
+
+    def _check_alarms(self, now: int) -> None:
+        """Publish a crossing between samples. `after_sampling`, and so alert rules, see none."""
+        with suppress(VersionOverflowError):  # the next sample reports it
+            if published := self.node.check(self._check(self.node.checks.indexes, now), now):
+                self.counters["samples"] += 1
+                for tracer in self.tracers:
+                    tracer.on_offer(published, False)
             tracer.on_step()
 
     # Sending

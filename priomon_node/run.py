@@ -213,12 +213,17 @@ class Program:
             self.log.report,
             SystemRandom(),
             SystemRandom(),
+            check=self._read_checked,
+            alarm_every=settings.alarm_interval,
         )
         agent.on_error = self.supervisor.record_failure
         agent.start_deferred = True
         agent.allow_delay(may_delay)
         agent.before_sampling = MetricUpdater(agent, lambda: self.samples.settings).poll
         return agent
+
+    def _read_checked(self, indexes: Sequence[int], now: int) -> dict[int, float]:
+        return self.samples.check({index: self.agent.metrics[index].name for index in indexes}, now)
 
     async def _restore_agent(self) -> None:
         agent = self.agent

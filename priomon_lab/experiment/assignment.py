@@ -28,6 +28,7 @@ from priomon_sim.faults.actions import (
     change_links,
 )
 from priomon_sim.faults.spikes import Spike
+from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.network.links import UNREACHABLE, LinkModel, Links
 
 MAX_DURATION_NS = 3600 * SECOND
@@ -53,6 +54,8 @@ class Assignment:
         samples: Rows of true values to replay in a loop. None to sample the machine.
         step: The duration of a row. None: `sample_every`.
         phase: How far the node is into its first row at the start. None: half a row.
+        averaging: The metrics that the node reads as means of several rows.
+        alarm_every: The interval at which the node checks alarm thresholds, or 0.
         follow_every: The interval at which the node records the versions it knows.
         probe_every: The interval at which the node records a full snapshot of its state.
         link: The default model for outgoing network links.
@@ -90,19 +93,19 @@ class Assignment:
     spikes: tuple[Spike, ...] = field(default=(), metadata={"optional": True})
     step: int | None = field(default=None, metadata={"optional": True})
     phase: int | None = field(default=None, metadata={"optional": True})
+    averaging: Averaging | None = field(default=None, metadata={"optional": True})
+    alarm_every: int = field(default=0, metadata={"optional": True})
 
     @property
     def address(self) -> Address:
         """The address of this node."""
         return self.nodes[self.node]
 
-    def row_at(self, now: int) -> tuple[float, ...] | None:
-        """Return the row of `samples` that holds at the time `now`, if there are any."""
-        if self.samples is None:
-            return None
+    def row_at(self, now: int) -> int:
+        """Return the number of the row that holds at the time `now`. The `samples` repeat."""
         step = self.step or self.sample_every
         phase = step // 2 if self.phase is None else self.phase
-        return self.samples[(now + phase) // step % len(self.samples)]
+        return (now + phase) // step
 
     def new_links(self) -> Links:
         """Create this node's emulated outgoing network links. Raises `SettingError`."""
@@ -184,6 +187,8 @@ def check_assignment(assignment: Assignment) -> None:
     intervals = {
         name: getattr(assignment, name) for name in ("sample_every", "follow_every", "probe_every")
     }
+    if assignment.alarm_every:
+        intervals["alarm_every"] = assignment.alarm_every
     for name, value in (intervals | {"gossip.period": assignment.gossip.period}).items():
         if value < MIN_INTERVAL_NS:
             reject_value(name, value, f"at least {MIN_INTERVAL_NS} ns")
@@ -206,6 +211,10 @@ def check_assignment(assignment: Assignment) -> None:
         reject_value("step", assignment.step, "more than 0 ns")
     if not all(0 <= spike.metric < len(names) for spike in assignment.spikes):
         reject_value("spikes", assignment.spikes, "indexes of metrics")
+    if (averaging := assignment.averaging) and not (
+        {*averaging.metrics} <= {*range(len(names))} and averaging.check_rows > 0
+    ):
+        reject_value("averaging", averaging, "indexes of metrics, and at least one row")
     links = assignment.new_links()
     for _, action in (0, StartNode(assignment.node, 1)), *assignment.actions:
         if isinstance(action, StartNode):

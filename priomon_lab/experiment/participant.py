@@ -24,6 +24,8 @@ A trace is a list of entries. The first element of an entry is its type:
         A sample of the machine, if the assignment has no samples.
     ["offered", ns, version, [value, ...]]
         The filter got this sample, when the node's newest update was `version`.
+    ["checked", ns, version, [value, ...]]
+        The same for a check between samples that was published. Its other values are unchanged.
     ["failed", ns, reason]
         The agent could not carry out the action that was due at this time.
     ["over", ns, {...}]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from random import Random
 from typing import TYPE_CHECKING, Any
 
@@ -17,8 +17,10 @@ from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_node.agent import Agent, Tracer
 from priomon_node.network.peers import Peers
+from priomon_node.runtime.concurrency import now_ns
 from priomon_node.runtime.logs import event_type_name
 from priomon_sim.faults.spikes import Spikes
+from priomon_sim.inputs.row_means import RowMeans
 from priomon_sim.network.links import Links
 
 if TYPE_CHECKING:
@@ -66,6 +68,11 @@ class TracedAgent(Tracer):
         self._held: set[tuple[int, int]] = set()  # node keys and their versions
         self._sample = [math.nan] * len(assignment.metrics)
         self._spikes = spikes
+        self._means = None
+        if assignment.samples is not None and assignment.averaging is not None:
+            self._means = RowMeans(assignment.samples, assignment.averaging)
+        self._program = program
+        self._read_at = (-1, 0)  # the node's time and the run time of the latest reading
         self._sender: int | None = None  # of the datagram that is being handled
         self._links = links
         self._run_time = run_time
@@ -100,6 +107,8 @@ class TracedAgent(Tracer):
             self._local_time,
             started_at,
             self,
+            self._check,
+            assignment.alarm_every,
         )
         # As in the simulation, skip the startup sync of the replicated stores and trust all nodes.
         self.agent.node.stores.start(0)
@@ -117,14 +126,42 @@ class TracedAgent(Tracer):
         self.agent.schedule()
 
     def _next_sample(self, now: int) -> Sequence[float]:
-        run_time = self._run_time()
+        run_time, rows = self._time_reading(now), self._assignment.samples
         row = self._assignment.row_at(run_time)
-        self._sample = list(self._measure() if row is None else row)
-        self._spikes.apply(self._sample, run_time)
-        if row is None:
-            self._trace.append(["sampled", self._sample_as_json()])
-        self._trace.append(["offered", run_time, self._traced_version, self._sample_as_json()])
-        return self._sample
+        sample = list(self._measure() if rows is None else rows[row % len(rows)])
+        if self._means is not None:
+            self._means.apply_to_sample(sample, row)
+        self._spikes.apply(sample, run_time)
+        if rows is None:
+            self._trace.append(["sampled", _to_json_values(sample)])
+        return sample
+
+    def _check(self, indexes: Sequence[int], now: int) -> dict[int, float]:
+        run_time, rows = self._time_reading(now), self._assignment.samples
+        row = self._assignment.row_at(run_time)
+        if rows is None:
+            names = {index: self._assignment.metrics[index].name for index in indexes}
+            readings = self._program.samples.check(names, now_ns())
+        else:
+            readings = {index: rows[row % len(rows)][index] for index in indexes}
+        if self._means is not None:
+            self._means.apply_to_check(readings, row)
+        self._spikes.apply_to_check(readings, run_time)
+        return readings
+
+    def _time_reading(self, now: int) -> int:
+        """Return the run time of a reading. A sample and the check that goes with it share one."""
+        if now != self._read_at[0]:
+            self._read_at = now, self._run_time()
+        return self._read_at[1]
+
+    def on_offer(self, values: Mapping[int, float], is_sample: bool) -> None:
+        """Trace a sample or a published check."""
+        for index, value in values.items():
+            self._sample[index] = value
+        kind = "offered" if is_sample else "checked"
+        sample = _to_json_values(self._sample)
+        self._trace.append([kind, self._read_at[1], self._traced_version, sample])
 
     def receive(self, data: bytes, address: tuple[Any, ...], sender: int | None) -> None:
         """Pass on a datagram from the node with the index `sender`."""
@@ -178,7 +215,7 @@ class TracedAgent(Tracer):
             "held": self.known_versions(),
             **self._membership_snapshot(),
             "links": self._tree_links(),
-            "truth": self._sample_as_json(),
+            "truth": _to_json_values(self._sample),
             "bytes_sent": counters["bytes_sent"] + headers * counters["datagrams_sent"],
             "datagrams_sent": counters["datagrams_sent"],
             "bytes_received": counters["bytes_received"] + headers * counters["datagrams_received"],
@@ -218,5 +255,6 @@ class TracedAgent(Tracer):
             "kept": [membership.claims.count, len(membership.departed), len(membership.refused)],
         }
 
-    def _sample_as_json(self) -> list[float | None]:
-        return [value if math.isfinite(value) else None for value in self._sample]
+
+def _to_json_values(sample: Sequence[float]) -> list[float | None]:
+    return [value if math.isfinite(value) else None for value in sample]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from priomon_core.alarm_checks import select_checked
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.underlay import Underlay
 from priomon_lab.kernel.layout import Delay, Layout
@@ -28,6 +29,8 @@ def create_assignment(
 ) -> Assignment:
     """Return the assignment of a node. The keyword arguments go into the `Assignment`."""
     network = members[node].network
+    # Agents before 0.8.0 refuse `alarm_every`, so it is sent only if it has an effect.
+    has_checks = bool(select_checked(plan.metrics, plan.sample_every, plan.alarm_every))
     assignment = Assignment(
         run=run,
         start=start,
@@ -46,6 +49,8 @@ def create_assignment(
         samples=None if plan.series is None else tuple(map(tuple, plan.series[node].tolist())),
         step=None if plan.series is None else plan.step,
         phase=None if plan.series is None or plan.phases is None else plan.phases[node],
+        averaging=None if plan.series is None else plan.averaging,
+        alarm_every=plan.alarm_every if has_checks else 0,
         follow_every=scenario.measure.spread_every,
         probe_every=scenario.measure.every,
         link=plan.link,

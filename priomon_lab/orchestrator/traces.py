@@ -149,9 +149,9 @@ class TraceMerger:
                     self._sampled[node].append(
                         [np.nan if value is None else value for value in content[0]]
                     )
-                case "offered":
+                case "offered" | "checked":
                     now, version, values = content
-                    if self._workload is not None:
+                    if self._workload is not None and kind == "offered":
                         self._workload.note_sample(node, now)
                     sample = now, node, version, np.array(values, float).tolist()
                     self._offered[slot].append(sample)

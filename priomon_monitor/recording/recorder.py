@@ -85,6 +85,7 @@ class Recorder(Tracer):
             seconds=(end - self._started_at) / SECOND,
             shortened_because=self._shortened_because,
             sample_every_ns=self._agent.sample_every,
+            alarm_every_ns=self._agent.alarm_every,
             gossip=_find_changed(self._settings.gossip),
             detection=_find_changed(self._settings.detection),
             is_sealed=self._is_sealed,

@@ -32,6 +32,8 @@ class Recording(NamedTuple):
     gossip_bytes: float
     other_bytes: Mapping[str, float]
     """By purpose, the traffic that the simulator lacks."""
+    alarm_every_ns: int = 0
+    """The time between checks of alarm thresholds. Agents before 0.8.0 make none."""
 
     def encode(self) -> Json:
         """Return the recording as JSON."""
@@ -53,6 +55,7 @@ def decode_recording(data: Json) -> Recording:
         seconds=float(data["seconds"]),
         shortened_because=str(data["shortened_because"]),
         sample_every_ns=int(data["sample_every_ns"]),
+        alarm_every_ns=int(data.get("alarm_every_ns", 0)),
         gossip=dict(data["gossip"]),
         detection=dict(data["detection"]),
         is_sealed=bool(data["is_sealed"]),

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import fields
 from typing import TypeVar
 
+from priomon_core.alarm_checks import MEAN_METRICS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.formatting import format_names
@@ -43,6 +44,9 @@ class CommonSettings:
         self._sample_every_ns = self._choose(
             "sample_every", {name: r.sample_every_ns for name, r in machines}
         )
+        self._alarm_every_ns = self._choose(
+            "alarm_every", {name: r.alarm_every_ns for name, r in machines}
+        )
         self._is_sealed = any(recording.is_sealed for recording in recordings.values())
         self.metrics = self._choose_metrics(recordings)
         self.period_seconds: float = self._gossip["period"] / SECOND
@@ -50,11 +54,13 @@ class CommonSettings:
     def format(self, nodes: int) -> Json:
         """Return the sections of a scenario with this many nodes."""
         gossip = self._gossip | {"fanout": min(self._gossip["fanout"], nodes - 1)}
+        alarm_seconds = self._alarm_every_ns / SECOND
         disabled = {metric.name: {"enabled": False} for metric in BUILT_IN}
         return {
             "gossip": _format_section(GossipSettings, gossip) | {"sealed": self._is_sealed},
             "detection": _format_section(DetectionSettings, self._detection),
             "sample_every": format_seconds(self._sample_every_ns / SECOND),
+            "alarm_every": format_seconds(alarm_seconds) if alarm_seconds else "none",
             "metrics": disabled | {metric.name: _format_metric(metric) for metric in self.metrics},
         }
 
@@ -123,6 +129,8 @@ def _format_metric(metric: Metric) -> Json:
     for key in METRIC_FIELDS:
         if getattr(metric, key) != getattr(assumed, key):
             values.setdefault(key, getattr(metric, key))
+    if metric.name in MEAN_METRICS:
+        values["average"] = True
     if metric.filter_parameters:
         values["filter_parameters"] = metric.parameter_values
     for key in ("silence", "lasting_error"):

@@ -21,6 +21,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from priomon_core.alarm_checks import MEAN_METRICS
 from priomon_core.errors import SampleError, SettingError
 from priomon_core.filter import MetricRule
 from priomon_core.formatting import format_names
@@ -40,6 +41,7 @@ from priomon_node.measure import (
 from priomon_node.measure.checks import LocalCheckRunner
 from priomon_node.measure.custom import MetricSource
 from priomon_node.measure.gpu import Nvidia
+from priomon_node.measure.sliding_mean import SlidingMean
 from priomon_node.measure.storage import FileSystem, Storage, extra_storage_metrics
 from priomon_node.runtime.concurrency import TimedWorker, Worker, now_ns
 from priomon_node.runtime.logs import Log
@@ -88,6 +90,8 @@ class Machine:
         self._worker = TimedWorker()
         self._readings: dict[type[Collector], Mapping[str, Value]] = {}
         self._collectors: dict[type[Collector], Collector] = {}
+        self._second_collectors: dict[type[Collector], Collector] = {}
+        self._sliding_means = {name: SlidingMean() for name in MEAN_METRICS}
         self.scan()
 
     def scan(self) -> Sequence[Collector]:
@@ -174,6 +178,27 @@ class Machine:
         for cls, collector in list(self._collectors.items()):
             if quick in (None, cls.is_quick) and not cls.names().isdisjoint(wanted):
                 self._readings[cls] = self._read_collector(collector, now)
+
+    def check(self, now: int, wanted: set[str]) -> dict[str, float]:
+        """Return the `wanted` metrics that are quick to read, with NaN for those that fail."""
+        values = {}
+        for cls in self._collectors:
+            if cls.is_quick and (names := cls.names() & wanted):
+                readings = self._read_collector(self._find_check_collector(cls), now)
+                for name in names:
+                    reading = readings.get(name, math.nan)
+                    values[name] = math.nan if isinstance(reading, str) else reading
+                    if name in self._sliding_means:
+                        values[name] = self._sliding_means[name].add(values[name], now)
+        return values
+
+    def _find_check_collector(self, cls: type[Collector]) -> Collector:
+        """Return the collector for checks. A mean has a second one, to keep a sample's window."""
+        if cls.names().isdisjoint(MEAN_METRICS):
+            return self._collectors[cls]
+        if cls not in self._second_collectors:
+            self._second_collectors[cls] = cls(self._root, self._limits, self._interfaces)
+        return self._second_collectors[cls]
 
     def _read_collector(self, collector: Collector, now: int) -> dict[str, Value]:
         readings: dict[str, Value]
@@ -434,6 +459,12 @@ class Sampler:
             self.missing = missing
             self._measured = measured
         return sample
+
+    def check(self, names: Mapping[int, str], now: int) -> dict[int, float]:
+        """Read metrics between samples, keyed like `names`. Slow and custom ones are left out."""
+        wanted = self._enabled.intersection(names.values()).difference(self._sources)
+        values = self.machine.check(now, wanted)
+        return {index: values[name] for index, name in names.items() if name in values}
 
     def _start_background_reads(self, now: int) -> None:
         if now >= self._next_slow_read:

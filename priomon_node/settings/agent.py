@@ -14,9 +14,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, fields
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 from urllib.parse import urlsplit
 
+from priomon_core.alarm_checks import DEFAULT_ALARM_EVERY_NS
 from priomon_core.config import DETECTORS, SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.metrics import BUILT_IN, Metric
@@ -73,6 +74,16 @@ def _setting(default: str, unit: str, parse: Parser, description: str, /, **opti
     return field(**options, metadata=metadata)
 
 
+def _parse_alarm_every(raw: RawValue) -> float | str:
+    if raw.value in ("", "auto", "off"):
+        return str(raw.value or "auto")
+    try:
+        return values.seconds_between(0.02, 3600)(raw)
+    except SettingError:
+        found = values.parse_text(raw)
+        raise SettingError(f"expected auto, off, or 0.02 to 3600 s, found {found!r}") from None
+
+
 def _from_core(core_class: Any, name: str, unit: str, parse: Parser) -> Any:
     """Return a field with the default and description of a core setting, with times in seconds."""
     (core_field,) = (candidate for candidate in fields(core_class) if candidate.name == name)
@@ -86,8 +97,8 @@ def _from_core(core_class: Any, name: str, unit: str, parse: Parser) -> Any:
 class AgentSettings:
     """All settings of an agent.
 
-    Times are in seconds, except in `gossip`, `detection` and `sample_interval`, which use
-    nanoseconds.
+    Times are in seconds, except in `gossip`, `detection`, `sample_interval` and
+    `alarm_interval`, which use nanoseconds.
     """
 
     name: str = _setting(
@@ -227,6 +238,14 @@ class AgentSettings:
         values.optional("period", values.seconds_between(0.02, 3600)),
         "Time between samples of this machine's metrics.",
     )
+    alarm_every: float | Literal["auto", "off"] = _setting(
+        "auto",
+        "s",
+        _parse_alarm_every,
+        "Time between checks of the alarm thresholds that you set on cpu, memory, network, swap or "
+        "load, or off. A crossing is published at once. auto is 0.25, or off if you set "
+        "`sample_every`.",
+    )
     detector: str = _from_core(DetectionSettings, "detector", "", values.plugin_name(DETECTORS))
     probe_timeout: float = _from_core(
         DetectionSettings, "probe_timeout", "s", values.seconds_between(0.001, 3600)
@@ -361,6 +380,13 @@ class AgentSettings:
         seconds = self.period if self.sample_every is None else self.sample_every
         return round(seconds * SECOND)
 
+    @property
+    def alarm_interval(self) -> int:
+        """The time between checks of alarm thresholds in nanoseconds, or 0 for none."""
+        if self.alarm_every == "auto" and self.sample_every is None:
+            return DEFAULT_ALARM_EVERY_NS
+        return 0 if isinstance(self.alarm_every, str) else round(self.alarm_every * SECOND)
+
 
 READERS: dict[str, Parser] = {
     setting.name: setting.metadata["read"] for setting in fields(AgentSettings)
@@ -373,7 +399,7 @@ REPEATABLE = ("seeds", "disable", "disable_health", "notify", "tags")
 # The settings of the gossip protocol, whose defaults suit most clusters
 ADVANCED = (
     *("period", "fanout", "strategy", "flushes", "repair", "hot", "degree", "datagram_limit"),
-    *("sample_every", "detector", "probe_timeout", "suspicion", "tombstone"),
+    *("sample_every", "alarm_every", "detector", "probe_timeout", "suspicion", "tombstone"),
 )
 
 

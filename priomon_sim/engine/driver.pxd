@@ -53,7 +53,7 @@ cdef class Driver(EventDriver):
     cdef readonly object settings, detection, workload, generations, versions
     cdef readonly PublicationLog publications
     cdef readonly Traffic traffic
-    cdef readonly long long sample_every
+    cdef readonly long long sample_every, alarm_every
     cdef public object on_send
     cdef readonly list nodes, slots, samples, delivery_logs
     cdef readonly dict sample_logs
@@ -63,6 +63,9 @@ cdef class Driver(EventDriver):
     cdef long long _past_deliveries
     @cython.locals(node=GossipNode)
     cdef sample(self, int index, long long now)
+    @cython.locals(node=GossipNode, published=dict)
+    cdef check(self, int index, long long now)
+    cdef _record_sample(self, int index, list values, int new_versions)
     @cython.locals(gate=MetricGate, offset=cython.Py_ssize_t)
     cdef _count_samples(self, GossipNode node, int index, LongRow counts)
     @cython.locals(node=GossipNode)

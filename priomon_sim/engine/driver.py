@@ -114,14 +114,16 @@ class ReplicaNode(Node):
 
     def next_wake(self) -> int:
         """Return the simulation time at which the node has work to do."""
-        return self.global_time(min(self.core.deadline, self.core.sample_due))
+        return self.global_time(min(self.core.deadline, self.core.sample_due, self.core.check_due))
 
     def wake(self, now: int) -> None:
-        """Take a sample if one is due, run the core's timers, and send its messages."""
+        """Take a sample or a check if one is due, run the core's timers, and send its messages."""
         core, traffic = self.core, self.driver.traffic
         local = self.local_time(now)
         if local >= core.sample_due:
             self.driver.sample(self.index, local)
+        elif local >= core.check_due:
+            self.driver.check(self.index, local)
         if local >= core.round_due and traffic.budgets[self.index]:
             core.strategy._core_throttle_factor = traffic.throttle_factor(self.index, now)
         core.wake(local)
@@ -251,6 +253,7 @@ class Driver(EventDriver):
 
     - `peers[i]`: the nodes that node i gossips with.
     - `workload`: the true values of the nodes, which sample them every `sample_every` ns.
+    - `alarm_every`: the interval (ns) of the checks between samples, or 0; see alarm_checks.py.
     - `together`: synchronize all gossip rounds, as in the synchronous models of the literature. By
       default each node has a random phase.
     - `overhead`: the bytes that each datagram adds to its message on the wire.
@@ -264,10 +267,10 @@ class Driver(EventDriver):
 
     - `versions`: int32 [observers, origins], each observer's version of each origin.
     - `nodes[i]`, `slots[i]`: the core of the latest generation of node i, and its slot.
-    - `samples[i]`: the number of samples that node i has taken.
+    - `samples[i]`: the number of samples that node i has taken. A published check counts as one.
     - `on_send`: if set, it is called with (node, message, now) before each message is sent.
     - `delivery_logs`: logs that record which updates each message delivered.
-    - `sample_logs`: by node, a list that gets (now, node, version, values) before each sample.
+    - `sample_logs`: by node, a list that gets (now, node, previous version, values) per sample.
     """
 
     def __init__(
@@ -291,12 +294,14 @@ class Driver(EventDriver):
         budgets: Sequence[int] = (),
         names: Sequence[str] = (),
         tcp: bool = False,
+        alarm_every: int = 0,
     ) -> None:
         count = len(peers)
         super().__init__(clock, links, count, overhead, tcp)
         self.settings = settings
         self.detection = detection
         self.sample_every = sample_every
+        self.alarm_every = alarm_every
         self.on_send: Callable[[int, Message, int], None] | None = None
         self.delivery_logs: list[DeliveryLog] = []
         self.sample_logs: dict[int, list[tuple[int, int, int, Sequence[float]]]] = {}
@@ -367,6 +372,7 @@ class Driver(EventDriver):
             phase,
             self._reads,
             self.sample_every,
+            self.alarm_every,
         )
 
     def _create_random(self, slot: int, purpose: str) -> Random:
@@ -433,13 +439,32 @@ class Driver(EventDriver):
 
     def sample(self, index: int, now: int) -> None:
         """Pass a node its current values as a sample. `now` is the time on the node's clock."""
-        self.samples[index] += 1
-        values = self._latest_samples[index] = self.workload.sample(index, self.queue.now)
         node = self.nodes[index]
-        if index in self.sample_logs:
-            version = node.replica.versions[node.replica.own]
-            self.sample_logs[index].append((self.queue.now, index, version, values))
+        values = self.workload.sample(index, self.queue.now)
+        if node.checks.has_published:
+            readings = self.workload.check(index, node.checks.indexes, self.queue.now)
+            values = node.checks.reconcile(values, readings)
+        self._record_sample(index, values, 0)
         node.sample(values, now)
+
+    def check(self, index: int, now: int) -> None:
+        """Let a node check its alarm thresholds. `now` is the time on the node's clock."""
+        node = self.nodes[index]
+        published = node.check(self.workload.check(index, node.checks.indexes, self.queue.now), now)
+        if published:
+            values = list(self._latest_samples[index])
+            for metric, value in published.items():
+                values[metric] = value
+            self._record_sample(index, values, 1)
+
+    def _record_sample(self, index: int, values: list[float], new_versions: int) -> None:
+        """Record a sample, for which the node has already published `new_versions`."""
+        self.samples[index] += 1
+        self._latest_samples[index] = values
+        if index in self.sample_logs:
+            replica = self.nodes[index].replica
+            version = replica.versions[replica.own] - new_versions
+            self.sample_logs[index].append((self.queue.now, index, version, values))
 
     # Services for the runner
 

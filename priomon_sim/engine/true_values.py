@@ -13,6 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_sim.faults.spikes import Spike, Spikes
+from priomon_sim.inputs.row_means import Averaging, RowMeans
 
 GOLDEN_FRACTION = (math.sqrt(5) - 1) / 2
 
@@ -40,6 +41,8 @@ class TrueValues:
             of `step`, so that a node that samples once per step reads each row in turn.
         spikes: By node, for the nodes that have any.
         is_sampled: Whether the rows are real agents' samples, between which nothing is known.
+
+    With `averaging`, nodes read some metrics as means of several rows. A spike is never averaged.
     """
 
     def __init__(
@@ -49,11 +52,13 @@ class TrueValues:
         phases: Sequence[int] | None = None,
         spikes: Iterable[tuple[int, Spike]] = (),
         is_sampled: bool = False,
+        averaging: Averaging | None = None,
     ) -> None:
         self.series = [np.asarray(rows, np.float64) for rows in series]
         self.step = step
         self.phases = [step // 2] * len(series) if phases is None else phases
         self.is_sampled = is_sampled
+        self._means = [RowMeans(rows, averaging) for rows in self.series] if averaging else []
         self.spikes: dict[int, Spikes] = {}
         for node, spike in spikes:
             self.spikes_of(node).add(spike)
@@ -64,11 +69,25 @@ class TrueValues:
 
     def sample(self, node: int, now: int) -> list[float]:
         """Take a sample of a node's metrics."""
-        rows = self.series[node]
-        values: list[float] = rows[(now + self.phases[node]) // self.step % len(rows)].tolist()
+        rows, row = self.series[node], (now + self.phases[node]) // self.step
+        values: list[float] = rows[row % len(rows)].tolist()
+        if self._means:
+            self._means[node].apply_to_sample(values, row)
         if node in self.spikes:
             self.spikes[node].apply(values, now)
         return values
+
+    def check(self, node: int, metrics: Iterable[int], now: int) -> dict[int, float]:
+        """Read some of a node's metrics between two samples, without affecting those."""
+        rows, row = self.series[node], (now + self.phases[node]) // self.step
+        readings = {}
+        for metric in metrics:
+            readings[metric] = rows.item(row % len(rows), metric)
+        if self._means:
+            self._means[node].apply_to_check(readings, row)
+        if node in self.spikes:
+            self.spikes[node].apply_to_check(readings, now)
+        return readings
 
     def note_sample(self, node: int, now: int) -> None:
         """Record that a real agent has taken a sample; see `Spikes`."""
@@ -77,6 +96,8 @@ class TrueValues:
 
     def note_restart(self, node: int, now: int) -> None:
         """Record that a node has started again; see `Spikes`."""
+        if self._means:
+            self._means[node].note_restart()
         if node in self.spikes:
             self.spikes[node].note_restart(now)
 

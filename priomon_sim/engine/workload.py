@@ -47,7 +47,7 @@ def find_implied_step(scenario: Scenario) -> int | None:
         return None
     if workload is not None and workload.kind == "trace":
         return scenario.gossip.period
-    return scenario.sample_every or scenario.gossip.period
+    return scenario.sample_interval
 
 
 def note_implied_speed(scenario: Scenario) -> list[str]:

@@ -75,6 +75,13 @@ class Spikes:
             if spike.start <= now:
                 sample[spike.metric] = spike.value
 
+    def apply_to_check(self, readings: dict[int, float], now: int) -> None:
+        """Replace the spiking values in the readings of a check, which never ends a spike."""
+        for index in self._current:
+            spike = self.all[index]
+            if spike.metric in readings and spike.start <= now < spike.end:
+                readings[spike.metric] = spike.value
+
     def between(self, start: int, end: int) -> Iterator[Spike]:
         """Yield the spikes that apply at some time from `start` to before `end`."""
         return (spike for spike in self.all if spike.start < end and spike.end > start)

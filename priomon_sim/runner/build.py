@@ -29,8 +29,10 @@ from priomon_sim.faults.actions import (
     TimedAction,
 )
 from priomon_sim.faults.spikes import Spike
+from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.network import links
 from priomon_sim.planning.plan import Plan, create_plan
+from priomon_sim.planning.sampling import note_instant_samples, plan_averaging
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
 from priomon_sim.runner.host import available_memory
@@ -61,10 +63,12 @@ class ClusterPlan(Plan):
     metrics: tuple[Metric, ...]
     gossip: GossipSettings
     sample_every: int  # ns
-    # See `TrueValues` for these three. There are no series if agents measure their machines.
+    alarm_every: int = 0  # ns, or 0 for no checks between samples
+    # See `TrueValues` for these four. There are no series if agents measure their machines.
     series: Series | None
     step: int
     phases: list[int] | None  # None if the series are real agents' samples
+    averaging: Averaging | None = None
     link: links.LinkModel  # the default model
     lines: dict[int, links.LinkModel]  # see `Links`
     links: LinkOverrides
@@ -79,7 +83,12 @@ class ClusterPlan(Plan):
         if self.series is None:
             return None
         return TrueValues(
-            self.series, self.step, self.phases, plan_spikes(self), is_sampled=self.phases is None
+            self.series,
+            self.step,
+            self.phases,
+            plan_spikes(self),
+            is_sampled=self.phases is None,
+            averaging=self.averaging,
         )
 
     @property
@@ -118,7 +127,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     plan = create_plan(scenario)
     names, network = plan.names, plan.network
     metrics = scenario.enabled_metrics()
-    sample_every = scenario.sample_every or scenario.gossip.period
+    sample_every = scenario.sample_interval
 
     notes: list[str] = []
     step, is_sampled = sample_every, series is not None
@@ -139,6 +148,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     plan.notes[:0] = notes
     if series is not None and not is_sampled:
         plan.notes.extend(note_implied_speed(scenario))
+        plan.notes.extend(note_instant_samples(scenario, step))
 
     gossip = scenario.gossip.settings()
     seal = plan.overhead - UDP_IPV4_HEADERS
@@ -151,6 +161,8 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
         metrics=metrics,
         gossip=replace(gossip, datagram_limit=gossip.datagram_limit - seal),
         sample_every=sample_every,
+        alarm_every=scenario.alarm_interval,
+        averaging=plan_averaging(scenario, step),
         series=series,
         step=step,
         phases=None if is_sampled else draw_phases(scenario.nodes, step, scenario.seed),
@@ -205,6 +217,7 @@ def build_simulation(
         legacy_nodes=plan.legacy_nodes,
         budgets=plan.budgets,
         names=plan.names,
+        alarm_every=plan.alarm_every,
     )
     schedule_faults(driver, plan.timeline)
     if scenario.start == "known":
@@ -290,7 +303,7 @@ def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) ->
 
 def count_values(scenario: Scenario) -> int:
     """Return the number of a node's samples or of its workload's rows, whichever is larger."""
-    interval = scenario.sample_every or scenario.gossip.period
+    interval = scenario.sample_interval
     if scenario.workload is not None and scenario.workload.every:
         interval = min(interval, scenario.workload.every)
     return scenario.duration // interval

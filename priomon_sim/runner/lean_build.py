@@ -39,7 +39,7 @@ class Samples:
         self.overrides: dict[int, dict[str, float]] = {}  # by node: values that a process has set
         self._scenario = scenario
         self._clock = clock
-        self._interval = scenario.sample_every or scenario.gossip.period
+        self._interval = scenario.sample_interval
 
     @cached_property
     def _rows(self) -> tuple[build.Series, int]:

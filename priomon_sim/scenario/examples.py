@@ -16,6 +16,7 @@ LINES = """\
 nodes: 50
 duration: 60 s
 sample_every: 1 s
+alarm_every: 250 ms
 data: 10 MB/month
 gossip: {period: 1 s, fanout: 2}
 detection: {detector: swim}

@@ -125,6 +125,12 @@ class MetricSettings(Settings):
 
     A sample that crosses it is always published. Default: none.
     """
+    average: bool = False
+    """Whether a sample is the mean of the workload's rows since the previous sample, as a real
+    agent's cpu and network are, instead of the current row.
+
+    A check between samples then covers the last second. Spikes are never averaged. Default: false.
+    """
     filter: Filter
     """The filter for this metric, with the same choices as the scenario's filter.
 
@@ -136,11 +142,11 @@ class MetricSettings(Settings):
     Default: the scenario's, if the metric has the scenario's filter.
     """
 
-    _omit_unused = omit_if_empty("filter_parameters", "lasting_error")
+    _omit_unused = omit_if_empty("filter_parameters", "lasting_error", "average")
 
     def metric(self, name: str) -> Metric:
         """Convert these settings to a core `Metric`. Raises `SettingError` if they conflict."""
-        values = {key: getattr(self, key) for key in type(self).model_fields if key != "enabled"}
+        values = {key: value for key, value in self if key not in ("enabled", "average")}
         values["priority"] = Priority[self.priority.upper()]
         for key in ("silence", "lasting_error"):
             if values[key] is not None:

@@ -60,6 +60,7 @@ def _unsupported_with_arrays(scenario: Scenario) -> Iterator[YamlPath]:
         ("workload",): scenario.workload is not None
         and getattr(scenario.workload, "metrics", None) != default_models.metrics,
         ("sample_every",): scenario.sample_every is not None,
+        ("alarm_every",): bool(scenario.alarm_every),
         ("topology", "role"): scenario.topology.role != "overlay",
         ("network", "loss"): scenario.network.loss.kind != "bernoulli",
         ("network", "regions", "loss"): scenario.network.regions and scenario.network.regions.loss,

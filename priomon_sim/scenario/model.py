@@ -15,7 +15,9 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field, GetPydanticSchema, PrivateAttr, ValidationInfo, field_validator
 
-from priomon_core.config import DETECTORS, FILTERS
+from priomon_core.alarm_checks import DEFAULT_ALARM_EVERY_NS
+from priomon_core.config import DETECTORS, FILTERS, SECOND
+from priomon_core.errors import SettingError
 from priomon_core.metrics import DEFAULT_FILTER, Metric
 from priomon_core.subclassing import is_built_in
 from priomon_sim.faults.targets import NumberedNames, parse_targets
@@ -57,6 +59,7 @@ from priomon_sim.user_code.sources import hash_class
 # These keys are not part of a scenario's hash. The seed is stored separately with each run.
 UNHASHED_KEYS = {"name", "description", "seed", "plots"}
 DEFAULT_GOSSIP = Gossip()
+MIN_ALARM_EVERY_NS = SECOND // 1000
 SharedState = Annotated[
     bool | Literal["isolated"] | None,
     GetPydanticSchema(lambda _, handler: handler(bool | None)),  # `Keyword` handles the words
@@ -149,6 +152,15 @@ class Scenario(Settings):
     Each node has its own phase. If a round is about to start, the node samples just before it, so
     that the update is sent immediately. Default: period.
     """
+    alarm_every: Annotated[PositiveDuration | None, Keyword("auto", (("none", 0),))] = yaml_default(
+        "auto"
+    )
+    """The interval at which a node checks its alarm thresholds between samples, from 1 ms.
+
+    A crossing is published at once. As in agents, this applies to memory, swap and load, and to cpu
+    and network if samples are at least 1 s apart. auto: 250 ms, or none if you set sample_every;
+    none: only samples raise alarms. Default: auto.
+    """
     together: bool = False
     """Whether all nodes start their rounds at the same time, as in synchronous theoretical models.
 
@@ -196,7 +208,9 @@ class Scenario(Settings):
     A single run ignores this section. Default: none.
     """
 
-    _omit_unused = omit_if_empty("filter_parameters", "measured", shared_state="auto")
+    _omit_unused = omit_if_empty(
+        "filter_parameters", "measured", shared_state="auto", alarm_every="auto"
+    )
     _folder: Path = PrivateAttr(default=Path())
     _origin: _Origin = PrivateAttr(default=_Origin(Source({}), {}))
 
@@ -222,6 +236,13 @@ class Scenario(Settings):
                     settings["filter_parameters"] = info.data.get("filter_parameters", {}) | own
         return merged
 
+    @field_validator("alarm_every")
+    @classmethod
+    def _check_alarm_every(cls, interval: int | None) -> int | None:
+        if interval and interval < MIN_ALARM_EVERY_NS:
+            raise SettingError(f"found {DURATION.format(interval)}, expected at least 1 ms")
+        return interval
+
     def _set_origin(self, source: Source, folder: Path) -> None:
         """Store the scenario's parsed YAML, and the folder that file paths are relative to."""
         self._folder = folder
@@ -231,6 +252,18 @@ class Scenario(Settings):
     def level(self) -> Level:
         """The level of simulation, which depends on the protocol's class; see levels.py."""
         return self.gossip.level
+
+    @property
+    def sample_interval(self) -> int:
+        """The time between a node's samples, in ns."""
+        return self.sample_every or self.gossip.period
+
+    @property
+    def alarm_interval(self) -> int:
+        """The time between a node's checks of its alarm thresholds, in ns, or 0 for none."""
+        if self.alarm_every is not None:
+            return self.alarm_every
+        return 0 if self.sample_every else DEFAULT_ALARM_EVERY_NS
 
     def enabled_metrics(self) -> tuple[Metric, ...]:
         """Return the enabled metrics in column order: built-in ones first, then custom ones."""

@@ -309,7 +309,8 @@ def agent_settings(scenario: Scenario) -> dict[str, Any]:
     settings: dict[str, Any] = {
         "period": gossip.period / SECOND,
         "fanout": gossip.fanout,
-        "sample_every": (scenario.sample_every or gossip.period) / SECOND,
+        "sample_every": scenario.sample_interval / SECOND,
+        "alarm_every": scenario.alarm_interval / SECOND or "off",
     }
     defaults = Gossip()
     for name in ("strategy", *PUSH_SETTINGS):

@@ -42,6 +42,8 @@ def find_machine_changes(before: Scenario, after: Scenario) -> dict[str, Any]:
     changes = {path: value for path, value in new.items() if value != old.get(path)}
     if "period" in changes and new["sample_every"] != new["period"]:
         changes["sample_every"] = new["sample_every"]  # it would follow the period
+    if "sample_every" in changes:
+        changes["alarm_every"] = new["alarm_every"]  # `sample_every` would turn it off
     enabled = {metric.name for metric in after.enabled_metrics()}
     if disabled := [each.name for each in before.enabled_metrics() if each.name not in enabled]:
         changes["disable"] = ",".join(disabled)
@@ -78,7 +80,8 @@ def _list_machine_settings(scenario: Scenario) -> dict[str, Any]:
     gossip, detection = scenario.gossip, scenario.detection
     settings = {
         "period": gossip.period / SECOND,
-        "sample_every": (scenario.sample_every or gossip.period) / SECOND,
+        "sample_every": scenario.sample_interval / SECOND,
+        "alarm_every": scenario.alarm_interval / SECOND or "off",
         **{name: getattr(gossip, name) for name in ("strategy", "fanout", *PUSH_SETTINGS)},
         "detector": (detection if chooses_detector(scenario) else DetectionSettings()).detector,
         "suspicion": detection.suspicion,

@@ -127,7 +127,7 @@ def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
     """
     if scenario.level == "array":  # such nodes take no samples
         return []
-    sample_interval = scenario.sample_every or scenario.gossip.period
+    sample_interval = scenario.sample_interval
     probe_interval = scenario.measure.every
     pinned = {"sample_every": sample_interval}
     # Synthetic models follow the sampling interval, but a trace follows the gossip period.
@@ -135,7 +135,8 @@ def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
         pinned["workload.every"] = step
     if sample_interval % probe_interval == 0 or probe_interval % sample_interval == 0:
         pinned["measure.every"] = round(GOLDEN_RATIO * probe_interval)
-    return [(path, DURATION.format(duration)) for path, duration in pinned.items()]
+    pinned["alarm_every"] = scenario.alarm_interval  # `sample_every` would turn the checks off
+    return [(path, DURATION.format(each) if each else "none") for path, each in pinned.items()]
 
 
 @dataclass(frozen=True, slots=True)

@@ -84,6 +84,7 @@ def test_generated_agent_config_omits_default_settings(scenario: Make) -> None:
         "period": 1.0,
         "fanout": 1,
         "sample_every": 1.0,
+        "alarm_every": 0.25,
     }
     pushed = agent_settings(scenario("gossip={strategy: rumor, flushes: 4, hot: 3}"))
     assert {name: pushed[name] for name in ("strategy", "flushes", "hot")} == {

@@ -1,0 +1,16 @@
+# Cython declarations for alarm_checks.py.
+
+cimport cython
+
+from priomon_core.filter cimport MetricGate
+
+cdef class AlarmChecks:
+    cdef readonly list indexes
+    cdef public bint has_published
+    cdef tuple _gates
+    cdef dict _slight_crossings
+    @cython.locals(gate=MetricGate)
+    cpdef list select(self, object readings, long long now)
+    cdef bint _admit(self, MetricGate gate, object index, double value, long long now) except -1
+    @cython.locals(gate=MetricGate)
+    cpdef list reconcile(self, object sample, object readings)

@@ -1,0 +1,102 @@
+"""Checks alarm thresholds between samples, so that an alarm does not wait for the next one.
+
+A check is a quick reading of a few metrics. It is published only if it has crossed a threshold, and
+only then does it count as a sample: filters and counters see no other check.
+
+*Flapping.* A value that hovers at its threshold would cross it with every other check. So checks
+may publish only a few slight crossings in a row, and further ones wait for the next sample. A clear
+crossing never waits.
+
+*Means.* An agent's CPU and network values are means since its previous sample, and their checks are
+means over the last second. Once a check has published a crossing, the next sample still covers the
+time before it, and could take it back; see `AlarmChecks.reconcile`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from math import isfinite
+
+from priomon_core.config import SECOND
+from priomon_core.data_budget import REFILL_INTERVALS, TokenBucket
+from priomon_core.errors import SampleError
+from priomon_core.filter import Change, MetricGate
+from priomon_core.metrics import CPU, LOAD, MEMORY, NETWORK, SWAP, Metric
+
+DEFAULT_ALARM_EVERY_NS = SECOND // 4
+CHECK_WINDOW_NS = SECOND  # of a mean; a shorter one is mostly noise
+# The metrics whose collectors are quick. Storage, devices, commands and probes may block.
+QUICK_METRICS = {metric.name: metric for metric in (CPU, MEMORY, NETWORK, LOAD, SWAP)}
+MEAN_METRICS = (CPU.name, NETWORK.name)
+
+CLEAR_CROSSING_BOUNDS = 0.5
+SLIGHT_CROSSING_BURST = 4
+SLIGHT_CROSSING_INTERVAL_NS = 60 * SECOND  # in which a metric earns one more
+
+
+def has_own_threshold(metric: Metric) -> bool:
+    """Return whether a metric has an alarm threshold other than the default of a quick metric."""
+    default = QUICK_METRICS.get(metric.name)
+    return metric.alarm is not None and (default is None or metric.alarm != default.alarm)
+
+
+def select_checked(metrics: Sequence[Metric], sample_every: int, alarm_every: int) -> list[int]:
+    """Return the indexes of the metrics that are checked. An `alarm_every` of 0 means never."""
+    if not 0 < alarm_every < sample_every:
+        return []
+    return [
+        index
+        for index, metric in enumerate(metrics)
+        if has_own_threshold(metric)
+        and metric.name in QUICK_METRICS
+        and (metric.name not in MEAN_METRICS or sample_every >= CHECK_WINDOW_NS)
+    ]
+
+
+class AlarmChecks:
+    """Decides which checks of one node are published. Readings are keyed by the metric's index.
+
+    Attributes:
+        indexes: The metrics to read.
+        has_published: Whether a check was published since the last sample.
+    """
+
+    def __init__(self, gates: tuple[MetricGate, ...], indexes: list[int]) -> None:
+        self.indexes = indexes
+        self.has_published = False
+        self._gates = gates
+        self._slight_crossings = {index: TokenBucket(SLIGHT_CROSSING_BURST) for index in indexes}
+
+    def select(self, readings: Mapping[int, float], now: int) -> list[Change]:
+        """Return the crossings to publish. An invalid reading is left for a sample to report."""
+        changes = []
+        for index, value in readings.items():
+            gate = self._gates[index]
+            if gate.crosses(value) and self._admit(gate, index, value, now):
+                changes.append((index, gate.level(value, now, False)))
+                self.has_published = True
+        return changes
+
+    def _admit(self, gate: MetricGate, index: int, value: float, now: int) -> bool:
+        """Return whether a crossing may be published now, and if so, prepare its gate."""
+        try:
+            gate.position = gate.rule.locate(value)
+        except SampleError:
+            return False
+        distance = abs(gate.position - gate.rule.metric.position(gate.rule.alarm))
+        if distance >= CLEAR_CROSSING_BOUNDS:
+            return True
+        interval = SLIGHT_CROSSING_INTERVAL_NS // REFILL_INTERVALS
+        return self._slight_crossings[index].take(interval, now)
+
+    def reconcile(self, sample: Sequence[float], readings: Mapping[int, float]) -> list[float]:
+        """Return a sample in which a current reading replaces each mean that would cross falsely.
+
+        Call this for the first sample after a published check, with readings of the same moment.
+        """
+        values = list(sample)
+        for index, value in readings.items():
+            gate = self._gates[index]
+            if gate.crosses(values[index]) and isfinite(value) and not gate.crosses(value):
+                values[index] = value
+        return values

@@ -1,0 +1,76 @@
+"""Plans how nodes read their workload, and notes where that is not what a user may expect."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from priomon_core.alarm_checks import (
+    CHECK_WINDOW_NS,
+    DEFAULT_ALARM_EVERY_NS,
+    MEAN_METRICS,
+    QUICK_METRICS,
+    has_own_threshold,
+    select_checked,
+)
+from priomon_sim.inputs.row_means import Averaging
+from priomon_sim.scenario.errors import join_words
+from priomon_sim.scenario.model import Scenario
+
+
+def _count_rows_per_sample(scenario: Scenario, step: int) -> int:
+    return round(scenario.sample_interval / step)
+
+
+def plan_averaging(scenario: Scenario, step: int) -> Averaging | None:
+    """Return how nodes average rows of `step` ns, or None if a sample has at most one row."""
+    enabled = [settings for settings in scenario.metrics.values() if settings.enabled]
+    metrics = tuple(index for index, settings in enumerate(enabled) if settings.average)
+    if not metrics or _count_rows_per_sample(scenario, step) < 2:
+        return None
+    window = min(max(CHECK_WINDOW_NS, scenario.alarm_interval), scenario.sample_interval)
+    return Averaging(metrics, max(1, round(window / step)))
+
+
+def find_undecided_means(scenario: Scenario) -> list[str]:
+    """Return the metrics that agents measure as means, if the scenario does not set `average`."""
+    return [
+        name
+        for name in MEAN_METRICS
+        if scenario.metrics[name].enabled
+        and "average" not in scenario.metrics[name].model_fields_set
+    ]
+
+
+def note_instant_samples(scenario: Scenario, step: int) -> Iterator[str]:
+    """Yield a note if a sample reads one row where an agent would report the mean of several."""
+    names, rows = find_undecided_means(scenario), _count_rows_per_sample(scenario, step)
+    if names and rows > 1:
+        settings = ", ".join(f"{name}: {{average: true}}" for name in names)
+        yield (
+            f"a sample of {join_words(names)} reads one of {rows:,} rows, but a real agent reports "
+            f"their mean; set `metrics: {{{settings}}}`"
+        )
+
+
+def note_idle_checks(scenario: Scenario) -> Iterator[str]:
+    """Yield a note if the scenario sets `alarm_every`, but some alarms still wait for a sample."""
+    if not scenario.alarm_every or scenario.measured:
+        return
+    metrics = scenario.enabled_metrics()
+    alarms = [metric.name for metric in metrics if has_own_threshold(metric)]
+    if not alarms:
+        if scenario.alarm_every != DEFAULT_ALARM_EVERY_NS:  # which `tune` writes in any case
+            yield "alarm_every has no effect, because you have set no metric's alarm"
+    elif scenario.level != "replica":
+        yield "alarm_every has no effect on a protocol without replicas"
+    elif scenario.alarm_every >= scenario.sample_interval:
+        yield "alarm_every has no effect, because it is not shorter than the sampling interval"
+    else:
+        checked = select_checked(metrics, scenario.sample_interval, scenario.alarm_every)
+        names = {metrics[index].name for index in checked}
+        if unchecked := [name for name in alarms if name not in names]:
+            yield (
+                f"alarm_every has no effect on {join_words(unchecked)}: nodes check only "
+                f"{join_words(list(QUICK_METRICS))}, and {join_words(MEAN_METRICS)} only if "
+                "samples are at least 1 s apart"
+            )
