@@ -54,6 +54,16 @@ class DetectionTimeouts:
         was_ever_slow = self._controller.paths.was_ever_slow or self._controller.budget.delay > 0
         return was_ever_slow or (knows_suspicion and self.is_starting())
 
+    def may_have_queue(self, now: int) -> bool:
+        """Return whether any line has had a queue lately, or the node is too new to know."""
+        controller = self._controller
+        is_limited = controller.rate or controller.budget.delay or controller.reports.limited
+        return bool(is_limited) or controller.paths.was_slow(now) or self.is_starting()
+
+    def is_line_clear(self, now: int) -> bool:
+        """Return whether an echo has just shown that the node's own line has no queue."""
+        return self._controller.is_clear(now)
+
     def is_starting(self) -> bool:
         """Return whether the node is so new that its first answers may still be in a queue."""
         return self._rounds < START_ROUNDS

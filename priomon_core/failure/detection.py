@@ -32,6 +32,7 @@ from priomon_core.failure.answers import is_answer, is_unasked
 from priomon_core.failure.liveness import Membership
 from priomon_core.failure.partners import MANY_SUSPECTS, Partners
 from priomon_core.failure.reconnect import Reconnector
+from priomon_core.failure.roll_call import RollCall
 from priomon_core.failure.swim import Awareness, Detector, Swim
 from priomon_core.relays import Directory, Relays
 from priomon_core.state.messages import Ask, Call, Claim, Message, State, claims_size
@@ -98,6 +99,14 @@ class FailureDetection(Receiver):
         self._reconnect_interval = settings.reconnect
         self._partners = Partners(self.membership, self.relays, directory, self._congestion, random)
         self._reconnector = Reconnector(self.membership, strategy, directory, random)
+        self._roll_call = RollCall(
+            self.membership,
+            self._partners,
+            self.awareness,
+            self._congestion,
+            self._timeouts,
+            random,
+        )
         self._contact_bucket = TokenBucket(CONTACT_BURST)
         self._greet_at = 0
         self._last_ping_at = NEVER  # see `_ping_before_verdict`
@@ -158,6 +167,9 @@ class FailureDetection(Receiver):
                 self.detector.contacted(key, now)
         if self.relays.any_behind_nat or self.replica.metered:
             self._probe_silent_node(now)
+        is_troubled = self.membership.is_active or self._congestion.is_active
+        if self._swim is not None and (is_troubled or self._partners.witnesses):
+            self._call_roll(now)
         if self.membership.is_calm():
             return
         questions: tuple[Claim, ...] = ()
@@ -171,6 +183,12 @@ class FailureDetection(Receiver):
             self._reconnector.catch_up(partner, now)
             questions = questions or self._reconnector.question_any_death()
         self._reply_claims = (partner, questions)
+
+    def _call_roll(self, now: int) -> None:
+        """Send the extra probes that find out which nodes are left after a mass failure."""
+        for key in self._roll_call.start_round(self.direct, self._is_accused, now):
+            if self._budget_allows(key, self.membership.period):
+                self.probe(key, now)
 
     def _is_accused(self, key: int) -> bool:
         """Return whether a node is suspected, and another failed probe would add nothing."""
@@ -390,6 +408,8 @@ class FailureDetection(Receiver):
         replies: dict[Claim, None] = {}  # an ordered set
         has_refutation = False
         for claim in claims:
+            if claim.accuser == claim.key:
+                self._roll_call.note_report(claim.key, now)
             if claim.state == State.DEAD and self._doubts_death(claim, now):
                 self._check_death(claim, now)
                 continue
@@ -500,7 +520,8 @@ class FailureDetection(Receiver):
             limit = _MAX_STREAM_BYTES if message.stream else self._datagram_limit
             space = limit - (message.size - claims_size(message.claims))
 
-            accusation = self._accusation_against(self._directory.key_at(peer))
+            key = self._directory.key_at(peer)
+            accusation = self._accusation_against(key)
             claims = message.claims or accusation
             if replies and peer == reply_to:
                 claims = tuple(dict.fromkeys(replies + claims))
@@ -512,11 +533,16 @@ class FailureDetection(Receiver):
             if self._congestion.is_active:
                 space = size + self._congestion.max_claims_bytes(peer, space - size)
             # A queued claim is sent only a few times, so none is wasted on a node that may be dead.
-            if membership.claims.count and not accusation:
+            is_doubtful = accusation or (self._partners.witnesses and self._is_unheard(key))
+            if membership.claims.count and not is_doubtful:
                 queued = membership.claims.take(space - size, membership.known_count)
                 claims += tuple([claim for claim in queued if claim not in claims])
             if claims and claims != message.claims:
                 outbox[index] = (peer, message.with_claims(claims))
+
+    def _is_unheard(self, key: int | None) -> bool:
+        """Return whether a known node has sent nothing since the roll call began."""
+        return key is not None and not self._roll_call.is_recent(self.direct.get(key, -NEVER))
 
     def _accusation_against(self, key: int | None) -> tuple[Claim, ...]:
         """Return a tuple with the claim that a node is not alive, or an empty tuple if it is."""
@@ -572,6 +598,7 @@ class FailureDetection(Receiver):
     def accuse(self, key: int, now: int, rule: str) -> None:
         """Suspect a node, and inform it at once so that it can refute."""
         self._timeouts.note_suspicion(now)
+        self._roll_call.note_failure(now)
         if self.membership.suspect(key, now, rule, is_doubtful=self.awareness.score > 0):
             self.ping(key)
 

@@ -7,9 +7,11 @@ cdef class PeerState:
     cdef public object state, rule, suspicion
     cdef public long long incarnation, accuser, since, returned_at, refuted_at
     cdef public int returns
+    cdef public bint is_minority_view
 
 cdef class Membership:
     cdef readonly bint has_left, is_active
+    cdef public bint has_witnesses
     cdef readonly Replica replica
     cdef readonly object settings
     cdef public object former_names
@@ -20,7 +22,7 @@ cdef class Membership:
     cdef readonly dict departed, refused
     cdef dict _peers, _suspects, _strangers
     cdef bint _needs_tidy
-    cdef long long _tidy_at, _doubts_itself_until, _recovering_until
+    cdef long long _tidy_at, _doubts_itself_until, _recovering_until, _returned_at
 
     cpdef bint is_calm(self) except -1
     cpdef bint is_unsettled(self) except -1

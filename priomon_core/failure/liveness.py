@@ -18,7 +18,13 @@ others dead. For `SELF_DOUBT_PERIODS` after a refutation it therefore forwards n
 others ignore its accusations. It also ignores accusations against nodes that it considers alive,
 because these were probably cut off with it and are about to refute too.
 
-As a result, the order of claims matters in exactly one case. If an accuser is itself accused, nodes
+*Minorities.* A node that sees no majority cannot tell a mass failure from a partition. It sends its
+verdicts only as *questions* (`Membership.question_death`), however much later that is, so they do
+no harm when a partition heals. The only node that takes a question for a verdict is one that lacks
+a majority too, suspects the same node, and has witnesses (roll_call.py). A minority without
+witnesses forwards no accusations at all.
+
+Apart from that, the order of claims matters in one case. If an accuser is itself accused, nodes
 disagree about its accusation, depending on which of the two claims they received first. They agree
 again when the accused node refutes, or when a node that all of them consider alive declares it
 dead.
@@ -71,6 +77,7 @@ class PeerState:
         suspicion: The latest suspicion. It is kept for a dead node, to show who accused it.
         returns, returned_at: How often the node came back from the dead, and when it last did.
         refuted_at: When the node last refuted an accusation, or 0.
+        is_minority_view: Whether this node lacked a majority around the time of the accusation.
     """
 
     def __init__(self) -> None:
@@ -83,10 +90,12 @@ class PeerState:
         self.returns = 0
         self.returned_at = 0
         self.refuted_at = 0
+        self.is_minority_view = False
 
     def to_claim(self, key: int) -> Claim:
-        """Return this state as a claim about the node `key`."""
-        return Claim(key, self.state, self.incarnation, self.accuser)
+        """Return this state as a claim about the node `key`, or a minority's as a question."""
+        is_question = self.is_minority_view and self.state == State.DEAD
+        return Claim(key, self.state, self.incarnation, key if is_question else self.accuser)
 
     def recent_returns(self, now: int) -> int:
         """Return the flap count: returns from the dead, minus one per elapsed `FLAP_DECAY_NS`."""
@@ -118,6 +127,8 @@ class Membership:
         refused: The forgotten nodes, by key, oldest first.
         former_names: The names of restarted or forgotten nodes, if the driver supplies them.
         deadline: No suspicion times out before this time.
+        has_witnesses: Whether other nodes show that this one is not cut off alone, so that it may
+            accuse although it doubts itself. roll_call.py sets this in each round.
         is_active: False if there are no suspects, departed or refused nodes, or claims. In a
             healthy cluster, this flag is all that has to be checked per message.
     """
@@ -136,12 +147,14 @@ class Membership:
         self.refused: dict[int, Refusal] = {}
         self.former_names: Mapping[int, str] = {}
         self.deadline = NEVER
+        self.has_witnesses = False
         self.is_active = False
         self._peers: dict[int, PeerState] = {}
         self._suspects: dict[int, Suspicion] = {}
         self._strangers: dict[int, int] = {}  # new nodes' accusations are ignored until this time
         self._doubts_itself_until = 0  # until then, this node sends no accusations; else 0
         self._recovering_until = 0  # set after a refutation; this node may have been cut off
+        self._returned_at = -NEVER  # see `has_recent_return`
         self._tidy_at = TIDY_PERIODS * period
         self._needs_tidy = False
 
@@ -210,6 +223,24 @@ class Membership:
             returned += peer.returns > 0 and peer.returned_at > cutoff and peer.state == State.ALIVE
         return max(self.live_count - self.suspect_count - returned, 1)
 
+    def sees_majority(self, now: int) -> bool:
+        """Return whether the healthy nodes outnumber the suspected and recently departed ones."""
+        suspected = len(self._suspects)
+        return self.live_count - suspected > suspected + len(self._recently_departed(now))
+
+    def _recently_departed(self, now: int) -> list[int]:
+        cutoff = now + self.settings.tombstone - RECENTLY_DEPARTED_PERIODS * self.period
+        keys = []
+        for key, tombstone_end in reversed(self.departed.items()):
+            if tombstone_end <= cutoff:
+                break
+            keys.append(key)
+        return keys
+
+    def has_recent_return(self, now: int) -> bool:
+        """Return whether a node has just refuted its death, or a confirmed suspicion."""
+        return now - self._returned_at < SELF_DOUBT_PERIODS * self.period
+
     def refused_until(self, name: str) -> int | None:
         """Return until when a forgotten node's updates are refused, or None if they are not."""
         ends = [refusal.until for refusal in self.refused.values() if refusal.name == name]
@@ -261,6 +292,9 @@ class Membership:
             if (incarnation, state) < current:
                 return self._broadcast(peer.to_claim(key))
         if not self.is_credible(claim, now):
+            if self._shares_verdict(claim, now):
+                self._peers[key].is_minority_view = True
+                self._adopt(self._verdict(key), now, "reported by another node of this minority")
             return None
         if (incarnation, state) > current:
             source = self.name_of_accuser(accuser) if state in ACCUSATIONS else "the node itself"
@@ -289,6 +323,13 @@ class Membership:
         was_cut_off_with_us = now < self._recovering_until and self.state(key) == State.ALIVE
         return not was_cut_off_with_us
 
+    def _shares_verdict(self, claim: Claim, now: int) -> bool:
+        """Return whether a claim is a question that ends this node's suspicion, in a minority."""
+        key, state, _, accuser = claim
+        if accuser != key or state != State.DEAD or key not in self._suspects:
+            return False
+        return self.has_witnesses and not self.sees_majority(now)
+
     def is_sudden_death(self, claim: Claim, now: int) -> bool:
         """Return whether a report of a death is news, and no lasting suspicion has preceded it."""
         key = claim.key
@@ -311,6 +352,7 @@ class Membership:
             self.incarnation = min(claim.incarnation + 1, MAX_INCARNATION)
             self._recovering_until = now + doubt_time
             if claim.state == State.DEAD:
+                self._note_return(now)
                 self.doubt_itself(now)
                 self.claims.drop_accusations()
                 self.postpone(doubt_time)
@@ -319,6 +361,11 @@ class Membership:
             self.events.append(Refuted(now, claim.key, name, self.incarnation, was_dead))
             self._announce(Claim(claim.key, State.ALIVE, self.incarnation))
         return self._broadcast(Claim(claim.key, State.ALIVE, self.incarnation))
+
+    def _note_return(self, now: int) -> None:
+        """Stop sharing a minority's view at once, because a partition may have healed."""
+        self._returned_at = now
+        self.has_witnesses = False
 
     def on_superseded(self, key: int, newer: int, now: int) -> None:
         """Drop the state of the node `key`, which has restarted with the key `newer`."""
@@ -368,11 +415,15 @@ class Membership:
             return None
         return Claim(key, state, incarnation, self.replica.key)
 
+    def _verdict(self, key: int) -> Claim:
+        """Return this node's claim that a suspect is dead."""
+        return Claim(key, State.DEAD, self._peers[key].incarnation, self.replica.key)
+
     def question_death(self, key: int) -> Claim:
         """Return a claim that asks whether a node is really dead.
 
-        The claim names the node as its own accuser. No recipient adopts it, but a recipient that
-        has an overriding claim replies with its own.
+        The claim names the node as its own accuser. No recipient that sees a majority adopts it,
+        but a recipient that has an overriding claim replies with its own.
         """
         return Claim(key, State.DEAD, self._peers[key].incarnation, key)
 
@@ -441,6 +492,13 @@ class Membership:
             suspicion.extend(factor_of(key, now))
         self._update_deadline()
 
+    def shorten_suspicions(self, factor_of: Callable[[int, int], float], now: int) -> None:
+        """Undo `extend_suspicions` beyond `factor_of(key, now)`, since there was no queue."""
+        for key, suspicion in self._suspects.items():
+            if suspicion.factor > 1:
+                suspicion.shorten(factor_of(key, now), now)
+        self._update_deadline()
+
     def await_confirmation(self) -> None:
         """Give each unconfirmed suspicion its longest timeout, even if no third node is known."""
         for suspicion in self._suspects.values():
@@ -455,6 +513,8 @@ class Membership:
         """
         if now >= self._doubts_itself_until:
             self._doubts_itself_until = 0
+        if self._suspects and not self.sees_majority(now):
+            self._note_minority(now)
         if now >= self.deadline:
             self._expire_suspicions(now)
         if self.departed:
@@ -470,9 +530,14 @@ class Membership:
         if self.is_active and not self.refused and not self.new_suspects and self.is_calm():
             self.is_active = False
 
-    def _expire_suspicions(self, now: int) -> None:
-        if not self._sees_majority(now):
+    def _note_minority(self, now: int) -> None:
+        """Mark the current accusations as a minority's, and doubt any verdicts that are due."""
+        for key in [*self._suspects, *self._recently_departed(now)]:
+            self._peers[key].is_minority_view = True
+        if now >= self.deadline:
             self.doubt_itself(now)
+
+    def _expire_suspicions(self, now: int) -> None:
         for key, suspicion in list(self._suspects.items()):
             if suspicion.deadline > now:
                 continue
@@ -481,8 +546,7 @@ class Membership:
                 f"suspicion timed out after {seconds:.1f} s "
                 f"(confirmations: {suspicion.confirmations})"
             )
-            claim = Claim(key, State.DEAD, self._peers[key].incarnation, self.replica.key)
-            self._adopt(claim, now, rule)
+            self._adopt(self._verdict(key), now, rule)
         self._update_deadline()
 
     def _expire_tombstones(self, now: int) -> None:
@@ -496,17 +560,6 @@ class Membership:
         for key in _expired_keys(ends, now):
             self.readmit(key)
 
-    def _sees_majority(self, now: int) -> bool:
-        """Return whether the healthy nodes outnumber the suspected and recently departed ones."""
-        cutoff = now + self.settings.tombstone - RECENTLY_DEPARTED_PERIODS * self.period
-        recently_departed = 0
-        for tombstone_end in reversed(self.departed.values()):
-            if tombstone_end <= cutoff:
-                break
-            recently_departed += 1
-        suspected = len(self._suspects)
-        return self.live_count - suspected > suspected + recently_departed
-
     def _update_deadline(self) -> None:
         deadlines = (suspicion.deadline for suspicion in self._suspects.values())
         self.deadline = min(deadlines, default=NEVER)
@@ -516,7 +569,7 @@ class Membership:
     def _broadcast(self, claim: Claim) -> Claim | None:
         """Queue and return a claim. Return None for an accusation if this node may be cut off."""
         self.is_active = True
-        if claim.accuser and self._doubts_itself_until:
+        if claim.accuser and self._doubts_itself_until and not self.has_witnesses:
             return None
         self.claims.add(claim)
         return claim
@@ -531,12 +584,17 @@ class Membership:
         key, state, incarnation, accuser = claim
         peer = self._peers.setdefault(key, PeerState())
         had_departed = peer.state >= State.DEAD
+        was_confirmed = peer.suspicion is not None and peer.suspicion.confirmations > 0
+        if state == State.ALIVE and (had_departed or was_confirmed):
+            self._note_return(now)
+        if incarnation > peer.incarnation:
+            peer.is_minority_view = False
         peer.state = state
         peer.incarnation = incarnation
         peer.accuser = accuser
         peer.since = now
         peer.rule = rule
-        self._announce(claim)
+        self._announce(peer.to_claim(key))
         if had_departed and state < State.DEAD:
             self._bring_back(key, peer, now)
 

@@ -16,6 +16,7 @@ cdef class PeerRotation:
 
 cdef class Partners:
     cdef public object peers
+    cdef public dict witnesses
     cdef Membership _membership
     cdef Replica _replica
     cdef Relays _relays

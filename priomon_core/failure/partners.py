@@ -63,7 +63,11 @@ class PeerRotation:
 
 
 class Partners:
-    """Chooses among `peers`, and spares those that have departed or are costly to reach."""
+    """Chooses among `peers`, and spares those that have departed or are costly to reach.
+
+    Attributes:
+        witnesses: The keys of the nodes that are known to run, during a roll call (roll_call.py).
+    """
 
     def __init__(
         self,
@@ -74,6 +78,7 @@ class Partners:
         random: Random,
     ) -> None:
         self.peers: Sequence[Peer] = ()
+        self.witnesses: dict[int, None] = {}  # an ordered set
         self._membership = membership
         self._replica = membership.replica
         self._relays = relays
@@ -97,6 +102,17 @@ class Partners:
         ):
             return self._rotation.next(peers, count, self._should_skip)
         return self._rotation.next(peers, count, None)
+
+    def choose_except(self, count: int, is_excepted: Callable[[int], bool]) -> list[int]:
+        """Return the keys of the next known peers in the rotation that are not excepted."""
+        key_at = self._directory.key_at
+
+        def should_skip(peer: Peer) -> bool:
+            key = key_at(peer)
+            return key is None or is_excepted(key) or self._should_skip(peer)
+
+        keys = map(key_at, self._rotation.next(self.peers, count, should_skip))
+        return [key for key in keys if key is not None]
 
     def _should_skip(self, peer: Peer) -> bool:
         key = self._directory.key_at(peer)
@@ -135,7 +151,10 @@ class Partners:
         return [peer for peer in peers if peer is not None]
 
     def _sample_live_keys(self, count: int) -> list[int]:
-        """Return the keys of more than `count` random live nodes, if that many can be found."""
+        """Return the keys of more than `count` random live nodes, if that many can be found.
+
+        Any witnesses come first.
+        """
         live: list[int] = []
         for sample_size in (count + 2, 4 * count + 4):  # some peers may be dead or unknown
             peers = self._random.sample(self.peers, min(len(self.peers), sample_size))
@@ -145,4 +164,7 @@ class Partners:
             ]
             if len(live) > count:
                 break
-        return live
+        if not self.witnesses:
+            return live
+        first = self._random.sample(list(self.witnesses), min(len(self.witnesses), count + 1))
+        return list(dict.fromkeys(first + live))

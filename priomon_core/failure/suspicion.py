@@ -82,6 +82,14 @@ class Suspicion:
             self.factor = factor
             self.deadline = max(self.deadline, self.began + self._timeout())
 
+    def shorten(self, factor: float, now: int) -> None:
+        """Take back an extension beyond `factor`, but leave the suspect the shortest timeout."""
+        factor = max(factor, 1.0)
+        if factor < self.factor:
+            self.factor = factor
+            earliest = now + self.min_timeout
+            self.deadline = min(self.deadline, max(self.began + self._timeout(), earliest))
+
     def _timeout(self) -> int:
         if not self.needed:
             return round(self.min_timeout * self.factor)

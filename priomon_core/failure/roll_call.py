@@ -1,0 +1,141 @@
+"""Finds out quickly which nodes are left after a mass failure.
+
+The usual rules assume that most nodes run. If most have crashed, random helpers and the targets of
+echoes are silent too, so a survivor concludes that it is unhealthy and that its line is blocked. It
+also spends its claims on crashed nodes, and nobody confirms its suspicions.
+
+A *witness* is a node that has been heard since the trouble began. During a *roll call*, a node
+
+- takes its helpers and the targets of its echoes from the witnesses, so that their answers say
+  something about its own health and line;
+- forwards claims only to witnesses, and does so even if it sees no majority (see liveness.py);
+- follows each failed probe with `PROBES_PER_FAILURE` more. The probes multiply only where a large
+  part of the cluster is silent, and they end when every silent node has enough accusers.
+
+Behind a queue or under heavy packet loss, running nodes are silent too, and more probes would do
+harm. So there is no roll call while a queue is likely or while suspects are coming back, and a node
+adds probes only while its witnesses answer reliably.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from random import Random
+
+from priomon_core.config import NEVER
+from priomon_core.congestion import Congestion
+from priomon_core.congestion.symptoms import DetectionTimeouts
+from priomon_core.failure.liveness import Membership
+from priomon_core.failure.partners import MANY_SUSPECTS, Partners
+from priomon_core.failure.suspicion import MAX_CONFIRMATIONS
+from priomon_core.failure.swim import Awareness
+from priomon_core.state.messages import State
+
+PROBES_PER_FAILURE = 1 + MAX_CONFIRMATIONS  # as many as a suspect needs accusers
+MAX_PROBES = 8  # per round, of nodes that have not been heard
+WITNESS_PROBES = 2  # per round; they carry claims, and restore the node's health score
+WITNESS_PERIODS = 10  # a witness has been heard within this time
+LINGER_PERIODS = 5  # a roll call lasts this long after its last cause
+
+
+class RollCall:
+    """Decides whether one node holds a roll call, and which nodes it probes. Times are in ns."""
+
+    def __init__(
+        self,
+        membership: Membership,
+        partners: Partners,
+        awareness: Awareness,
+        congestion: Congestion,
+        timeouts: DetectionTimeouts,
+        random: Random,
+    ) -> None:
+        self._membership = membership
+        self._partners = partners
+        self._awareness = awareness
+        self._congestion = congestion
+        self._timeouts = timeouts
+        self._random = random
+        self._heard_since = NEVER  # witnesses have been heard after this time
+        self._ends_at = 0
+        self._failed_at = -NEVER
+        self._owed = 0  # the probes that failed probes have earned
+        self._reported: dict[int, None] = {}  # an ordered set; see `note_report`
+
+    def note_failure(self, now: int) -> None:
+        """Record that one of this node's probes has failed."""
+        if not self._has_recent_failure(now):
+            self._owed = 0
+        self._failed_at = now
+        self._owed = min(self._owed + PROBES_PER_FAILURE, 2 * MAX_PROBES)
+
+    def note_report(self, key: int, now: int) -> None:
+        """Plan to probe a node that a peer considers dead, but cannot vouch for."""
+        membership = self._membership
+        is_other = key != membership.replica.key and membership.replica.known(key) is not None
+        is_news = is_other and membership.state(key) == State.ALIVE
+        if is_news and len(self._reported) < MAX_PROBES and self._is_safe(now):
+            self._reported[key] = None
+
+    def is_recent(self, heard_at: int) -> bool:
+        """Return whether a message from that time makes its sender a witness."""
+        return heard_at > self._heard_since
+
+    def start_round(
+        self, heard_at: Mapping[int, int], is_accused: Callable[[int], bool], now: int
+    ) -> list[int]:
+        """Update the witnesses, and return the nodes to probe in this round.
+
+        `heard_at` has the time of each sender's last message. `is_accused(key)` tells whether
+        another failed probe of a node would add nothing.
+        """
+        membership = self._membership
+        reported = [key for key in self._reported if membership.state(key) == State.ALIVE]
+        self._reported.clear()
+        witnesses = self._partners.witnesses = self._find_witnesses(heard_at, now)
+        membership.has_witnesses = bool(witnesses) and not self._congestion.is_blocked(now)
+        if not membership.has_witnesses:
+            return reported
+        vouching = self._random.sample(list(witnesses), min(WITNESS_PROBES, len(witnesses)))
+        if self._awareness.score:
+            return vouching
+        if self._timeouts.is_line_clear(now):
+            membership.shorten_suspicions(self._timeouts.suspicion_factor, now)
+        count = min(self._owed, MAX_PROBES - len(reported))
+        self._owed -= count
+        unheard = self._partners.choose_except(count, lambda k: k in witnesses or is_accused(k))
+        return reported + unheard + (vouching if membership.claims.count else [])
+
+    def _find_witnesses(self, heard_at: Mapping[int, int], now: int) -> dict[int, None]:
+        """Return the witnesses as an ordered set, which is empty unless a roll call is due."""
+        membership = self._membership
+        if not self._is_safe(now):
+            self._ends_at = 0
+        elif self._has_cause(now):
+            self._ends_at = now + LINGER_PERIODS * membership.period
+        if now >= self._ends_at:
+            self._heard_since = NEVER
+            return {}
+        began_at = min(self._heard_since, now - membership.period)
+        self._heard_since = max(began_at, now - WITNESS_PERIODS * membership.period)
+        return {
+            key: None
+            for key, at in heard_at.items()
+            if self.is_recent(at) and membership.state(key) == State.ALIVE
+        }
+
+    def _has_cause(self, now: int) -> bool:
+        """Return whether many nodes seem to be missing."""
+        membership = self._membership
+        if self._congestion.is_blocked(now):
+            return True  # its echoes may have gone to crashed nodes, and it accuses none meanwhile
+        if membership.suspect_count < MANY_SUSPECTS:
+            return False
+        return self._has_recent_failure(now) or not membership.sees_majority(now)
+
+    def _has_recent_failure(self, now: int) -> bool:
+        return now - self._failed_at < LINGER_PERIODS * self._membership.period
+
+    def _is_safe(self, now: int) -> bool:
+        """Return whether nothing suggests that the silent nodes are only slow or hard to reach."""
+        return not (self._membership.has_recent_return(now) or self._timeouts.may_have_queue(now))
