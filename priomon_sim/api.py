@@ -58,7 +58,8 @@ from priomon_results.sweep.table import (
 from priomon_sim.array_protocol import ArrayProtocol as ArrayProtocol
 from priomon_sim.hooks import hook as hook
 from priomon_sim.protocol import Protocol as Protocol
-from priomon_sim.runner.experiment import execute, seeded_like_a_sweep
+from priomon_sim.runner.experiment import execute
+from priomon_sim.runner.global_state import apply_shared_state
 from priomon_sim.runner.processes import Process, Processes
 from priomon_sim.runner.progress import print_notes, run_progress
 from priomon_sim.runner.replay import ReplayRecorder
@@ -311,7 +312,7 @@ def run(
     up to `restarts` times. See docs/guides/python.md.
 
     With `keep_state`, the result has the attribute `state`, and keeps the simulation in memory.
-    With `shared_state=False`, the run seeds `random` and `np.random` as a sweep does.
+    With `shared_state="isolated"`, the run treats your variables and generators as a sweep does.
 
     Raises `PriomonError`.
     """
@@ -324,7 +325,7 @@ def run(
     with (
         _open_store(folder, f"{scenario.name}.db") as store,
         run_progress(scenario, quiet) as progress,
-        seeded_like_a_sweep(scenario),
+        apply_shared_state(scenario) as notes,
     ):
         user_processes = Processes(processes, restarts) if processes else None
         states: list[Any] = []
@@ -337,7 +338,7 @@ def run(
             keep_state=states.append if keep_state else None,
         )
         result = _load_run(store, run_id)
-    print_notes(result._rows.run.notes, quiet)
+    print_notes([*result._rows.run.notes, *notes], quiet)
     if keep_state:
         (result.state,) = states
     return result

@@ -180,7 +180,10 @@ def main(debug: bool) -> None:
 @click.option(
     "--jobs",
     type=click.IntRange(min=1),
-    help="Number of seeds to run at once. [default: one per core; 1 with your own classes]",
+    help=(
+        "Number of seeds to run at once. [default: one per core; 1 with your own classes, unless "
+        "shared_state is isolated]"
+    ),
 )
 @click.option(
     "--baseline",
@@ -225,11 +228,9 @@ def run(
     baselines = []
     if baseline is not None:
         baselines = [load(baseline, [("seed", str(each.seed))]) for each in scenarios]
-    if jobs is None and not any(each.has_user_code for each in (scenarios[0], *baselines[:1])):
-        jobs = usable_cores()
-    workers = _prepare_workers(
-        [scenarios[0], *baselines[:1]], min(jobs or 1, len(scenarios)), quiet
-    )
+    workers = None
+    if len(scenarios) + len(baselines) > 1:
+        workers = _prepare_workers([scenarios[0], *baselines[:1]], len(scenarios), jobs, quiet)
 
     from priomon_sim.runner.experiment import run_all
     from priomon_sim.runner.garbage import gc_disabled
@@ -272,9 +273,13 @@ def _watch_run(scenario: Scenario, quiet: bool = True) -> AbstractContextManager
     return in_huge_pages(scenario.nodes, run_progress(scenario, quiet))
 
 
-def _prepare_workers(scenarios: Sequence[Scenario], jobs: int, quiet: bool) -> Workers | None:
-    """Return up to `jobs` workers for runs like these, or None to run them in this process."""
-    if jobs == 1:
+def _prepare_workers(
+    scenarios: Sequence[Scenario], seeds: int, jobs: int | None, quiet: bool
+) -> Workers | None:
+    """Return up to `jobs` workers for several runs like these, or None to use this process."""
+    isolated = [each.shared_state == "isolated" for each in scenarios if each.has_user_code]
+    jobs = min(jobs or (usable_cores() if all(isolated) else 1), seeds)
+    if jobs == 1 and not any(isolated):
         return None
     start_workers("processes")
     from priomon_sim.sweeps.seeds import fit_into_memory, run_in_workers

@@ -156,7 +156,7 @@ def tune(
             closing(make_pool(problem.plan.base, on, count_workers(on, jobs))) as pool,
             sweep_progress(original.name, quiet) as progress,
         ):
-            retire_if_outdated(problem.plan, store, pool)
+            retire_if_outdated(problem.plan, store, pool, progress)
             ranked, runs = search(
                 problem,
                 lambda scores: propose_candidates(

@@ -56,6 +56,7 @@ def why(
     from priomon_core.failure.explain import explain_state, format_explanation
     from priomon_sim.runner.build import build_simulation
     from priomon_sim.runner.experiment import run_to
+    from priomon_sim.runner.global_state import apply_shared_state
     from priomon_sim.runner.progress import print_notes
     from priomon_sim.scenario.document import load
     from priomon_sim.scenario.units import DURATION
@@ -63,6 +64,7 @@ def why(
     loaded = load(scenario, parse_overrides(overrides, seed))
     time = _parse_time(when, loaded)
     compile_if_quicker(loaded)
+    click.get_current_context().with_resource(apply_shared_state(loaded))
     simulation = build_simulation(loaded)
     print_notes(simulation.plan.notes, as_json)
     driver = simulation.driver

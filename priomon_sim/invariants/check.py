@@ -41,6 +41,7 @@ from priomon_sim.invariants.rules import (
 from priomon_sim.network.conditions import LinkChange
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.runner.build import ClusterPlan, Simulation, build_simulation
+from priomon_sim.runner.global_state import apply_shared_state
 from priomon_sim.runner.progress import print_notes
 from priomon_sim.scenario.document import Scenario
 
@@ -225,7 +226,11 @@ def check_scenario(scenario: Scenario, quiet: bool = True) -> CheckResult:
     The run stops at the first violation, or shortly after it has converged after its last fault.
     Raises `PriomonError` if the scenario cannot be built.
     """
-    simulation = build_simulation(scenario)
+    with apply_shared_state(scenario):
+        return _check_simulation(build_simulation(scenario), quiet)
+
+
+def _check_simulation(simulation: Simulation, quiet: bool) -> CheckResult:
     print_notes(simulation.plan.notes, quiet)
     driver = simulation.driver
     monitor = InvariantMonitor(cluster_info(simulation.plan, driver.generations, driver.detection))

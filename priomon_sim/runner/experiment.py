@@ -20,7 +20,6 @@ from hashlib import blake2b
 from importlib.metadata import version
 from itertools import chain, zip_longest
 from pathlib import Path
-from threading import current_thread, main_thread
 from typing import TYPE_CHECKING, Any, Literal
 from uuid import uuid4
 
@@ -41,6 +40,7 @@ from priomon_sim.network.topology import layout
 from priomon_sim.runner import probes
 from priomon_sim.runner.build import Series, Simulation, build_simulation
 from priomon_sim.runner.garbage import gc_disabled, watch_for_garbage
+from priomon_sim.runner.global_state import LeftoverWatch, apply_shared_state
 from priomon_sim.runner.inputs import InputCopies
 from priomon_sim.runner.lean_build import LeanSimulation, build_lean_simulation
 from priomon_sim.runner.lean_probes import LeanProber
@@ -50,7 +50,6 @@ from priomon_sim.runner.progress import print_notes
 from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.workload import Workload
-from priomon_sim.user_code.generators import seeded_globally
 
 if TYPE_CHECKING:
     from priomon_results.comparison.runs import Comparison
@@ -107,7 +106,7 @@ def run_all(
         missing: list[Scenario] = []
         for scenario, baseline, found in steps:
             missing += [baseline, scenario] if baseline and not found else [scenario]
-        here: Execute = partial(_execute_with_progress, store, watch)
+        here = _execute_in_turn(store, watch, len(missing))
         with workers(missing, store) if workers else nullcontext(here) as execute_next:
             for scenario, baseline, found in steps:
                 baseline_summary = None
@@ -129,30 +128,24 @@ def run_all(
     return summaries
 
 
-def _execute_with_progress(
-    store: Store,
-    display: ProgressDisplay,
-    scenario: Scenario,
-    baseline: Summary | None,
-    begun: Callable[[], None],
-) -> tuple[int, Summary]:
-    with display(scenario) as progress, seeded_like_a_sweep(scenario):
-        return execute(scenario, store, progress, baseline, begun=begun, recorder=ReplayRecorder())
+def _execute_in_turn(store: Store, display: ProgressDisplay, runs: int) -> Execute:
+    """Return a function that computes the next of `runs` runs in this process."""
+    leftovers = LeftoverWatch()
 
+    def execute_next(
+        scenario: Scenario, baseline: Summary | None, begun: Callable[[], None]
+    ) -> tuple[int, Summary]:
+        nonlocal runs
+        runs -= 1
+        with (
+            leftovers.watch(scenario) if runs else nullcontext(),
+            display(scenario) as progress,
+            apply_shared_state(scenario),
+        ):
+            recorder = ReplayRecorder()
+            return execute(scenario, store, progress, baseline, begun=begun, recorder=recorder)
 
-def seeded_like_a_sweep(scenario: Scenario) -> AbstractContextManager[None]:
-    """Seed the global generators for a single run, if its scenario says `shared_state: false`.
-
-    By default they are left alone, because the user's code may have seeded them. The same holds in
-    a thread, because other threads may be using them.
-    """
-    if (
-        scenario.has_user_code
-        and scenario.shared_state is False
-        and current_thread() is main_thread()
-    ):
-        return seeded_globally(scenario.seed)
-    return nullcontext()
+    return execute_next
 
 
 @renamed_keyword("witness", "recorder")

@@ -1,4 +1,4 @@
-"""A forked copy of this process, which computes tasks without changing the original.
+"""A forked copy of this process, which computes one task without changing the original.
 
 `multiprocessing` does not fit: its workers cannot have children, and it closes a child's standard
 input, which a debugger needs.
@@ -10,23 +10,30 @@ import gc
 import os
 import signal
 import sys
+import threading
 import time
 import traceback
 import warnings
 from collections.abc import Callable
-from contextlib import redirect_stderr, redirect_stdout
+from contextlib import redirect_stderr, redirect_stdout, suppress
+from importlib import import_module
 from io import BytesIO, TextIOWrapper
+from itertools import islice
 from multiprocessing.connection import Connection, Pipe
-from threading import Thread
+from pathlib import Path
 from typing import Any, Generic, NamedTuple, NoReturn, TypeVar
 
 from priomon_core.errors import PriomonError
-from priomon_sim.runner.pools import RunTimeoutError, WorkerDiedError, serve_tasks
+from priomon_sim.runner.pools import RunTimeoutError, WorkerDiedError
+from priomon_sim.user_code.imports import find_user_file
+from priomon_sim.user_code.runs import modules_lock
 
-T = TypeVar("T")
 R = TypeVar("R")
 
+HAS_FORK = hasattr(os, "fork")
 PARENT_CHECK_SECONDS = 0.5
+# Dask starts threads for itself at any time, and the allocator of pyarrow and polars handles forks.
+UNNEEDED_THREADS = ("Dask", "jemalloc")
 
 
 class _Output(NamedTuple):
@@ -34,15 +41,30 @@ class _Output(NamedTuple):
     text: str
 
 
-class Fork(Generic[T, R]):
-    """A child process that applies `work` to tasks, until it is closed or its parent dies.
+class _Answer(NamedTuple):
+    result: Any
+    libraries: list[str]  # that the child has imported
+
+
+def list_other_threads() -> set[int]:
+    """Return the IDs of the threads that a fork would lack. Only Linux shows the native ones."""
+    names = {}
+    for file in Path("/proc/self/task").glob("*/comm"):
+        with suppress(OSError):  # the thread has ended
+            names[int(file.parent.name)] = file.read_text("latin-1")
+    names |= {thread.native_id or 0: thread.name for thread in threading.enumerate()}
+    needed = {number for number, name in names.items() if not name.startswith(UNNEEDED_THREADS)}
+    return needed - {threading.get_native_id()}
+
+
+class Fork(Generic[R]):
+    """A child process that calls `work`, and exits early if its parent dies.
 
     The parent prints the child's output, because only it can reach a notebook or a progress bar.
     """
 
-    def __init__(self, work: Callable[[T], R]) -> None:
+    def __init__(self, work: Callable[[], R]) -> None:
         self._pipe, child_end = Pipe()
-        self._exit_code: int | None = None
         parent = os.getpid()
         # Python warns if there are other threads. The child uses none of their streams and sockets.
         with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
@@ -51,46 +73,70 @@ class Fork(Generic[T, R]):
             _run_child(child_end, work, parent)
         child_end.close()
 
-    def compute(self, task: T, timeout: float | None = None) -> R:
-        """Return the result of a task. Raises `WorkerDiedError` and `RunTimeoutError`."""
-        started = time.monotonic()
+    def wait(self, timeout: float | None = None) -> R:
+        """Return the result, or raise the child's `PriomonError`. The child is gone afterwards.
+
+        Raises `WorkerDiedError`, and `RunTimeoutError` after `timeout` (s).
+        """
         try:
-            self._pipe.send(task)
+            answer = self._receive(timeout)
+        finally:
+            self._pipe.close()
+            os.kill(self._pid, signal.SIGKILL)
+            exit_code = os.waitstatus_to_exitcode(os.waitpid(self._pid, 0)[1])
+        if answer is None:
+            raise WorkerDiedError.with_code(exit_code)
+        for name in answer.libraries:  # so that later forks start with them
+            with modules_lock, suppress(Exception):
+                import_module(name)
+        result: R | PriomonError = answer.result
+        if isinstance(result, PriomonError):
+            raise result
+        return result
+
+    def _receive(self, timeout: float | None) -> _Answer | None:
+        """Print the child's output until it answers. Return None if it dies first."""
+        started = time.monotonic()
+        with suppress(EOFError, OSError):
             while True:
                 if timeout is not None:
                     remaining = started + timeout - time.monotonic()
                     if remaining <= 0 or not self._pipe.poll(remaining):
                         raise RunTimeoutError.after(timeout)
-                answer: R | _Output | PriomonError = self._pipe.recv()
-                if isinstance(answer, PriomonError):
-                    raise answer
-                if not isinstance(answer, _Output):
-                    return answer
-                print(answer.text, end="", file=getattr(sys, answer.stream), flush=True)
-        except (EOFError, OSError):
-            self.close()
-            raise WorkerDiedError.with_code(self._exit_code) from None
-
-    def close(self) -> None:
-        """Kill the child."""
-        if not self._pipe.closed:
-            self._pipe.close()
-            os.kill(self._pid, signal.SIGKILL)
-            self._exit_code = os.waitstatus_to_exitcode(os.waitpid(self._pid, 0)[1])
+                message: _Answer | _Output = self._pipe.recv()
+                if isinstance(message, _Answer):
+                    return message
+                print(message.text, end="", file=getattr(sys, message.stream), flush=True)
+        return None
 
 
-def _run_child(pipe: Connection, work: Callable[[Any], Any], parent: int) -> NoReturn:
+def _run_child(pipe: Connection, work: Callable[[], Any], parent: int) -> NoReturn:
     try:
         gc.freeze()  # the parent's garbage may own files, which only the parent must clean up
         signal.set_wakeup_fd(-1)  # it belongs to the parent's event loop
-        Thread(target=_exit_with_parent, args=(parent,), daemon=True).start()
+        signal.signal(signal.SIGINT, signal.SIG_IGN)  # only the parent handles Ctrl-C
+        threading.Thread(target=_exit_with_parent, args=(parent,), daemon=True).start()
         with redirect_stdout(_forward(pipe, "stdout")), redirect_stderr(_forward(pipe, "stderr")):
             try:
-                serve_tasks(pipe, work)
+                pipe.send(_answer(work))
             except BaseException:
                 traceback.print_exc()
     finally:
         os._exit(os.EX_SOFTWARE)  # never return into the parent's code
+
+
+def _answer(work: Callable[[], Any]) -> _Answer:
+    known = len(sys.modules)
+    try:
+        result = work()
+    except PriomonError as error:
+        result = error
+    finally:
+        sys.stdout.flush()
+        sys.stderr.flush()
+    # Comparing all names would write to their reference counts, and so copy their pages.
+    imported = [*islice(reversed(sys.modules), max(0, len(sys.modules) - known))]
+    return _Answer(result, [name for name in reversed(imported) if not find_user_file(name)])
 
 
 def _exit_with_parent(parent: int) -> NoReturn:

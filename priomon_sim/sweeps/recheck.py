@@ -1,18 +1,21 @@
-"""Tests whether stored runs of the user's code are still current, by repeating the cheapest.
+"""Checks the runs of the user's code by repeating some of them.
 
-Hashes cover the code, but not the files, arguments and other values that it reads.
+Hashes cover the code, but not the files, arguments and other values that it reads. And a process
+cannot restore all that a run may leave behind.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from typing import Any
+from functools import cache
+from typing import Any, NamedTuple
 
 from priomon_core.subclassing import is_built_in
 from priomon_results.store import Store
-from priomon_results.sweep.store import Outcome, Point
+from priomon_results.sweep.store import Outcome, Point, planned_points
 from priomon_sim.scenario.classes import find_classes, find_plugins
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.sweeps.inputs import InputHashes
@@ -20,50 +23,127 @@ from priomon_sim.sweeps.plan import BaseScenario
 from priomon_sim.sweeps.worker import FILE_HASHES_KEY, values_of
 
 IGNORED_KEYS = {"wall_seconds", "notes"}
+LEAK_NOTE = "a repetition gave another result, so runs may have seen each other's state"
+
+
+class Sample(NamedTuple):
+    """The stored runs to repeat, and the numbers of points to be reused and left unchecked."""
+
+    runs: list[Point]
+    points: int = 0
+    unchecked: int = 0
+
+    def describe_gap(self) -> str:
+        """Return the note for a sample that leaves points unchecked."""
+        return (
+            f"only {self.points - self.unchecked:,} of the {self.points:,} reused points of your "
+            "class were checked, because the sweep was interrupted or they have one seed; if a "
+            "file or value that your code reads has changed, use a new folder"
+        )
+
+
+def choose_runs(
+    base: BaseScenario, store: Store, sweep: int, planned: Sequence[Point] | None = None
+) -> Sample:
+    """Choose the stored runs to repeat before the `planned` ones (by default, all) are reused.
+
+    A point with several seeds gets its latest run, which is the most likely to have seen the state
+    of others. An interrupted sweep is spared that, or short jobs might never get past the check.
+    Each remaining combination of plug-ins gets its quickest run. Runs that the plan lacks count
+    for that, because a later plan may mix them with new ones.
+    """
+    stored = _read_users_runs(base, store, sweep)
+    wanted = {(_identify(run), run.seed) for run in (stored if planned is None else planned)}
+    seeds = Counter(point for point, _ in wanted)
+    by_id = sorted(stored, key=lambda run: run.id)
+    latest = {_identify(run): run for run in by_id if (_identify(run), run.seed) in wanted}
+    runs = []
+    if not planned_points(store, sweep, ["pending"]):
+        runs = [run for point, run in latest.items() if seeds[point] > 1]
+    covered = set(map(_list_plugins, runs))
+    quickest = {_list_plugins(run): run for run in reversed(stored)}
+    runs += [run for plugins, run in quickest.items() if plugins not in covered]
+    return Sample(runs, len(latest), len(latest.keys() - map(_identify, runs)))
+
+
+def _identify(run: Point) -> str:
+    return json.dumps(run.parameters)
+
+
+def _list_plugins(run: Point) -> tuple[str, ...]:
+    return tuple(name for _, name in find_plugins(values_of(run)))
+
+
+def _read_users_runs(base: BaseScenario, store: Store, sweep: int) -> list[Point]:
+    """Return the complete runs that have a user's class and current files, the quickest first."""
+    if all(map(is_built_in, find_classes(base.source.data).values())):
+        return []
+    inputs = InputHashes(base)
+
+    @cache
+    def is_relevant(parameters: str) -> bool:
+        values = json.loads(parameters)
+        if values.pop(FILE_HASHES_KEY, {}) == inputs.of_values(values):
+            with suppress(ScenarioError):  # such a run cannot be part of the plan
+                return base.variant(values, 0).has_user_code
+        return False
+
+    rows = store.query(
+        "SELECT id, seed, parameters FROM point WHERE sweep = ? AND status = 'complete'"
+        " ORDER BY wall_seconds",
+        sweep,
+    )
+    return [
+        Point(0, seed, json.loads(parameters), {}, id=run_id)
+        for run_id, seed, parameters in rows
+        if is_relevant(parameters)
+    ]
 
 
 def find_change(
-    base: BaseScenario, store: Store, sweep: int, run: Callable[[Point], Outcome]
+    store: Store, repeated: Iterable[Outcome], run_again: Callable[[int], Outcome]
 ) -> str | None:
-    """Repeat some runs of a sweep with `run`. Return how one of them differs, or else None."""
-    for point in _choose_runs(base, store, sweep):
-        [(summary,)] = store.query("SELECT summary FROM point WHERE id = ?", point.id)
-        repeated = run(point)
-        if repeated.error:
-            return f"a stored run fails when it is repeated ({repeated.error})"
-        changed = _compare(summary, repeated.summary)
+    """Return how one of some repeated runs differs from its stored result, or else None."""
+    erratic: set[str] = set()  # measures that never repeat, such as a processor time
+    for outcome in repeated:
+        if outcome.error:
+            return f"a stored run fails when it is repeated ({outcome.error})"
+        [(summary,)] = store.query("SELECT summary FROM point WHERE id = ?", outcome.point)
+        changed = _compare(summary, outcome.summary)
         if "trace_hash" in changed:
             return "a stored run takes another course when it is repeated"
-        if changed and not (control := run(point)).error:
-            changed -= _compare(repeated.summary, control.summary)  # such as a processor time
-        if changed:
+        if changed - erratic and not (control := run_again(outcome.point)).error:
+            erratic |= _compare(outcome.summary, control.summary) - {"trace_hash"}
+        if changed := changed - erratic:
             return f"a stored run gives another value of {min(changed)!r} when it is repeated"
     return None
 
 
-def _choose_runs(base: BaseScenario, store: Store, sweep: int) -> Iterator[Point]:
-    """Yield the quickest complete run of each combination of plug-ins that has a user's class.
+def describe_leak(first: Outcome, repeated: Outcome) -> str | None:
+    """Return a warning if a sweep's first run gives another result at its end, or else None.
 
-    Runs that the current plan lacks count too, because a later plan may mix them with new ones.
+    A third run could not tell a processor time from a counter that every run increases.
     """
-    if all(map(is_built_in, find_classes(base.source.data).values())):
-        return
-    inputs = InputHashes(base)
-    seen = set()
-    for run_id, seed, parameters in store.query(
-        "SELECT id, seed, parameters FROM point WHERE sweep = ? AND status = 'complete'"
-        " ORDER BY wall_seconds",
-        sweep,
-    ):
-        point = Point(0, seed, json.loads(parameters), {}, id=run_id)
-        values = values_of(point)
-        plugins = tuple(name for _, name in find_plugins(values))
-        if plugins in seen or inputs.of_values(values) != point.parameters.get(FILE_HASHES_KEY, {}):
-            continue
-        with suppress(ScenarioError):  # such a run cannot be part of the plan
-            if base.variant(values, seed).has_user_code:
-                yield point
-            seen.add(plugins)
+    if repeated.error:
+        difference = f"fails ({repeated.error})"
+    elif not (changed := _compare(first.summary, repeated.summary)):
+        return None
+    elif "trace_hash" in changed:
+        difference = "takes another course"
+    else:
+        difference = f"gives another value of {min(changed)!r}"
+    return (
+        f"the sweep's first run {difference} when it is repeated at the end. Unless your code "
+        "reads a clock, runs have seen each other's state, and their results are wrong. Keep state "
+        "in the protocol's instances, or use worker processes and start no thread on import"
+    )
+
+
+def mark_leak(outcome: Outcome) -> Outcome:
+    """Return a run's outcome with a note, so that the stored sweep keeps the warning."""
+    summary = json.loads(outcome.summary)
+    summary["notes"] = [*summary.get("notes", ()), LEAK_NOTE]
+    return outcome._replace(summary=json.dumps(summary).encode())
 
 
 def _compare(first: str | bytes, second: str | bytes) -> set[str]:

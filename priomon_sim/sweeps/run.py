@@ -6,8 +6,9 @@ back of the queue, and fails after `MAX_WORKER_DEATHS` attempts.
 
 from __future__ import annotations
 
+import sys
 from collections import Counter, deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import closing
 from dataclasses import replace
@@ -42,7 +43,7 @@ from priomon_sim.scenario.units import to_plain_value
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.isolation import IsolatedRunner
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point
-from priomon_sim.sweeps.recheck import find_change
+from priomon_sim.sweeps.recheck import choose_runs, describe_leak, find_change, mark_leak
 from priomon_sim.sweeps.resume import (
     describe_plan,
     describe_restart,
@@ -84,23 +85,42 @@ def run_plan(
         # This is prepared first, because a run with `shared_state` can change what is hashed.
         description, points = _describe_plan(plan)
         if not only_failed:
-            retire_if_outdated(plan, store, pool)
+            retire_if_outdated(plan, store, pool, progress, points)
         sweep = begin_sweep(store, description, points)
         reused = len(planned_points(store, sweep, ["complete"]))
         return sweep, replace(run_sweep(sweep, store, pool, progress, statuses), reused=reused)
 
 
-def retire_if_outdated(plan: Plan, store: Store, pool: SweepPool) -> None:
-    """Keep a plan from reusing stored runs if one of them gives other results now."""
+def retire_if_outdated(
+    plan: Plan,
+    store: Store,
+    pool: SweepPool,
+    progress: ProgressCallback,
+    planned: Sequence[stored.Point] | None = None,
+) -> None:
+    """Keep a plan from reusing stored runs if one of them gives other results now.
 
-    def run(point: stored.Point) -> Outcome:
-        [outcome] = chain.from_iterable(_compute([point], pool))
-        return outcome
+    `planned` is as for `choose_runs`.
+    """
+    if not (sweep := find_resumable(plan, store)):
+        return
+    sample = choose_runs(plan.base, store, sweep, planned)
+    runs = {run.id: run for run in sample.runs}
 
-    sweep = find_resumable(plan, store)
-    if sweep and (change := find_change(plan.base, store, sweep, run)):
+    def repeat_sample() -> Generator[Outcome]:
+        counts = RunCounts(len(runs), doing="checking stored runs")
+        for outcomes in _compute(sample.runs, pool):
+            counts.done += len(outcomes)
+            progress(counts)
+            yield from outcomes
+
+    with closing(repeat_sample()) as repeated:
+        change = find_change(store, repeated, lambda run: _compute_one(runs[run], pool))
+    if change:
         retire_sweep(store, sweep)
         pool.print_note(describe_restart(change, store, sweep))
+    elif sample.unchecked:
+        pool.print_note(sample.describe_gap())
 
 
 def make_pool(base: BaseScenario, on: str, jobs: int) -> SweepPool:
@@ -126,7 +146,7 @@ def store_plan(plan: Plan, store: Store) -> int:
     return begin_sweep(store, *_describe_plan(plan))
 
 
-def _describe_plan(plan: Plan) -> tuple[Sweep, Iterator[stored.Point]]:
+def _describe_plan(plan: Plan) -> tuple[Sweep, list[stored.Point]]:
     inputs = InputHashes(plan.base)
 
     def to_stored(point: Point, seed: int) -> stored.Point:
@@ -137,7 +157,7 @@ def _describe_plan(plan: Plan) -> tuple[Sweep, Iterator[stored.Point]]:
         axes = {path: to_plain_value(value)[0] for path, value in point.values.items()}
         return stored.Point(point.number, seed, parameters, axes, point.is_baseline, point.baseline)
 
-    return describe_plan(plan), (to_stored(point, seed) for point, seed in plan.runs())
+    return describe_plan(plan), [to_stored(point, seed) for point, seed in plan.runs()]
 
 
 def run_sweep(
@@ -146,14 +166,19 @@ def run_sweep(
     pool: SweepPool,
     progress: ProgressCallback,
     statuses: Sequence[PointStatus] = ("pending", "failed"),
+    check: bool = True,
 ) -> RunCounts:
     """Compute the stored runs of a sweep that have one of `statuses`.
+
+    With `check`, the first run whose process had other runs of the user's code is repeated at the
+    end, and a warning says if its result differs.
 
     Raises `StoreError` (for example on a full disk), `ClusterError`, `CodeMismatchError`, and
     `InterruptedRunError` on Ctrl-C. Results that were stored by then remain valid.
     """
     points = planned_points(store, sweep, statuses)
     counts = RunCounts(len(points))
+    first: Outcome | None = None
     try:
         progress(counts)
         for outcomes in _compute(points, pool):
@@ -161,11 +186,24 @@ def run_sweep(
             counts.done += len(outcomes)
             counts.failed += sum(outcome.status == "failed" for outcome in outcomes)
             progress(counts)
+            leaky = (outcome for outcome in outcomes if outcome.may_leak and not outcome.error)
+            first = first or next(leaky, None)
+        if first and check:
+            progress(replace(counts, doing="repeating the first run"))
+            [point] = (point for point in points if point.id == first.point)
+            if warning := describe_leak(first, _compute_one(point, pool)):
+                record_outcomes(store, [mark_leak(first)])
+                print(f"warning: {warning}", file=sys.stderr)
     except KeyboardInterrupt:
         raise InterruptedRunError(
             f"interrupted; finished runs are saved in {store.path}, so repeat the command to resume"
         ) from None
     return counts
+
+
+def _compute_one(point: stored.Point, pool: SweepPool) -> Outcome:
+    [outcome] = chain.from_iterable(_compute([point], pool))
+    return outcome
 
 
 def _compute(points: Sequence[stored.Point], pool: SweepPool) -> Iterator[list[Outcome]]:
@@ -194,7 +232,12 @@ def _compute(points: Sequence[stored.Point], pool: SweepPool) -> Iterator[list[O
         for outcome in outcomes:
             for note in outcome.notes:
                 pool.print_note(note)
-        yield outcomes
+        try:
+            yield outcomes
+        except GeneratorExit:  # the caller needs no more
+            for future in running:
+                future.cancel()
+            raise
 
 
 def describe_counts(counts: RunCounts) -> str:

@@ -136,15 +136,9 @@ class _Worker:
     def __call__(self, point: Point) -> Outcome:
         gc.disable()  # so that `execute` finds the previous run among the young objects
         base = self._bases[point.number]
-        try:
+        with _sendable_errors(point.seed):
             base.variant({}, point.seed)  # this makes the saved copies of modules available
             return IsolatedRunner(base, self._run, in_worker=True)(point)
-        except SettingError as error:
-            raise SettingError(str(error)) from None  # a subclass may not survive pickling
-        except PriomonError as error:
-            raise RunFailedError(str(error)) from None
-        except Exception:
-            raise RunFailedError(f"seed {point.seed} failed:\n{traceback.format_exc()}") from None
 
     def _run(self, base: BaseScenario, point: Point) -> Outcome:
         scenario = base.variant({}, point.seed)
@@ -158,10 +152,25 @@ class _Worker:
 
         path = self.path_of(point.number)
         path.parent.mkdir()
-        with Store(path) as store, self._watch(scenario) as progress:
+        with _sendable_errors(point.seed), Store(path) as store, self._watch(scenario) as progress:
             execute(scenario, store, report, recorder=ReplayRecorder())
         self._shares_done[point.number] = 1
         return Outcome(point.id, "complete")
+
+
+@contextmanager
+def _sendable_errors(seed: int) -> Iterator[None]:
+    """Replace errors with ones that can be pickled, and so can leave a worker or its fork."""
+    try:
+        yield
+    except WorkerDiedError:
+        raise
+    except SettingError as error:
+        raise SettingError(str(error)) from None
+    except PriomonError as error:
+        raise RunFailedError(str(error)) from None
+    except Exception:
+        raise RunFailedError(f"seed {seed} failed:\n{traceback.format_exc()}") from None
 
 
 def _move_run(path: Path, store: Store, baseline: Summary | None) -> tuple[int, Summary]:

@@ -34,11 +34,10 @@ def values_of(point: Point) -> dict[str, Any]:
     return {path: value for path, value in point.parameters.items() if path != FILE_HASHES_KEY}
 
 
-def fill_caches(base: BaseScenario, point: Point) -> None:
+def fill_caches(scenario: Scenario) -> None:
     """Do the work that only the first run of a process needs, so that its forks can skip it."""
     for table in CURVE_TABLES:
         column_types(table)
-    scenario = base.variant(values_of(point), point.seed)
     if isinstance(scenario.workload, Trace):
         load_trace(scenario, scenario.workload)
 

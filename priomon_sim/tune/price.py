@@ -19,6 +19,7 @@ from priomon_results.formatting import PLACEHOLDER, Section, format_percent
 from priomon_results.stats.quantiles import finite_or_none, median
 from priomon_results.store import Store
 from priomon_sim.runner.experiment import InterruptedRunError, execute
+from priomon_sim.runner.global_state import apply_shared_state
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.tune.rollout import chooses_detector
@@ -114,8 +115,13 @@ def _measure_detection(problem: TuningProblem, trial: Trial) -> float | None:
         values["detection.detector"] = DetectionSettings().detector
     seconds = []
     for seed in problem.plan.seeds:
-        with TemporaryDirectory() as folder, Store(Path(folder) / "crash.db") as store:
-            _, summary = execute(problem.plan.base.variant(values, seed), store, lambda now: None)
+        variant = problem.plan.base.variant(values, seed)
+        with (
+            TemporaryDirectory() as folder,
+            Store(Path(folder) / "crash.db") as store,
+            apply_shared_state(variant),
+        ):
+            _, summary = execute(variant, store, lambda now: None)
         seconds.append((summary["detection"]["seconds"]["first"] or {}).get("p50"))
     return finite_or_none(median(seconds))
 

@@ -203,7 +203,7 @@ def search(
                 RunCounts(earlier_runs + counts.total, earlier_runs + counts.done, counts.failed)
             )
 
-        runs += run_sweep(sweep, store, pool, show_total, ["pending"]).total
+        runs += run_sweep(sweep, store, pool, show_total, ["pending"], check=not runs).total
         return sorted(
             _read_trials(problem, seed_counts, store, sweep), key=lambda trial: trial.rank
         )

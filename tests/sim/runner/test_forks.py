@@ -15,7 +15,7 @@ def work(sweep):
     os.write(2, b"the run went on")
     os._exit(0)
 
-Fork(work).compute(os.getpid())
+Fork(lambda: work(os.getppid())).wait()
 """
 
 

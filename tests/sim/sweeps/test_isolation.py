@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 from contextlib import closing
+from functools import partial
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
@@ -21,8 +22,9 @@ import priomon_sim as sim
 from priomon_results.sweep.store import Point
 from priomon_sim.cli.main import main
 from priomon_sim.runner.pools import RunTimeoutError, WorkerDiedError
-from priomon_sim.sweeps.isolation import IsolatedRunner
+from priomon_sim.sweeps.isolation import THREAD_NOTE, IsolatedRunner
 from priomon_sim.sweeps.plan import load_plan
+from priomon_sim.sweeps.recheck import LEAK_NOTE
 from priomon_sim.sweeps.run import make_pool
 from priomon_sim.user_code.generators import seeded_globally
 
@@ -57,7 +59,19 @@ VARIABLES = {
     "closure": ("f = (lambda a: lambda: a)([])", "f().append(0); n = len(f())"),
     "default": ("def f(a=[]): return a", "f().append(0); n = len(f())"),
 }
-ITERATORS = "import itertools; C = itertools.count(); G = (n for n in range(1, 9))"
+# State that no snapshot restores, in the form of `VARIABLES`.
+HIDDEN = {
+    "database": (
+        "import sqlite3; D = sqlite3.connect(':memory:'); D.execute('CREATE TABLE t (x)')",
+        "n = D.execute('INSERT INTO t VALUES (0)').lastrowid",
+    ),
+    "queue": ("import queue; Q = queue.SimpleQueue()", "Q.put(0); n = Q.qsize()"),
+    "factory": (
+        "import collections as c, itertools; D = c.defaultdict(itertools.count(1).__next__)",
+        "n = D['a']",
+    ),
+    "iterator": ("G = (n for n in range(1, 9))", "n = next(G)"),
+}
 # The code at the top of a module, and an expression that draws a number.
 GENERATORS = [
     ("G = numpy.random.default_rng(42)", "G.random()"),
@@ -79,6 +93,12 @@ def _files(user_folder):
 
 def open_pool(on="serial"):
     return closing(make_pool(load_plan(Path("study.yaml")).base, on, 1))
+
+
+def start_worker():
+    """Return a function that computes runs as a worker does, though pytest may have threads."""
+    runner = IsolatedRunner(load_plan(Path("study.yaml")).base, in_worker=True)
+    return partial(runner.run_as_guest, timeout=None)
 
 
 def answer_of(outcome):
@@ -107,12 +127,62 @@ def test_run_sees_no_state_of_earlier_runs(user_folder, kind):
         assert answers(pool) == [1, 1, 1]
 
 
-def test_iterator_is_fresh_in_a_worker_and_is_named_in_the_callers_process(user_folder, capsys):
-    user_folder.write_protocol("next(C) + next(G)", ITERATORS)
-    run = IsolatedRunner(load_plan(Path("study.yaml")).base, in_worker=True)
-    assert [answer_of(run(POINT)) for _ in range(2)] == [1, 1]
-    sweep()
-    assert "study.G cannot be restored" in capsys.readouterr().err
+@pytest.mark.parametrize("kind", HIDDEN)
+def test_worker_gives_each_run_its_own_process(user_folder, kind):
+    user_folder.write_protocol("n", *HIDDEN[kind])
+    run = start_worker()
+    outcomes = [run(POINT), run(POINT)]
+    assert [(answer_of(each), each.may_leak) for each in outcomes] == [(1, False)] * 2
+
+
+@pytest.mark.verify
+def test_default_back_end_gives_each_run_its_own_process(user_folder):
+    user_folder.write_protocol("n", *HIDDEN["database"])
+    with open_pool("processes") as pool:
+        assert answers(pool) == [1, 1, 1]
+
+
+def test_worker_keeps_the_thread_that_an_import_started(user_folder):
+    top = "import concurrent.futures as f; T = f.ThreadPoolExecutor(1); T.submit(int).result()"
+    user_folder.write_protocol("T.submit(len, self.disk).result(5)", top, "self.disk.append(0)")
+    with import_module("study").T:
+        run = start_worker()
+        outcomes = [run(POINT), run(POINT)]
+        import_module("study").T.shutdown()
+    assert [(answer_of(each), each.may_leak) for each in outcomes] == [(1, True)] * 2
+    assert THREAD_NOTE in outcomes[0].notes
+
+
+def test_worker_keeps_shared_state(user_folder):
+    user_folder.write("study.yaml", SCENARIO + "shared_state: true")
+    user_folder.write_protocol("n", *VARIABLES["global"])
+    run = start_worker()
+    outcomes = [run(POINT), run(POINT)]
+    assert [(answer_of(each), each.may_leak) for each in outcomes] == [(1, False), (2, False)]
+
+
+@pytest.mark.parametrize("kind", HIDDEN)
+def test_sweep_in_the_callers_process_warns_of_state_that_leaked(user_folder, capsys, kind):
+    user_folder.write_protocol("n", *HIDDEN[kind])
+    # The first point has no code of the user's, so repeating it would show nothing.
+    grid = {"gossip.strategy": ["priomon_sim.protocols:Cyclon", "study:Study"]}
+    result = sim.sweep("study.yaml", grid=grid, seeds=2, quiet=True)
+    output = capsys.readouterr().err
+    assert "first run gives another value of 'answer'" in output and "undid" not in output
+    assert ("study.G cannot be restored" in output) == (kind == "iterator")
+    assert LEAK_NOTE in repr(result)
+
+
+def test_sweep_without_leaks_gets_no_warning(user_folder, capsys):
+    user_folder.write_protocol("n", *VARIABLES["global"])
+    sweep(grid={"nodes": [2, 3]})
+    assert "warning" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("top", ["A, B = Random(1), Random(1)", "G = A, B = Random(), Random()"])
+def test_two_generators_of_a_module_draw_different_numbers(user_folder, top):
+    user_folder.write_protocol("A.random() - B.random()", f"from random import Random; {top}")
+    assert draw([1]) != [0]
 
 
 @pytest.mark.parametrize(("top", "expression"), GENERATORS)
@@ -141,6 +211,19 @@ def test_single_run_draws_the_global_numbers_of_a_sweep(user_folder):
     user_folder.write_protocol("random.random()", "import random")
     run = sim.run("study.yaml", quiet=True, shared_state=False)
     assert [run.custom_measures["answer"]["max"]] == sweep()
+
+
+def test_isolated_run_repeats_the_run_of_a_sweep_over_classes(user_folder):
+    user_folder.write("dice.py", "import numpy; G = numpy.random.default_rng(42)")
+    top = "import random; from dice import G"
+    answer = "G.random() + random.random() + len(self.disk)"
+    user_folder.write_protocol(answer, top, "self.disk.append(0)")
+    user_folder.write("first.py", Path("study.py").read_text())
+    options = {"gossip": {"strategy": "first:Study"}, "shared_state": "isolated"}
+    _, swept = sweep(grid={"gossip.strategy": ["first:Study", "study:Study"]}, **options)
+    for _ in range(2):
+        run = sim.run("study.yaml", quiet=True, shared_state="isolated")
+        assert run.custom_measures["answer"]["max"] == swept
 
 
 def test_single_run_keeps_the_callers_seed_by_default(user_folder):
@@ -197,8 +280,8 @@ def log(size):
     study = import_module("study")
     with study.FILE, closing(study.DB), study.THREADS:
         assert sweep(grid={"nodes": [2, 3]}) == [2, 3]
-        assert study.DB.execute("SELECT * FROM log").fetchall() == [(2,), (3,)]
-    assert gzip.decompress(Path("log.gz").read_bytes()).split() == [b"size", b"2", b"3"]
+        assert study.DB.execute("SELECT * FROM log").fetchall() == [(2,), (3,), (2,)]
+    assert gzip.decompress(Path("log.gz").read_bytes()).split() == [b"size", b"2", b"3", b"2"]
 
 
 def test_attributes_of_the_caller_apply_and_stay(user_folder):
@@ -210,14 +293,14 @@ def test_attributes_of_the_caller_apply_and_stay(user_folder):
 
 
 def test_output_of_a_fork_reaches_the_caller(user_folder, capsys):
-    user_folder.write_protocol(
-        1, f"{ITERATORS}; LOG = open('log', 'w')", "print('é', end=''); LOG.write('b')"
-    )
+    user_folder.write_protocol(1, "LOG = open('log', 'w')", "print('é', end=''); LOG.write('b')")
+    import_module("study").LOG.close()  # the worker imports the module again
+    run = start_worker()
+    run(POINT)
     with import_module("study").LOG as log:
         log.write("a")
-        run = IsolatedRunner(load_plan(Path("study.yaml")).base, in_worker=True)
-        run(POINT), run(POINT)
-    assert (capsys.readouterr().out, Path("log").read_text()) == ("éé", "abb")
+        run(POINT)
+    assert (capsys.readouterr().out, Path("log").read_text()) == ("éé", "bab")
 
 
 def test_run_that_hangs_is_killed(user_folder):

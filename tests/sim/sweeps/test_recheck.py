@@ -47,7 +47,7 @@ PLUGINS = {
 
 def sweep(measure="answer max", **options):
     defaults = {"grid": {"nodes": [3]}, "gossip": {"strategy": "study:Study"}, "folder": "out"}
-    result = sim.sweep(nodes=3, duration=4, seeds=1, quiet=True, **defaults | options)
+    result = sim.sweep(nodes=3, duration=4, quiet=True, **defaults | {"seeds": 1} | options)
     return list(result.runs[measure])
 
 
@@ -80,6 +80,40 @@ def test_outdated_runs_are_kept_and_never_mixed_with_new_ones(user_folder, capsy
     assert counts == "runs: 1 completed, 1 reused from the database"
     with Store("out/notebook-sweep.db", readonly=True) as store:
         assert list(read_runs(store, 1)["answer max"]) == [3]
+
+
+def test_every_point_with_several_seeds_is_checked(user_folder):
+    user_folder.write_protocol(f"min(self.cluster_size, {READ})")
+    for limit in (5, 8):  # it matters only at the slower point
+        user_folder.write("value", str(limit))
+        assert sweep(grid={"nodes": [2, 40]}, seeds=2) == [2, 2, limit, limit]
+
+
+@pytest.mark.parametrize(
+    ("seeds", "is_interrupted", "repeated"), [(2, False, 3), (2, True, 1), (1, False, 1)]
+)
+def test_sweep_says_if_it_checks_only_some_points(
+    user_folder, capsys, seeds, is_interrupted, repeated
+):
+    user_folder.write_protocol(1, before="print('run')")
+    sweep(grid={"nodes": [2, 3, 4]}, seeds=seeds)
+    if is_interrupted:
+        with Store("out/notebook-sweep.db") as store, store.transaction() as connection:
+            connection.execute("UPDATE point SET status = 'pending' WHERE id = 6")
+    capsys.readouterr()
+    sweep(grid={"nodes": [2, 3, 4]}, seeds=seeds)
+    output, notes = capsys.readouterr()
+    assert output.count("run") == repeated + 2 * is_interrupted  # a missing run is repeated too
+    assert ("only 1 of the 3 reused points" in notes) == (repeated == 1)
+
+
+def test_run_with_equal_measures_and_another_trace_hash_is_not_reused(user_folder, capsys):
+    user_folder.write_protocol(1)
+    sweep()
+    with Store("out/notebook-sweep.db") as store, store.transaction() as connection:
+        connection.execute("UPDATE point SET summary = json_set(summary, '$.trace_hash', '0')")
+    sweep()
+    assert "starting over instead of resuming: a stored run takes" in capsys.readouterr().err
 
 
 def test_each_swept_class_is_checked(user_folder):

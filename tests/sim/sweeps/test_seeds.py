@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -52,7 +53,7 @@ def test_own_class_stays_in_this_process_unless_jobs_are_given(user_folder):
     )
     assert set(map(int, answers(""))) == {os.getpid()}
     spread = answers("--jobs 2")
-    assert len({*map(int, spread)} - {os.getpid()}) == 2
+    assert len({*map(int, spread)} - {os.getpid()}) == 3
     assert len({round(each % 1, 6) for each in spread}) == 3
 
 
@@ -87,3 +88,32 @@ def test_workers_fit_into_memory(monkeypatch, capsys, room, jobs):
     monkeypatch.setattr(seeds, "available_memory", lambda: int(room * seeds.PROCESS_BYTES))
     assert seeds.fit_into_memory([sim.load("s.yaml")], 4, quiet=False) == jobs
     assert ("instead of 4" in capsys.readouterr().err) == (jobs < 4)
+
+
+@pytest.mark.verify
+def test_isolated_seed_has_one_result(user_folder):
+    top = "import numpy, queue; G = numpy.random.default_rng(42); Q = queue.SimpleQueue()"
+    user_folder.write_protocol("G.random() + Q.qsize()", top, "Q.put(0)")
+    user_folder.write("s.yaml", "nodes: 4\nduration: 3 s\nshared_state: isolated")
+    in_turn, at_once = answers("--jobs 1"), answers("--jobs 2")
+    alone = CliRunner().invoke(main, f"s.yaml --seed 3 --json -o out {OWN_CLASS}")
+    user_folder.forget()
+    swept = sim.sweep("s.yaml", grid={"gossip.strategy": ["study:Study"]}, seeds=3, jobs=2)
+    assert in_turn == at_once == list(swept.runs["answer max"])
+    assert json.loads(alone.stdout)["custom_measures"]["answer"]["max"] == in_turn[2]
+
+
+@pytest.mark.parametrize(
+    ("statement", "name"),
+    [
+        ("self.disk.append(0)", "Study.disk"),
+        ("G.random()", "study.G"),
+        ("random.random()", "random"),
+        ("len(self.disk)", None),
+    ],
+)
+def test_note_names_the_state_that_a_seed_leaves(user_folder, monkeypatch, statement, name):
+    monkeypatch.setattr("priomon_sim.runner.experiment.write_outputs", lambda *_: None)
+    user_folder.write_protocol(1, "import numpy, random; G = numpy.random.default_rng()", statement)
+    notes = re.findall(r"seed (\d) leaves (.*) changed", run(OWN_CLASS).stderr)
+    assert notes == ([("1", name)] if name else [])
