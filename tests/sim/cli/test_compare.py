@@ -247,11 +247,11 @@ def test_seeds_and_sweeps_of_the_same_runs_get_the_same_verdict(tmp_path, monkey
     def call(words):
         return CliRunner().invoke(main, words, catch_exceptions=False).stdout
 
-    for bound in (5, 20):
+    for bound in (1, 20):
         options = f"site.yaml --set metrics.cpu.bound={bound} --set gossip.fanout=1"
         call(f"run {options} --seeds 1..4 --jobs 1 -o runs")
         call(f"sweep {options} --on serial -o {bound}")
-    sweeps = "compare 5/site-sweep.db 20/site-sweep.db"
+    sweeps = "compare 1/site-sweep.db 20/site-sweep.db"
     as_runs = json.loads(call("compare runs/site.db --json"))["trade"]
     as_sweeps = json.loads(call(f"{sweeps} --json"))
     for key in ("rows", "settings"):
