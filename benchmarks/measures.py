@@ -1,12 +1,13 @@
 """Check the measures against the slow reference, and measure their time and memory.
 
-    python -m benchmarks.measures [reference] [time] [memory] [--against CHECKOUT]
+    python -m benchmarks.measures [reference] [time] [seeds] [memory] [--against CHECKOUT]
 
 The other checkout must be compiled and have its own .venv. For the demo's cost, see large_runs.py.
 """
 
 import argparse
 import gc
+import os
 import subprocess
 import sys
 import tracemalloc
@@ -54,16 +55,32 @@ def compare_with_reference() -> str:
 
 
 def compare_time(other: Path | None) -> str:
-    """Describe the processor time of a run of the sweep, at its lowest in two turns."""
+    """Describe the processor time of a run of the sweep, at its lowest in four turns."""
 
     def measure(checkout: Path) -> float:
         python = sys.executable if checkout == ROOT else str(checkout / ".venv/bin/python")
         return float(subprocess.check_output([python, "-B", "-c", TIME_RUNS], cwd=checkout))
 
     checkouts = [ROOT, other.resolve()] if other else [ROOT]
-    ours, *theirs = map(min, zip(*([*map(measure, checkouts)] for _ in range(2)), strict=True))
+    ours, *theirs = map(min, zip(*([*map(measure, checkouts)] for _ in range(4)), strict=True))
     ratio = "".join(f", {ours / each:.2f} of the other checkout" for each in theirs)
     return f"A run of {SWEEP.name} takes {ours:.2f} s{ratio}."
+
+
+def compare_seeds() -> str:
+    """Describe how the processor time of a whole command grows with its number of seeds."""
+
+    def measure(seeds: int) -> float:
+        with TemporaryDirectory() as folder:
+            Path(folder, "tiny.yaml").write_text("nodes: 3\nduration: 4 s\n")
+            command = f"-m priomon_sim tiny.yaml --seeds 1..{seeds} --jobs 1 --quiet"
+            before = os.times()
+            subprocess.run([sys.executable, *command.split()], cwd=folder, check=True)
+        after = os.times()
+        return sum(after[2:4]) - sum(before[2:4])  # the children's user and system time
+
+    few, many = measure(10), measure(100)
+    return f"100 tiny seeds take {many:.1f} s, {many / few:.1f} times as long as 10."
 
 
 def peak_memory(work: Callable[[], object]) -> int:
@@ -98,6 +115,7 @@ def main() -> None:
     parts: dict[str, Callable[[], str]] = {
         "reference": compare_with_reference,
         "time": lambda: compare_time(options.against),
+        "seeds": compare_seeds,
         "memory": compare_memory,
     }
     for name in options.parts or parts:

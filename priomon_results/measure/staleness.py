@@ -187,10 +187,10 @@ def measure_staleness(
     there is no age or error. A metric that the peer does not measure has no age or error either.
     With fewer than two nodes, the distributions are empty.
     """
-    result = Distributions.empty(len(metrics))
     nodes = len(versions)
     if nodes < 2:
-        return result
+        return Distributions.empty(len(metrics))
+    result = Distributions()
     holders, result.lag_by_observer = count_holders(versions, publications, now)
     holders[publications.newest == 0] = 0  # an origin that has published nothing has no pairs
     # From here on, each array element stands for all pairs with the same origin and version.
@@ -211,11 +211,11 @@ def measure_staleness(
         oldest[:, 1:] = np.minimum.accumulate(np.where(relevant, times, now), axis=1)[:, :-1]
         return np.asarray((now - oldest[origins, behind]) / 1e9)
 
-    result.lag.add(lag_of(recent > 0), pairs)
-    for priority in sorted({metric.priority for metric in metrics}):
+    lags = [lag_of(recent > 0)]
+    priorities = sorted({metric.priority for metric in metrics})
+    for priority in priorities:
         columns = [index for index, metric in enumerate(metrics) if metric.priority == priority]
-        result.lag_by_priority[priority] = Histogram()
-        result.lag_by_priority[priority].add(lag_of(changed[:, :, columns].any(axis=2)), pairs)
+        lags.append(lag_of(changed[:, :, columns].any(axis=2)))
 
     # From here on, the arrays have a row for each metric. Pairs without a value get the weight 0.
     changed_in = last_change[origins, behind].T
@@ -230,12 +230,18 @@ def measure_staleness(
     errors = np.abs(positions - views)
     result.beyond_by_filter = int(weights[(errors > 1) & (np.abs(positions - newest) > 1)].sum())
     result.within_bound = (weights * (errors <= 1)).sum(axis=1).tolist()
-    settled = weights * (behind == 0)
-    for index, metric in enumerate(metrics):
-        result.error_in_bounds[index].add(errors[index], weights[index])
-        result.settled_error[index].add(errors[index], settled[index])
-        in_units = np.abs(samples[index] - to_values(metric, views[index]))
-        result.error_in_units[index].add(in_units, weights[index])
+    in_units = np.abs(samples - np.array([*map(to_values, metrics, views)]))
+    histograms = iter(
+        Histogram.of_rows(
+            np.vstack([errors, errors, in_units, *lags]),
+            np.vstack([weights, weights * (behind == 0), weights, *[pairs] * len(lags)]),
+        )
+    )
+    result.error_in_bounds = [next(histograms) for _ in metrics]
+    result.settled_error = [next(histograms) for _ in metrics]
+    result.error_in_units = [next(histograms) for _ in metrics]
+    result.lag = next(histograms)
+    result.lag_by_priority = dict(zip(priorities, histograms, strict=True))
     return result
 
 

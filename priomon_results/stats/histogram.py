@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from itertools import pairwise
 
 import numpy as np
 from numpy.typing import NDArray
@@ -30,6 +31,25 @@ class Histogram:
         self._bins: NDArray[np.int16] | None = None
         self.maximum = math.nan
 
+    @classmethod
+    def of_rows(cls, values: NDArray[np.float64], weights: NDArray[np.int64]) -> list[Histogram]:
+        """Return a compacted histogram of each row. This costs little more than one histogram."""
+        present = weights > 0
+        # Each row has its own range of cells, so one pass counts them all.
+        starts = np.arange(len(values) + 1) * (BIN_COUNT + 1)
+        cells = starts[:-1].repeat(present.sum(axis=1)) + bin_indexes(values[present])
+        sums = np.bincount(cells, weights[present])
+        filled = np.flatnonzero(sums > 0)
+        counts, bins = sums[filled].astype(np.int64), (filled % (BIN_COUNT + 1)).astype(np.int16)
+        maxima = values.max(axis=1, where=present, initial=-math.inf).tolist()
+        histograms = []
+        for row, (first, end) in enumerate(pairwise(filled.searchsorted(starts).tolist())):
+            histogram = cls.__new__(cls)  # without allocating all bins
+            histogram._counts, histogram._bins = counts[first:end], bins[first:end]
+            histogram.maximum = maxima[row] if first < end else math.nan
+            histograms.append(histogram)
+        return histograms
+
     @property
     def counts(self) -> NDArray[np.int64]:
         """The count in every bin."""
@@ -46,11 +66,15 @@ class Histogram:
     def compact(self) -> None:
         """Free the memory of the empty bins, until `counts` is used again."""
         if self._bins is None:
-            filled = self._filled()
-            self._counts, self._bins = self._counts[filled], filled.astype(np.int16)
+            bins, counts = self._filled()
+            self._counts, self._bins = counts, bins.astype(np.int16)
 
-    def _filled(self) -> NDArray[np.intp]:
-        return np.nonzero(self.counts != 0)[0]  # much faster on booleans
+    def _filled(self) -> tuple[NDArray[np.integer], NDArray[np.int64]]:
+        """Return the indexes and the counts of the non-empty bins."""
+        if self._bins is not None:
+            return self._bins, self._counts
+        bins = np.nonzero(self._counts != 0)[0]  # much faster on booleans
+        return bins, self._counts[bins]
 
     def add(self, values: NDArray[np.float64], weights: NDArray[np.int64]) -> None:
         """Add values with their weights. Both arrays must have the same shape."""
@@ -89,10 +113,10 @@ class Histogram:
 
     def representatives(self) -> tuple[NDArray[np.float64], NDArray[np.int64]]:
         """Return a value from each non-empty bin and its count, which give this histogram again."""
-        filled = self._filled()
+        filled, counts = self._filled()
         values = _UPPER_EDGES[filled] / math.sqrt(BIN_RATIO)
         values[-1:] = self.maximum * (filled[-1:] > 0)
-        return values, self.counts[filled]
+        return values, counts
 
     def merge(self, other: Histogram) -> None:
         """Merge the counts of another histogram into this one."""
@@ -106,16 +130,16 @@ class Histogram:
     @property
     def total(self) -> int:
         """The total weight of all values."""
-        return int(self.counts.sum())
+        return int(self._counts.sum())
 
     @property
     def mean(self) -> float:
         """The mean, which may be up to 2% too high, or NaN if the histogram is empty."""
-        filled = self._filled()
+        filled, counts = self._filled()
         if not len(filled):
             return math.nan
         values = np.fmin(_UPPER_EDGES[filled], self.maximum)
-        return float(np.average(values, weights=self.counts[filled]))
+        return float(np.average(values, weights=counts))
 
     def quantile(self, share: float) -> float:
         """Return a quantile (up to 2% too high, capped at the maximum), or NaN if empty."""
@@ -123,17 +147,17 @@ class Histogram:
 
     def quantiles(self, *shares: float) -> list[float]:
         """Return several quantiles in one pass."""
-        filled = self._filled()
+        filled, counts = self._filled()
         results: list[float] = quantiles(
-            np.fmin(_UPPER_EDGES[filled], self.maximum), shares, self.counts[filled]
+            np.fmin(_UPPER_EDGES[filled], self.maximum), shares, counts
         ).tolist()
         return results
 
     def bins(self) -> Iterator[tuple[float, float, int]]:
         """Yield the lower edge, upper edge and count of each non-empty bin. Zeros are in (0, 0)."""
-        filled = self._filled()
+        filled, counts = self._filled()
         lows, highs = _EDGES[filled - 1] * (filled > 0), _EDGES[filled] * (filled > 0)
-        yield from zip(lows.tolist(), highs.tolist(), self.counts[filled].tolist(), strict=True)
+        yield from zip(lows.tolist(), highs.tolist(), counts.tolist(), strict=True)
 
 
 def bin_indexes(values: NDArray[np.float64]) -> NDArray[np.int64]:

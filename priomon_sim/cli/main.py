@@ -314,6 +314,7 @@ def validate(scenario: Path, overrides: tuple[str, ...]) -> None:
 
     Also estimates how much memory the run needs.
     """
+    from priomon_sim.planning.cold_start import describe_cold_start
     from priomon_sim.runner.build import PROCESS_BYTES, plan_cluster
     from priomon_sim.runner.host import available_memory
     from priomon_sim.runner.lean_build import estimate_memory, plan_lean_cluster
@@ -324,6 +325,7 @@ def validate(scenario: Path, overrides: tuple[str, ...]) -> None:
     if loaded.level == "replica":
         plan = plan_cluster(loaded)
         edges, memory, notes = plan.graph.edge_count, plan.peak_memory, plan.notes
+        notes = [*notes, *describe_cold_start(loaded)]
     else:
         lean_plan = plan_lean_cluster(loaded)
         edges, notes = lean_plan.adjacency.edge_count, lean_plan.notes

@@ -25,6 +25,7 @@ from priomon_sim.scenario.classes import find_strings
 from priomon_sim.scenario.consistency import max_fanout
 from priomon_sim.scenario.document import Scenario, read_source, validate_source
 from priomon_sim.scenario.errors import Problem, ScenarioError
+from priomon_sim.scenario.gossip import BUILT_IN_METRICS
 from priomon_sim.scenario.repairs import to_sweep_line
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.units import Values, to_plain_value
@@ -334,6 +335,12 @@ def _number_points(unique: Mapping[str, Values], baseline: Values | None) -> lis
     numbers = {key: number for number, key in enumerate(unique, 1)}
     points: list[Point] = []
     baselines: list[Point] = []
+    # A baseline with other metrics than its point would not run the same workload.
+    metrics = [values.get("metrics") for values in unique.values()]
+    own_names = {
+        frozenset(each) - BUILT_IN_METRICS.keys() for each in metrics if isinstance(each, Mapping)
+    }
+    also_shared = ("description", "metrics") if len(own_names) > 1 else ("description",)
     for number, values in enumerate(unique.values(), 1):
         if baseline is None:
             points.append(Point(number, values))
@@ -341,7 +348,7 @@ def _number_points(unique: Mapping[str, Values], baseline: Values | None) -> lis
         shared = {
             path: value
             for path, value in values.items()
-            if path.partition(".")[0] in BASELINE_SETTINGS
+            if path.partition(".")[0] in BASELINE_SETTINGS or path in also_shared
         }
         baseline_values = shared | baseline
         key = _point_key(baseline_values)

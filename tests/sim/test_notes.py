@@ -162,3 +162,18 @@ def test_baseline_that_changes_the_speed_of_the_workload_gets_a_note(tmp_path):
     sweep = {"grid": {"nodes": [2]}, "baseline": {"gossip.period": 2}}
     (tmp_path / "a.yaml").write_text(yaml.safe_dump(SETTINGS | {"sweep": sweep}))
     assert "every 1 s and every 2 s" in load_plan(tmp_path / "a.yaml").notes()[0]
+
+
+@pytest.mark.parametrize(
+    ("settings", "has_note"),
+    [
+        ("nodes: 1000\nduration: 10 s", True),
+        ("nodes: 1000\nduration: 10 s\nstart: known", False),
+        ("nodes: 1000\nduration: 60 s", False),
+        ("nodes: 50\nduration: 2 s", False),
+    ],
+)
+def test_validate_names_start_known_where_a_cold_start_dominates(tmp_path, settings, has_note):
+    (tmp_path / "it.yaml").write_text(f"{settings}\ntopology: ring")
+    result = CliRunner().invoke(main, ["validate", str(tmp_path / "it.yaml")])
+    assert result.exit_code == 0 and ("`start: known`" in result.stdout) is has_note

@@ -109,3 +109,16 @@ def test_compacted_histogram_keeps_its_counts_through_merge_and_add():
     assert list(total.bins()) == before
     histogram.add(np.array([3.0]), np.array([1]))
     assert [count for _, _, count in histogram.bins()] == [2, 6]
+
+
+def test_rows_give_the_same_histograms_as_adding_each_row() -> None:
+    random = np.random.default_rng(1)
+    values = random.lognormal(0, 20, (5, 200)) * random.integers(0, 2, (5, 200))
+    weights = random.integers(0, 3, values.shape)
+    weights[[2, 4]] = 0
+    values[weights == 0] = np.nan
+    for row, found in enumerate(Histogram.of_rows(values, weights)):
+        expected = histogram(values[row].tolist(), weights[row].tolist())
+        assert [*found.bins()] == [*expected.bins()]
+        assert np.array_equal(found.quantiles(0.5, 1), expected.quantiles(0.5, 1), equal_nan=True)
+        assert np.array_equal(found.counts, expected.counts)

@@ -130,6 +130,21 @@ def test_baseline_runs_once_per_cluster(plan_from: Any) -> None:
     assert [point.baseline for point in plan.points] == [5, 6, 5, 6, None, None]
 
 
+@pytest.mark.parametrize(
+    ("metrics", "baselines"), [("{cpu: low}", [3, 3]), ("{gpu: {unit: W, bound: 5}}", [3, 4])]
+)
+def test_baseline_has_the_same_metrics_as_its_point(plan_from: Any, metrics, baselines) -> None:
+    workload = "{kind: synthetic, gpu: {model: constant, value: 1}}"
+    second = (
+        f"{{metrics: {metrics}, workload: {workload}}}"
+        if "gpu" in metrics
+        else f"{{metrics: {metrics}}}"
+    )
+    plan = plan_from(f"  list: [{{metrics: {{}}}}, {second}]\n  baseline: {{filter: none}}\n")
+    assert [point.baseline for point in plan.points[:2]] == baselines
+    assert ("metrics" in plan.points[-1].values) is ("gpu" in metrics)
+
+
 def test_sweep_point_can_be_the_baseline_of_other_points(plan_from: Any) -> None:
     plan = plan_from(
         "  grid:\n    nodes: [8, 16]\n    gossip.strategy: [scuttlebutt, demon]\n  baseline: "
