@@ -337,9 +337,8 @@ def _number_points(unique: Mapping[str, Values], baseline: Values | None) -> lis
     baselines: list[Point] = []
     # A baseline with other metrics than its point would not run the same workload.
     metrics = [values.get("metrics") for values in unique.values()]
-    own_names = {
-        frozenset(each) - BUILT_IN_METRICS.keys() for each in metrics if isinstance(each, Mapping)
-    }
+    names = [frozenset(each) for each in metrics if isinstance(each, Mapping)]
+    own_names = {each.difference(BUILT_IN_METRICS) for each in names}
     also_shared = ("description", "metrics") if len(own_names) > 1 else ("description",)
     for number, values in enumerate(unique.values(), 1):
         if baseline is None:
