@@ -19,7 +19,9 @@ import numpy as np
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import Metric
 from priomon_results.formatting import format_duration, format_number
+from priomon_sim.inputs.folders import list_data_files
 from priomon_sim.inputs.trace import Trace, list_names, read_trace
+from priomon_sim.inputs.trace_clock import align_machines
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.fields import hash_file
 from priomon_sim.scenario.workload import (
@@ -37,6 +39,7 @@ SPARE_ROWS = 2  # a run starts and ends in the middle of a row
 CACHED_TRACES = 8
 SMALL_SHARE = 0.5  # of a recording; if all seeds replay less, a note says so
 LARGE_FILE_BYTES = 50_000_000
+GZIP_RATIO = 5  # of a typical recording
 LARGE_FILE_MAX_LINES = 100_000
 
 
@@ -88,12 +91,19 @@ def true_values(
         step = round(trace.interval * SECOND)
     steps = scenario.duration // step + SPARE_ROWS
 
+    window = Random(f"{scenario.seed} window")
+    position = window.random()
+    if workload.random_window:
+        trace = shuffle_machines(trace, window)
+    if workload.align == "time":
+        trace = align_machines(trace, scenario.nodes)
+
     reading = [speed_note(trace, step / SECOND), *trace.notes]
     if scenario.measured is None:  # agents use percent
         reading += fraction_notes(trace, metrics)
     start = 0
     if workload.random_window:
-        trace, start = draw_window(trace, scenario.seed, steps)
+        trace, start = move_window(trace, position, steps)
     else:
         reading.append(coverage_note(trace, scenario.nodes, steps))
     notes = [replay_note(trace, scenario.nodes, steps, start)]
@@ -109,7 +119,7 @@ def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:
         (metric.name, metric.unit, None if columns is None else columns.metrics[metric.name])
         for metric in scenario.enabled_metrics()
     )
-    return _parse_trace(
+    trace = _parse_trace(
         path,
         hash_file(path),
         metrics,
@@ -117,7 +127,9 @@ def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:
         time="time_s" if columns is None else columns.time,
         node=None if columns is None else columns.node,
         gaps=workload.gaps,
+        needs_times=workload.every in (None, AS_RECORDED),
     )
+    return trace if trace.times else replace(trace, interval=(workload.every or 0) / SECOND)
 
 
 @lru_cache(maxsize=CACHED_TRACES)
@@ -133,16 +145,15 @@ def _parse_trace(
     trace = read_trace(path, sources, units=units, max_lines=max_lines, **options)
     if max_lines is None:
         return trace
-    note = (
-        f"the recording is large, so at most its first {max_lines:,} lines were read "
-        "(see workload.whole_file)"
-    )
+    part = "the start of each file was" if path.is_dir() else f"its first {max_lines:,} lines were"
+    note = f"the recording is large, so at most {part} read (see workload.whole_file)"
     return replace(trace, notes=[*trace.notes, note])
 
 
 def _is_large(path: Path) -> bool:
-    limit = LARGE_FILE_BYTES // 5 if path.suffix == ".gz" else LARGE_FILE_BYTES
-    return path.is_file() and path.stat().st_size > limit
+    files = list_data_files(path) if path.is_dir() else [path]
+    sizes = (file.stat().st_size * (GZIP_RATIO if file.suffix == ".gz" else 1) for file in files)
+    return sum(sizes) > LARGE_FILE_BYTES
 
 
 def synthetic_series(
@@ -161,19 +172,29 @@ def synthetic_series(
     )
 
 
-def draw_window(trace: Trace, seed: int, steps: int) -> tuple[Trace, int]:
-    """Shuffle the machines, and rotate their rows so that a random window of `steps` comes first.
-
-    The window has the same relative position in each machine's rows, so machines that were
-    recorded together are replayed together. Also returns its first row on the first machine.
-    """
-    random = Random(f"{seed} window")
-    position = random.random()
+def shuffle_machines(trace: Trace, random: Random) -> Trace:
+    """Return a recording with its machines in a random order."""
     order = random.sample(range(len(trace.nodes)), len(trace.nodes))
-    starts = [int(position * max(1, len(rows) - steps + 1)) for rows in trace.series]
-    series = [np.roll(trace.series[machine], -starts[machine], axis=0) for machine in order]
-    names = [trace.nodes[machine] for machine in order]
-    return replace(trace, nodes=names, series=series), starts[order[0]]
+    return replace(
+        trace,
+        nodes=[trace.nodes[machine] for machine in order],
+        series=[trace.series[machine] for machine in order],
+        times=trace.times and [trace.times[machine] for machine in order],
+    )
+
+
+def move_window(trace: Trace, position: float, steps: int) -> tuple[Trace, int]:
+    """Rotate the machines' rows, so that the window of `steps` at `position` (0 to 1) comes first.
+
+    Machines on one clock share a window in the period that they all cover. Also returns the
+    window's first row on the first machine.
+    """
+    lengths = [len(rows) for rows in trace.series]
+    common = min((lengths[machine] for machine in trace.aligned), default=0)
+    lengths = [common if index in trace.aligned else own for index, own in enumerate(lengths)]
+    starts = [int(position * max(1, length - steps + 1)) for length in lengths]
+    series = [np.roll(rows, -start, 0) for rows, start in zip(trace.series, starts, strict=True)]
+    return replace(trace, series=series), starts[0]
 
 
 def replay_series(trace: Trace, nodes: int, seed: int, steps: int) -> list[Series]:
@@ -181,22 +202,23 @@ def replay_series(trace: Trace, nodes: int, seed: int, steps: int) -> list[Serie
 
     For each recorded machine, one node replays its rows from the start. If there are more nodes
     than machines, the extra nodes start at random offsets, which are distinct as long as there are
-    enough rows.
+    enough rows. Machines on one clock all start over when the last of them ends.
     """
     # Offset 0 is left out, because the machine's first node uses it.
     offsets = [
         1 + np.random.default_rng([seed, machine]).permutation(len(series) - 1)
         for machine, series in enumerate(trace.series)
     ]
+    lap = max((len(trace.series[machine]) for machine in trace.aligned), default=steps)
     replayed = []
     for node in range(nodes):
         repeat, machine = divmod(node, len(trace.series))
         recorded = trace.series[machine]
         choices = offsets[machine]
-        offset = 0
+        rows = np.arange(steps) % (lap if machine in trace.aligned else steps)
         if repeat and len(choices):
-            offset = int(choices[repeat % len(choices)])
-        replayed.append(recorded[(offset + np.arange(steps)) % len(recorded)])
+            rows = np.arange(steps) + int(choices[repeat % len(choices)])
+        replayed.append(recorded[rows % len(recorded)])
     return replayed
 
 

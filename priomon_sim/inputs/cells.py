@@ -48,6 +48,11 @@ QUANTITIES = (
     {"\N{DEGREE SIGN}C": 1.0, "degC": 1.0},
 )
 KNOWN_UNITS = {unit for units in QUANTITIES for unit in units}
+# Other spellings of a size or rate, such as MB/sec, KB/S or Mbits per second.
+SPELLED_UNIT = re.compile(
+    r"(?P<prefix>[kKMGT]i?)? ?(?P<base>(?i:bytes?|bits?|b))"
+    r"(?P<rate>(?i:(?: ?/ ?| per )(?:s|secs?|second)))?"
+)
 
 
 class RecordError(ValueError):
@@ -58,8 +63,24 @@ class RecordError(ValueError):
         self.line = line
 
 
+def normalise_unit(unit: str) -> str:
+    """Return the spelling of a size or rate that `UNITS` has. Any other unit stays as it is."""
+    if unit in KNOWN_UNITS or not (match := SPELLED_UNIT.fullmatch(unit)):
+        return unit
+    is_bytes = match["base"] == "B" or match["base"].lower().startswith("byte")
+    usual = (match["prefix"] or "") + ("B" if is_bytes else "bit") + ("/s" if match["rate"] else "")
+    return usual if usual in UNITS else unit
+
+
+def is_number(text: str) -> bool:
+    """Return whether a text is a number with a known unit or none."""
+    match = NUMBER.fullmatch(text)
+    return match is not None and (not match[3] or normalise_unit(match[3]) in KNOWN_UNITS)
+
+
 def find_factor(unit: str, target: str) -> float | None:
     """Return the factor that converts from `unit` to `target`, or None if none is known."""
+    target = normalise_unit(target)
     for sizes in QUANTITIES:
         if unit in sizes and target in sizes:
             return sizes[unit] / sizes[target]
@@ -70,9 +91,11 @@ def split_unit(name: str) -> tuple[str, str]:
     """Split a column name such as `Sent (kB/s)` or `sent_kbps` into a label and a unit, or ""."""
     plain = normalize("NFKC", name)
     if match := re.fullmatch(r"(.+?) ?[(\[]([^()\[\]]+)[)\]]", plain):
-        return match[1], match[2].strip()
+        return match[1], normalise_unit(match[2].strip())
     match = re.fullmatch(r"(.+)[ _]([^ _]{2,})", plain)  # `server B` has no unit
-    return (match[1], match[2]) if match and match[2] in {*UNITS, "mbps", "gbps"} else (name, "")
+    unit = match[2] if match else ""
+    unit = normalise_unit(unit) if "/" in unit else unit  # `Sent Bytes` has none either
+    return (match[1], unit) if match and unit in {*UNITS, "mbps", "gbps"} else (name, "")
 
 
 def guess_encoding(start: bytes) -> str | None:

@@ -34,7 +34,9 @@ from priomon_sim.inputs.cells import (
     find_decimal_marks,
     find_factor,
     guess_encoding,
+    is_number,
     normalise_number,
+    normalise_unit,
     split_records,
     split_unit,
     to_plain_digits,
@@ -71,6 +73,10 @@ class TraceError(PriomonError, ValueError):
     """A recording cannot be read. The message starts with the file and, if known, the line."""
 
 
+class NoHeaderError(TraceError):
+    """No line of a table is the expected header."""
+
+
 def column_key(name: str) -> str:
     """Normalise a column name, so that case, spaces and punctuation do not matter."""
     return re.sub(r"[\W_]+", "_", name.lower()).strip("_")
@@ -91,10 +97,10 @@ class CsvFile:
         if not "".join(self.sample).strip():
             raise self.error(1, "the file is empty; expected a header with column names")
 
-    def error(self, line: int, message: str) -> TraceError:
+    def error(self, line: int, message: str, kind: type[TraceError] = TraceError) -> TraceError:
         """Return an error for a line, or for the whole file if `line` is 0."""
         location = f"{self._path}:{line}" if line else str(self._path)
-        return TraceError(f"{location}: {message}")
+        return kind(f"{location}: {message}")
 
     def records(self, separator: str) -> Iterator[tuple[int, list[str]]]:
         """Yield the line number and the cells of each non-empty record."""
@@ -174,11 +180,32 @@ def _find_header(
     return _Header(0, separator, [])
 
 
+def _find_header_above_numbers(sample: Sequence[str], separator: str) -> _Header:
+    """Return the line above the first row of numbers, or if there is none, made-up names."""
+    header = _Header(0, separator, [])
+    with suppress(RecordError):
+        records = [each for each in split_records(sample, separator) if each[1][0][:1] != "#"]
+        for index, (line, cells) in enumerate(records):
+            texts = [
+                text for text in map(normalise_number, cells) if text.lower() not in MISSING_VALUES
+            ]
+            if all(map(is_number, texts)):
+                # A separator that splits only some of the rows is a decimal mark.
+                if any(len(later) != len(cells) for _, later in records[index:]):
+                    break
+                names = [f"column{number}" for number in range(1, len(cells) + 1)]
+                return header if header.names else header._replace(names=names)
+            header = _Header(line, separator, cells)
+    return _Header(0, separator, [])
+
+
 class CsvTable:
     """A CSV file with a header, whose cells can be parsed as numbers and times.
 
     The header is the first line for which `is_header`, given the normalised cell texts, returns
-    true. `expected` describes a valid header for the error message. All methods raise `TraceError`.
+    true. Without that function, it is the line above the first numbers, and `header_line` is 0 if
+    there is none. `expected` describes a valid header for the `NoHeaderError`. All methods raise
+    `TraceError`.
 
     Attributes:
         units: Each column's unit from the header or the line below it, or "".
@@ -186,13 +213,20 @@ class CsvTable:
         notes: The units that `parse_number` has converted, or could not convert.
     """
 
-    def __init__(self, file: CsvFile, is_header: Callable[[Set[str]], bool], expected: str) -> None:
+    def __init__(
+        self, file: CsvFile, is_header: Callable[[Set[str]], bool] | None, expected: str = ""
+    ) -> None:
         self.error = file.error
         self._file = file
-        headers = [_find_header(file.sample, mark, is_header) for mark in file.separators]
+        headers = [
+            _find_header(file.sample, mark, is_header)
+            if is_header
+            else _find_header_above_numbers(file.sample, mark)
+            for mark in file.separators
+        ]
         header = max(headers, key=_Header.rank)
         if not header.names:
-            raise self.error(1, f"found no header with {expected}")
+            raise self.error(1, f"found no header with {expected}", NoHeaderError)
         self.header_line = header.line
         self.names = header.names
         self._separator = header.separator
@@ -220,7 +254,7 @@ class CsvTable:
         cells = next((cells for line, cells in records if line > self.header_line), [])
         if len(cells) > 1 and not any(map(str.isdigit, "".join(cells))):
             for index, cell in enumerate(cells[: len(self.units)]):
-                self.units[index] = cell.strip("#()[]-=: ") or self.units[index]
+                self.units[index] = normalise_unit(cell.strip("#()[]-=: ")) or self.units[index]
 
     def find_column(self, column: str) -> int | None:
         """Return the index of the column with this name, or None if there is none.
@@ -291,6 +325,7 @@ class CsvTable:
         if not match:
             raise self.error(line, f"column {column!r}: expected a finite number")
         digits, exponent, unit = match.groups("")
+        unit = normalise_unit(unit)
         if unit and unit not in UNITS and find_factor(unit, target) is None:
             raise self.error(
                 line, f"column {column!r}: expected a finite number, with a known unit or none"

@@ -1,11 +1,8 @@
-"""Reads recorded metrics from a CSV file into one regular time series per machine.
+"""Reads recorded metrics from a CSV file, or a folder of them, into one time series per machine.
 
 Each row holds one machine's values at one time. Rows of different machines can be interleaved, but
-each machine's rows must be sorted by time, in either direction.
-
-The *interval* is the median time step, and a *slot* is one interval long. Real recordings jitter,
-so a step of 0.5 to 1.5 intervals counts as one slot. Missing rows, rows that are too close together
-and empty cells are *gaps*. They are either rejected, or filled with the last value and counted.
+each machine's rows must be sorted by time, in either direction. trace_rows.py makes each series
+regular, and trace_clock.py puts them on one clock.
 
 Exports from PrioMon, sysstat (`sadf -d`), Netdata and Grafana are recognised automatically.
 """
@@ -14,12 +11,11 @@ from __future__ import annotations
 
 import math
 import re
-from array import array
-from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence, Set
+from contextlib import suppress
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Literal
 from unicodedata import normalize
 
 import numpy as np
@@ -28,8 +24,9 @@ from numpy.typing import NDArray
 from priomon_core.metrics import BUILT_IN
 from priomon_results.formatting import format_number
 from priomon_results.stats.quantiles import median
-from priomon_sim.inputs.csv_table import ZONE_NAME, CsvFile, CsvTable, column_key
+from priomon_sim.inputs.csv_table import ZONE_NAME, CsvFile, CsvTable, NoHeaderError, column_key
 from priomon_sim.inputs.csv_table import TraceError as TraceError
+from priomon_sim.inputs.folders import list_data_files, list_other_entries, name_machine
 from priomon_sim.inputs.trace_columns import (
     EXPORT_COLUMNS,
     RECORDED_COLUMNS,
@@ -39,14 +36,18 @@ from priomon_sim.inputs.trace_columns import (
     Formula,
     find_first_column,
     find_formula,
+    list_column_keys,
     select_columns,
 )
+from priomon_sim.inputs.trace_rows import (
+    DAY_SECONDS,
+    NAME_THE_MACHINES,
+    Gaps,
+    MachineRows,
+    put_oldest_first,
+    resample,
+)
 from priomon_sim.suggestions import join_words
-
-MAX_GAP_SLOTS = 10_000  # filling a longer gap would invent most of the series
-
-Gaps = Literal["refuse", "hold"]
-
 
 TIME_COLUMNS = ("time_s", "time", "timestamp", "date", "datetime", "date_time", "unix_time")
 NODE_COLUMNS = (
@@ -55,9 +56,8 @@ NODE_COLUMNS = (
     *("node_id", "host_id", "machine_id", "instance_id", "server_id", "vm_id"),
 )
 BUILT_IN_UNITS = {metric.name: metric.unit for metric in BUILT_IN}
-DAY_SECONDS = 86_400
 MAX_LISTED_NAMES = 8
-NAME_THE_MACHINES = "if a column names the machines, give it as workload.columns.node"
+MIN_LINES_PER_FILE = 300  # a day of samples at the common interval of 5 minutes
 # Files that are not tables: the pattern of their start, and the message.
 OTHER_FORMATS = {
     r'[\s\[]*\{\s*"': "this is JSON; export the data as CSV",
@@ -104,6 +104,9 @@ class Trace:
     The field `series` has one array for each machine in `nodes`, with one row per `interval`
     seconds and one column per metric, which is NaN if the machine lacks that metric. `filled`
     counts the values that were inserted to fill gaps, and `notes` explain how the file was read.
+
+    `times` has the recorded time of each row, unless the recording has none or has been aligned.
+    `aligned` has the indexes of the machines that are on one clock; see trace_clock.py.
     """
 
     nodes: list[str]
@@ -111,39 +114,23 @@ class Trace:
     interval: float
     filled: int = 0
     notes: Sequence[str] = ()
+    times: Sequence[NDArray[np.float64]] = ()
+    aligned: Set[int] = frozenset()
 
 
-class MachineRows:
-    """The parsed rows of one machine: their line numbers, times, and values for each metric."""
+@dataclass(slots=True)
+class _Reading:
+    """The settings with which the files of a recording are read, and what was found in them."""
 
-    def __init__(self, metrics: int) -> None:
-        self.lines = array("q")
-        self.times = array("d")
-        self.values = [array("d") for _ in range(metrics)]
-        self.lacks = np.zeros(metrics, bool)
-        """For each metric, whether only other machines measure it."""
-
-    def add(self, line: int, time: float, values: Sequence[float]) -> None:
-        """Append a row."""
-        self.lines.append(line)
-        self.times.append(time)
-        for column, value in zip(self.values, values, strict=True):
-            column.append(value)
-
-    def drop_incomplete_start(self) -> int:
-        """Remove the rows before the first one that has every value, and return their number."""
-        complete = ~np.isnan(np.array(self.values)[~self.lacks]).any(axis=0)
-        first = int(complete.argmax())
-        del self.lines[:first]
-        for column in (self.times, *self.values):
-            del column[:first]
-        return first
-
-    def reverse(self) -> None:
-        """Reverse the order of the rows."""
-        self.lines.reverse()
-        for column in (self.times, *self.values):
-            column.reverse()
+    metrics: Mapping[str, Columns | None]
+    units: Mapping[str, str]
+    time: str
+    node: str | None
+    needs_times: bool
+    has_times: set[bool] = field(default_factory=set)  # for any of the files
+    sources: list[Mapping[str, object]] = field(default_factory=list)  # for each file, by metric
+    unused: list[str] = field(default_factory=list)  # columns
+    notes: list[str] = field(default_factory=list)
 
 
 def read_trace(
@@ -155,35 +142,29 @@ def read_trace(
     gaps: Gaps = "refuse",
     units: Mapping[str, str] = BUILT_IN_UNITS,
     max_lines: int | None = None,
+    needs_times: bool = True,
 ) -> Trace:
-    """Read a recording. Raises `TraceError`.
+    """Read a recording, which is a file or a folder. Raises `TraceError`.
 
     `metrics` maps each metric to its columns, or to None to detect them by name. `time` and `node`
     name the columns with the time and the machine. Values are converted to the metrics' `units`.
-    Detected columns are rejected if they should have percentages, and cannot.
+    Detected columns are rejected if they should have percentages, and cannot. Without
+    `needs_times`, a table may lack the time, and then gets an interval of 1.
     """
-    file = CsvFile(path, max_lines)
-    notes: list[str] = []
     units = {metric: units.get(metric, "") for metric in metrics}
-    start = "".join(file.sample)
-    is_mapped = any(metrics.values())
-    if start.startswith(SADF_HEADER) or SADF_EVENT.match(file.sample[0]):
-        machines = _read_sadf(file, ";", units, notes)
-        if is_mapped:
-            notes.append("workload.columns has no effect on the output of sadf")
-    elif not is_mapped and (saved := SAVED_SADF_HEADER.search(start)):
-        machines = _read_sadf(file, saved[1], units, notes)
+    reading = _Reading(metrics, units, time, node, needs_times)
+    if path.is_dir():
+        machines = _read_folder(path, max_lines, reading)
     else:
-        machines = _read_table(
-            _open_table(file, time), metrics, units, time, node, path.name, notes
-        )
+        machines = _read_file(path, max_lines, reading)
+    notes = [*dict.fromkeys(reading.notes), *_describe_columns(reading, machines)]
     if len({column_key(normalize("NFKC", name)) for name in machines}) < len(machines):
         notes.append("names that differ only in case or punctuation were read as two machines")
     for index, (metric, columns) in enumerate(metrics.items()):
         if columns is None and units[metric] == "%" and metric in MAX_PERCENT:
-            _check_percentages(file, machines, index, metric)
+            _check_percentages(machines, index, metric)
     for rows in machines.values():
-        _put_oldest_first(file, rows)
+        put_oldest_first(rows)
     if gaps == "hold":
         notes += _mark_lacking_metrics(list(machines.values()), list(metrics))
         skipped = sum(rows.drop_incomplete_start() for rows in machines.values())
@@ -195,32 +176,56 @@ def read_trace(
     steps = np.concatenate([np.diff(rows.times) for rows in machines.values()])
     interval = median(steps) if len(steps) else 0.0
     if len(steps) and interval <= 0:
-        raise file.error(
-            0,
-            "cannot determine the interval, because most rows repeat the time of the row before; "
-            f"write the times with seconds, or, {NAME_THE_MACHINES}",
+        raise TraceError(
+            f"{path}: cannot determine the interval, because most rows repeat the time of the row "
+            f"before; write the times with seconds, or, {NAME_THE_MACHINES}"
         )
     if interval <= 0:
-        raise file.error(
-            0,
-            (
-                "cannot determine the interval; expected at least two rows of one machine at "
-                "different times"
-            ),
+        raise TraceError(
+            f"{path}: cannot determine the interval; expected at least two rows of one machine at "
+            "different times"
         )
-    all_series = []
-    filled = skipped = 0
-    for rows in machines.values():
-        series, count, used = _resample(file, rows, list(metrics), interval, gaps)
-        all_series.append(series)
-        filled += count
-        skipped += len(rows.times) - used
-    if skipped:
+    slots = [resample(rows, list(metrics), interval, gaps) for rows in machines.values()]
+    if skipped := sum(each.skipped for each in slots):
         notes.append(
             f"rows less than half an interval before the next one were skipped: {skipped:,} "
             f"({NAME_THE_MACHINES})"
         )
-    return Trace(list(machines), all_series, interval, filled, notes)
+    series = [each.values for each in slots]
+    times = [each.times for each in slots] if True in reading.has_times else []
+    return Trace(list(machines), series, interval, sum(each.filled for each in slots), notes, times)
+
+
+def _read_folder(folder: Path, max_lines: int | None, reading: _Reading) -> dict[str, MachineRows]:
+    """Return the rows of each machine in a folder. Its files share `max_lines`."""
+    files = list_data_files(folder)
+    if not files:
+        raise TraceError(f"{folder}: found no data files; expected one file per machine")
+    if others := [path.name for path in list_other_entries(folder)]:
+        reading.notes.append(f"not read from the folder: {list_names(others)}")
+    max_lines = max_lines and max(max_lines // len(files), MIN_LINES_PER_FILE)
+    machines: dict[str, MachineRows] = {}
+    for file in files:
+        found = _read_file(file, max_lines, reading)
+        if len(reading.has_times) > 1:
+            raise TraceError(f"{file}: either this file or {files[0].name} has no time column")
+        for name, rows in found.items():
+            machine = name if len(found) > 1 else name_machine(file)
+            machines[f"{file.name} {name}" if machine in machines else machine] = rows
+    return machines
+
+
+def _read_file(path: Path, max_lines: int | None, reading: _Reading) -> dict[str, MachineRows]:
+    file = CsvFile(path, max_lines)
+    start = "".join(file.sample)
+    is_mapped = any(reading.metrics.values())
+    if start.startswith(SADF_HEADER) or SADF_EVENT.match(file.sample[0]):
+        if is_mapped:
+            reading.notes.append("workload.columns has no effect on the output of sadf")
+        return _read_sadf(file, ";", reading)
+    if not is_mapped and (saved := SAVED_SADF_HEADER.search(start)):
+        return _read_sadf(file, saved[1], reading)
+    return _read_table(file, path.name, reading)
 
 
 def _mark_lacking_metrics(machines: Sequence[MachineRows], metrics: Sequence[str]) -> list[str]:
@@ -233,13 +238,11 @@ def _mark_lacking_metrics(machines: Sequence[MachineRows], metrics: Sequence[str
     return [f"only some of the machines measure {join_words(names, 'and')}"] if names else []
 
 
-def _check_percentages(
-    file: CsvFile, machines: Mapping[str, MachineRows], index: int, metric: str
-) -> None:
+def _check_percentages(machines: Mapping[str, MachineRows], index: int, metric: str) -> None:
     for rows in machines.values():
         too_large = np.flatnonzero(np.array(rows.values[index]) > MAX_PERCENT[metric])
         if len(too_large):
-            raise file.error(
+            raise rows.error(
                 rows.lines[too_large[0]],
                 (
                     f"{metric} is far above 100%, so it is not a percentage; "
@@ -249,68 +252,56 @@ def _check_percentages(
             )
 
 
-def _put_oldest_first(file: CsvFile, rows: MachineRows) -> None:
-    """Reverse the rows if they are sorted newest first.
-
-    Raises `TraceError` if they are not sorted by time in either direction.
-    """
-    times = np.array(rows.times)
-    is_time_of_day = times.max() < DAY_SECONDS and (np.diff(times) < -DAY_SECONDS / 2).any()
-    if len(rows.times) > 1 and rows.times[0] > rows.times[-1]:
-        rows.reverse()
-    backward_steps = np.flatnonzero(np.diff(rows.times) < 0)
-    if len(backward_steps):
-        index = backward_steps[0]
-        advice = "sort each machine's rows by time"
-        if is_time_of_day:
-            advice = "add a column date if the recording crosses midnight"
-        elif len(set(rows.times)) < len(times):
-            advice += f", and, {NAME_THE_MACHINES}"
-        raise file.error(
-            rows.lines[index + 1], f"the time is earlier than in line {rows.lines[index]}; {advice}"
-        )
-
-
 def list_names(names: Sequence[str], limit: int = MAX_LISTED_NAMES) -> str:
     """Join the first `limit` names, and count the rest."""
     rest = [f"{len(names) - limit:,} more"] if len(names) > limit else []
     return join_words([*names[:limit], *rest], "and")
 
 
-def _describe_columns(
-    sources: Mapping[str, object],
-    units: Mapping[str, str],
-    machines: Mapping[str, MachineRows],
-    unused: Iterable[str],
-) -> Iterator[str]:
+def _describe_columns(reading: _Reading, machines: Mapping[str, MachineRows]) -> Iterator[str]:
     """Yield notes on each metric's source and range, and on the columns that no metric uses."""
     parts = []
-    for index, (metric, unit) in enumerate(units.items()):
+    is_recorded = True  # PrioMon's own recordings leave nothing to guess, and so nothing to check
+    for index, (metric, unit) in enumerate(reading.units.items()):
+        source = list_names([*dict.fromkeys(str(each[metric]) for each in reading.sources)])
+        is_recorded &= source == RECORDED_COLUMNS.get(metric)
         values = np.concatenate([rows.values[index] for rows in machines.values()])
         low, high = (format_number(each.reduce(values)) for each in (np.fmin, np.fmax))
         suffix = unit if unit in ("", "%") else f" {unit}"
-        parts.append(f"{metric} = {sources[metric]} ({low} to {high}{suffix})")
-    # PrioMon's own recordings leave nothing to guess, and so nothing for the user to check.
-    if any(str(sources[metric]) != RECORDED_COLUMNS.get(metric) for metric in units):
+        parts.append(f"{metric} = {source} ({low} to {high}{suffix})")
+    if not is_recorded:
         yield "columns: " + ", ".join(parts)
-    if names := [name for name in dict.fromkeys(unused) if name]:
+    if names := [name for name in dict.fromkeys(reading.unused) if name]:
         yield f"unused columns: {list_names(names)}"
 
 
-def _open_table(file: CsvFile, time: str) -> CsvTable:
-    """Find the header, which is the first line that names a time column."""
-    time_keys = {column_key(time), *TIME_COLUMNS}
-    try:
-        return CsvTable(
-            file,
-            lambda keys: len(keys) > 1 and not keys.isdisjoint(time_keys),
-            f"the column {time!r}; name your time column in workload.columns",
-        )
-    except TraceError:
-        for pattern, message in OTHER_FORMATS.items():
-            if re.match(pattern, "".join(file.sample)):
-                raise file.error(0, message) from None
-        raise
+def _open_table(file: CsvFile, reading: _Reading) -> tuple[CsvTable, list[Column]]:
+    """Return a file's table, and its columns with the time.
+
+    The header is the first line that names a time, or else a metric's column. If there is none, it
+    is the line above the first numbers, and bare numbers get the names column1, column2 and so on.
+    """
+    time_keys = {column_key(reading.time), *TIME_COLUMNS}
+    with suppress(NoHeaderError):
+        table = CsvTable(file, lambda keys: len(keys) > 1 and not keys.isdisjoint(time_keys))
+        return table, _find_time_columns(table, reading.time)
+    for pattern, message in OTHER_FORMATS.items():
+        if re.match(pattern, "".join(file.sample)):
+            raise file.error(0, message)
+
+    metric_keys = {*list_column_keys(reading.metrics)}
+    for is_header in (lambda keys: not keys.isdisjoint(metric_keys), None):
+        with suppress(NoHeaderError):
+            table = CsvTable(file, is_header)
+            if column := find_first_column(table, [reading.time] * (not table.header_line)):
+                return table, [column]
+            if not reading.needs_times and reading.time in TIME_COLUMNS:
+                return table, []
+    raise file.error(
+        1,
+        f"found no header with the column {reading.time!r}; name your time column in "
+        "workload.columns, or if there is none, set workload.every to the time per row",
+    )
 
 
 def _find_time_columns(table: CsvTable, time: str) -> list[Column]:
@@ -327,18 +318,11 @@ def _find_time_columns(table: CsvTable, time: str) -> list[Column]:
     return [column]
 
 
-def _read_table(
-    table: CsvTable,
-    metrics: Mapping[str, Columns | None],
-    units: Mapping[str, str],
-    time: str,
-    node: str | None,
-    default_machine: str,
-    notes: list[str],
-) -> dict[str, MachineRows]:
-    """Read an ordinary CSV table, and return the rows of each machine. Appends to `notes`."""
-    time_columns = _find_time_columns(table, time)
-    time_index, time_name = time_columns[0]
+def _read_table(file: CsvFile, default_machine: str, reading: _Reading) -> dict[str, MachineRows]:
+    """Read an ordinary CSV table, and return the rows of each machine."""
+    table, time_columns = _open_table(file, reading)
+    metrics, units, node, notes = reading.metrics, reading.units, reading.node, reading.notes
+    reading.has_times.add(bool(time_columns))
 
     node_index = None
     if node:
@@ -347,8 +331,9 @@ def _read_table(
             raise table.missing_column_error(node)
     elif None in metrics.values() and (node_column := find_first_column(table, NODE_COLUMNS)):
         node_index, _ = node_column
-    if table.detect_serial_dates(time_name, time_index, node_index):
-        notes.append(f"the column {time_name!r} was read as spreadsheet dates (days since 1900)")
+    for index, name in time_columns[:1]:
+        if table.detect_serial_dates(name, index, node_index):
+            notes.append(f"the column {name!r} was read as spreadsheet dates (days since 1900)")
 
     formulas = {}
     for metric, columns in metrics.items():
@@ -359,11 +344,25 @@ def _read_table(
     # The formulas of each machine in a row, by the name of its column if a row has several.
     layout = {"": list(formulas.values())}
     sources: Mapping[str, object] = formulas
+    if missing and not table.header_line and len(table.names) > 1:
+        raise table.error(
+            0,
+            f"found {len(table.names)} columns of numbers and no header; add one, or name the "
+            f"columns in workload.columns, such as {missing[0]}: column1",
+        )
     if missing and len(metrics) == 1:
         layout = _find_column_per_machine(table, missing[0], units[missing[0]], used)
         sources = {missing[0]: list_names(list(layout))}
-        notes.append(
-            f"each of the {len(layout):,} columns was read as the {missing[0]} of one machine"
+        if len(layout) > 1:
+            notes.append(
+                f"each of the {len(layout):,} columns was read as the {missing[0]} of one machine"
+            )
+    elif len(missing) == len(metrics) and len(table.names) == 1:
+        others = ", ".join(f"{metric}: {{enabled: false}}" for metric in missing[1:])
+        raise table.error(
+            0,
+            f"found one column for {len(metrics)} metrics; to read it as {missing[0]}, set "
+            f"`metrics: {{{others}}}`",
         )
     elif missing:
         raise table.error(
@@ -382,14 +381,18 @@ def _read_table(
             if node_index is not None:
                 machine = cells[node_index] + (f" {label}" if len(layout) > 1 else "")
             if machine not in machines:
-                machines[machine] = MachineRows(len(metrics))
-            machines[machine].add(
-                line, seconds, [each.evaluate(table, line, cells) for each in own]
-            )
+                machines[machine] = MachineRows(file, len(metrics))
+            rows = machines[machine]
+            values = [each.evaluate(table, line, cells) for each in own]
+            rows.add(line, seconds if time_columns else len(rows.times), values)
 
     used.update(*(formula.indexes for own in layout.values() for formula in own))
     unused = [name for index, name in enumerate(table.names) if index not in used]
-    notes += [*table.notes, *_describe_columns(sources, units, machines, unused)]
+    notes += table.notes
+    reading.sources.append(sources)
+    reading.unused += unused
+    if not time_columns:
+        notes.append("the recording has no time column, so its rows are `workload.every` apart")
     if node_index is None and any(column_key(name) in NODE_COLUMNS for name in unused):
         notes.append(f"all rows were read as one machine ({NAME_THE_MACHINES})")
     has_unix_times = all(rows.times[0] > MIN_UNIX_SECONDS for rows in machines.values())
@@ -421,16 +424,13 @@ def _find_column_per_machine(
     }
 
 
-def _read_sadf(
-    file: CsvFile, separator: str, units: Mapping[str, str], notes: list[str]
-) -> dict[str, MachineRows]:
-    """Read the output of `sadf -d`, and return the rows of each machine. Appends to `notes`.
+def _read_sadf(file: CsvFile, separator: str, reading: _Reading) -> dict[str, MachineRows]:
+    """Read the output of `sadf -d`, and return the rows of each machine.
 
     The output has one table per activity, such as CPU or memory. They are joined by host and time.
     """
     machines: dict[str, MachineRows] = {}
-    metrics = list(units)
-    unused: list[str] = []
+    metrics, unused = list(reading.metrics), reading.unused
     row_indexes: dict[tuple[str, float], int] = {}
     formulas: dict[str, Formula] = {}
     keys: list[str] = []  # the column keys of the current table
@@ -463,7 +463,7 @@ def _read_sadf(
                 raise file.error(
                     line, "expected times and numbers as sadf -d writes them"
                 ) from None
-            rows = machines.setdefault(cells[0], MachineRows(len(metrics)))
+            rows = machines.setdefault(cells[0], MachineRows(file, len(metrics)))
             row = row_indexes.setdefault((cells[0], seconds), len(rows.times))
             if row == len(rows.times):
                 rows.add(line, seconds, [math.nan] * len(metrics))
@@ -485,7 +485,8 @@ def _read_sadf(
                         f"-r -n DEV -F, or set metrics.{metric}.enabled to false"
                     ),
                 )
-    notes += _describe_columns(formulas, units, machines, unused)
+    reading.sources.append(formulas)
+    reading.has_times.add(True)
     return machines
 
 
@@ -516,71 +517,6 @@ def _parse_sadf_time(cell: str) -> float:
         return float(cell)
     time = datetime.fromisoformat(ZONE_NAME.sub("", cell))
     return time.replace(tzinfo=time.tzinfo or UTC).timestamp()
-
-
-def _resample(
-    file: CsvFile, rows: MachineRows, metrics: Sequence[str], interval: float, gaps: Gaps
-) -> tuple[NDArray[np.float64], int, int]:
-    """Return one row per `interval`, and the numbers of filled-in values and of used rows."""
-    values, filled = _fill_empty_cells(file, rows, metrics, gaps)
-    row_of_slot = array("q")
-    # Each step is measured from the previous slot, so that jitter does not accumulate.
-    slot_start = rows.times[0] - interval
-    for index, time in enumerate(rows.times):
-        slots = (time - slot_start) / interval
-        if gaps == "refuse" and not 0.5 <= slots <= 1.5:
-            raise file.error(
-                rows.lines[index],
-                (
-                    f"found a step of {slots * interval:g} s, expected {interval:g} s; "
-                    "repair the recording or set gaps to hold"
-                ),
-            )
-        if slots > MAX_GAP_SLOTS:
-            raise file.error(
-                rows.lines[index],
-                f"found a gap of {slots * interval:g} s; expected at most {MAX_GAP_SLOTS} samples",
-            )
-        if slots < 0.5:  # if several rows fall into one slot, the last one wins
-            row_of_slot[-1] = index
-            continue
-        if slots > 1.5:
-            missing = round(slots) - 1
-            filled += missing * len(metrics)
-            row_of_slot.extend([row_of_slot[-1]] * missing)
-        row_of_slot.append(index)
-        slot_start = time
-    return values[np.frombuffer(row_of_slot, np.int64)], filled, len(set(row_of_slot))
-
-
-def _fill_empty_cells(
-    file: CsvFile, rows: MachineRows, metrics: Sequence[str], gaps: Gaps
-) -> tuple[NDArray[np.float64], int]:
-    """Replace each NaN with the previous row's value. Return the result and the number replaced."""
-    values = np.column_stack([np.frombuffer(column) for column in rows.values])
-    missing = np.isnan(values) & ~rows.lacks
-    if not missing.any():
-        return values, 0
-    row, column = np.argwhere(missing)[0]
-    if gaps == "refuse":
-        raise file.error(
-            rows.lines[row],
-            (
-                f"{metrics[column]} is empty or NaN, expected a number; "
-                "repair the recording or set gaps to hold"
-            ),
-        )
-    if row == 0:  # incomplete rows at the start remain only if no row is complete
-        raise file.error(
-            rows.lines[row],
-            (
-                f"{metrics[column]} is empty or NaN, and no row of this machine has all values; "
-                "remove the column or the machine's rows"
-            ),
-        )
-    valid_rows = np.where(missing, 0, np.arange(len(values))[:, None])
-    last_valid_rows = np.maximum.accumulate(valid_rows)
-    return np.take_along_axis(values, last_valid_rows, axis=0), int(missing.sum())
 
 
 def read_delays(path: Path, column: str = "latency_ms") -> list[int]:

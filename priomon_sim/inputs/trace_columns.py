@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import Any, NamedTuple, Protocol
 
-from priomon_sim.inputs.csv_table import CsvTable
+from priomon_sim.inputs.csv_table import CsvTable, column_key
 
 
 class Columns(Protocol):
@@ -162,6 +162,18 @@ def find_first_column(table: CsvTable, names: Sequence[str]) -> Column | None:
     return None
 
 
+def _list_own_names(metric: str) -> list[str]:
+    return [RECORDED_COLUMNS.get(metric, metric), metric, f"{metric}_percent"]
+
+
+def list_column_keys(metrics: Mapping[str, Columns | None]) -> Iterator[str]:
+    """Yield the normalised names of the columns that `find_formula` can take a metric from."""
+    for metric, columns in metrics.items():
+        yield from map(column_key, columns.columns if columns else _list_own_names(metric))
+        for export in () if columns else EXPORT_COLUMNS.get(metric, ()):
+            yield from export.columns
+
+
 def find_formula(
     table: CsvTable, metric: str, unit: str, columns: Columns | None
 ) -> Formula | None:
@@ -178,8 +190,7 @@ def find_formula(
             given.append((index, name))
         return Formula(given, columns.scale, unit=unit if columns.scale == 1 else "")
 
-    own_names = (RECORDED_COLUMNS.get(metric, metric), metric, f"{metric}_percent")
-    if column := find_first_column(table, own_names):
+    if column := find_first_column(table, _list_own_names(metric)):
         return Formula([column], unit=unit)
 
     keys = table.keys

@@ -11,7 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from priomon_results.files import replace_file
+from priomon_sim.inputs.folders import list_data_files
 from priomon_sim.scenario.document import INPUTS_FOLDER, Scenario
+from priomon_sim.scenario.fields import hash_file
 from priomon_sim.user_code.sources import ModuleSource, find_sources
 
 EARLIER_FOLDER = "earlier-versions"  # not an identifier, so it cannot collide with a package
@@ -62,15 +64,30 @@ class InputCopies:
         replace_file(copy, content)
 
     def _copy_data(self, file: Path) -> Path:
+        """Copy a file, or the data files of a folder, under a name that depends on the content."""
         if file not in self.copies:
-            with file.open("rb") as opened:
-                prefix = f"{file_digest(opened, short_hash).hexdigest()}-"
+            prefix = f"{_hash_briefly(file)}-"
             copy = self.copies[file] = self._inputs / (prefix + file.name.removeprefix(prefix))
-            copy.parent.mkdir(parents=True, exist_ok=True)
-            temporary = copy.with_name(f".{copy.name}.draft")
-            shutil.copyfile(file, temporary)  # in chunks, because a recording may not fit in memory
-            temporary.replace(copy)
+            if file.is_dir():
+                for each in list_data_files(file):
+                    _copy_file(each, copy / each.name)
+            else:
+                _copy_file(file, copy)
         return self.copies[file]
+
+
+def _hash_briefly(path: Path) -> str:
+    if path.is_dir():
+        return hash_file(path)[:8]
+    with path.open("rb") as file:
+        return file_digest(file, short_hash).hexdigest()
+
+
+def _copy_file(file: Path, copy: Path) -> None:
+    copy.parent.mkdir(parents=True, exist_ok=True)
+    temporary = copy.with_name(f".{copy.name}.draft")
+    shutil.copyfile(file, temporary)  # in chunks, because a recording may not fit in memory
+    temporary.replace(copy)
 
 
 def _warn_if_hidden(saved: Path, source: ModuleSource) -> None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 from priomon_core.config import DETECTORS, FILTERS, PluginKind
@@ -23,6 +25,16 @@ def find_strings(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple
     elif isinstance(value, list):
         for inner in value:
             yield from find_strings(inner, path)
+
+
+def names_input(path: tuple[str, ...], file: Path) -> bool:
+    """Return whether the string at `path` in the settings, resolved to `file`, names an input.
+
+    Any text can name a file, because a protocol may open its parameter. Only a trace can be a
+    folder. Unlike the methods of `Path`, this accepts a text of any length.
+    """
+    is_trace = "workload" in path and "path" in path
+    return os.path.isfile(file) or (is_trace and os.path.isdir(file))  # noqa: PTH112, PTH113
 
 
 def find_plugins(settings: Mapping[str, Any]) -> Iterator[tuple[PluginKind, str]]:

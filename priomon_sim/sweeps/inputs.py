@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -11,7 +10,7 @@ from typing import Any
 
 from priomon_sim.runner.experiment import write_settings
 from priomon_sim.runner.inputs import InputCopies
-from priomon_sim.scenario.classes import find_classes, find_strings
+from priomon_sim.scenario.classes import find_classes, find_strings, names_input
 from priomon_sim.scenario.fields import hash_file
 from priomon_sim.sweeps.plan import BaseScenario, Plan
 from priomon_sim.user_code.loading import importing_from, portable_sources, set_aside
@@ -34,18 +33,15 @@ class InputHashes:
             name: hash_class(cls) + hash_notebook_data(cls) for name, cls in classes.items()
         }
 
-    def of_name(self, text: str) -> str:
-        """Return the hash of the class or file that `text` names, or else ""."""
-        if text not in self._hashes:
-            # Any text can be a file's name, because a protocol may open its parameter.
-            file = self._folder / text
-            is_file = os.path.isfile(file)  # noqa: PTH113 (Path.is_file raises for a long text)
-            self._hashes[text] = hash_file(file) if is_file else ""
-        return self._hashes[text]
-
     def of_values(self, values: Mapping[str, Any]) -> dict[str, str]:
         """Return the hashes of a point's inputs, by name."""
-        return {text: self.of_name(text) for _, text in find_strings(values) if self.of_name(text)}
+        hashes = {}
+        for path, text in find_strings(values):
+            if text not in self._hashes and names_input(path, self._folder / text):
+                self._hashes[text] = hash_file(self._folder / text)
+            if text in self._hashes:
+                hashes[text] = self._hashes[text]
+        return hashes
 
 
 @contextmanager

@@ -6,7 +6,6 @@ The plan is validated before the first run starts, so that a typo does not surfa
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from copy import deepcopy
@@ -21,7 +20,7 @@ from priomon_results.measure.saving import DIGEST_STRATEGY, PROTOTYPE_FANOUT, PR
 from priomon_results.workload_speed import note_different_speeds
 from priomon_sim.runner.build import require_replicas
 from priomon_sim.runner.experiment import BASELINE_SETTINGS, code_version
-from priomon_sim.scenario.classes import find_strings
+from priomon_sim.scenario.classes import find_strings, names_input
 from priomon_sim.scenario.consistency import max_fanout
 from priomon_sim.scenario.document import Scenario, read_source, validate_source
 from priomon_sim.scenario.errors import Problem, ScenarioError
@@ -74,8 +73,8 @@ class BaseScenario:
         It reads the client's files if it can see them, and otherwise those below its own folder.
         """
         folder = self.client_folder / self.folder
-        names = [text for _, text in find_strings(self.source.data)]
-        sees_files = any(map(os.path.isfile, (folder / name for name in names)))
+        strings = find_strings(self.source.data)
+        sees_files = any(names_input(path, folder / text) for path, text in strings)
         return replace(self, folder=folder) if sees_files else self
 
     def variant(self, values: Mapping[str, Any], seed: int) -> Scenario:

@@ -9,10 +9,16 @@ from collections.abc import Iterator
 from priomon_core.formatting import format_names
 from priomon_results.comparison.changes import find_changes
 from priomon_results.store import Store
-from priomon_results.sweep.store import FILE_HASHES_KEY, Sweep, find_sweep, planned_points
+from priomon_results.sweep.store import (
+    FILE_HASHES_KEY,
+    Sweep,
+    find_sweep,
+    planned_points,
+)
 from priomon_sim.runner.experiment import machine_info
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.plan import Plan
+from priomon_sim.sweeps.worker import values_of
 
 MAX_LISTED_SETTINGS = 5
 HAS_RESULTS = "id IN (SELECT sweep FROM point WHERE status = 'complete')"
@@ -86,12 +92,10 @@ def _differences(stored: Sweep, planned: Sweep) -> Iterator[str]:
 
 def _changed_files(plan: Plan, store: Store, sweep: int) -> list[str]:
     """Return the sweep's input files whose content has changed since the runs that used them."""
-    stored_hashes = set()
-    for point in planned_points(store, sweep, ["complete"]):
-        stored_hashes.update(point.parameters.get(FILE_HASHES_KEY, {}).items())
     inputs = InputHashes(plan.base)
-    changed = set()
-    for name, stored_hash in stored_hashes:
-        if inputs.of_name(name) not in ("", stored_hash):
-            changed.add(name)
+    changed: set[str] = set()
+    for point in planned_points(store, sweep, ["complete"]):
+        if stored := point.parameters.get(FILE_HASHES_KEY):
+            current = inputs.of_values(values_of(point))
+            changed |= {name for name in stored if current.get(name, stored[name]) != stored[name]}
     return sorted(changed)

@@ -50,3 +50,65 @@ def test_recording_is_parsed_once_until_it_is_edited(path, monkeypatch):
     assert reader.call_count == 1
     path.write_text(path.read_text().replace("m0,0,0,", "m0,0,7,"))
     assert plan_cluster(load(path)).series[0][0, 0] == 7
+
+
+def replay(tmp_path, machines, nodes=None, seed=1, seconds=100, **settings):
+    """Record machines at the given times. Return the times that the nodes replay, and the notes."""
+    rows = [f"{name},{t},{t},0,0,0" for name, times in machines.items() for t in times]
+    (tmp_path / "t.csv").write_text("\n".join(["node,time,network,cpu,memory,storage", *rows]))
+    trace = {"kind": "trace", "path": tmp_path / "t.csv", "every": "recorded", **settings}
+    scenario = sim.load(nodes=nodes or len(machines), duration=seconds, seed=seed, workload=trace)
+    plan = plan_cluster(scenario)
+    return np.array(plan.series)[:, :, 2], " ".join(plan.notes)
+
+
+def test_replay_begins_when_its_machines_all_have_values(tmp_path):
+    machines = {"a": range(300), "b": range(60, 300), "c": range(120, 300)}
+    times, notes = replay(tmp_path, machines)
+    assert (times == np.arange(120, 222)).all() and "skips 180 of their rows" in notes
+    times, notes = replay(tmp_path, machines, nodes=2)
+    assert (times == np.arange(60, 162)).all() and "skips 60 of their rows" in notes
+
+
+@pytest.mark.parametrize("step", [5, 7, 14])
+def test_machine_with_another_interval_keeps_the_clock(tmp_path, step):
+    machines = {name: range(0, 900, 10) for name in "abc"} | {"d": range(0, 900, step)}
+    times, notes = replay(tmp_path, machines, seconds=800, gaps="refuse")
+    assert (times[:3] == np.arange(0, 820, 10)).all()
+    assert abs(times[3] - times[0]).max() < 10 and "to keep the machines in step" in notes
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_machines_stay_within_an_interval_despite_jitter_and_drift(tmp_path, seed):
+    random = np.random.default_rng(seed)
+    machines = {
+        name: random.uniform(0, 30) + np.cumsum(random.uniform(0.9, 1.1, 300) * speed)
+        for name, speed in zip("abcde", (0.8, 1, 1, 1, 1.2), strict=True)
+    }
+    times, _ = replay(tmp_path, machines, seed=seed, random_window=True)
+    assert np.ptp(times, axis=0).max() < 1.6
+
+
+def test_machines_with_the_same_steps_lose_no_rows(tmp_path):
+    uneven = np.cumsum(np.tile([1, 1, 1, 1.25], 50))
+    machines = {"a": uneven, "b": uneven, "c": uneven + 0.5}
+    times, notes = replay(tmp_path, machines)
+    assert (times == np.array([*machines.values()])[:, :102]).all() and "skip" not in notes
+
+
+def test_machines_start_over_together(tmp_path):
+    times, _ = replay(tmp_path, {"a": range(40), "b": range(37)})
+    assert (times[:, 80:100] == np.arange(20)).all()
+
+
+@pytest.mark.parametrize(("first", "align"), [(290, "time"), (1000, "time"), (60, "start")])
+def test_recordings_are_shifted_if_they_hardly_overlap_or_on_request(tmp_path, first, align):
+    times, notes = replay(tmp_path, {"a": range(300), "b": range(first, first + 300)}, align=align)
+    assert list(times[:, 0]) == [0, first]
+    assert ("hardly overlap" in notes) == (align == "time")
+
+
+def test_machine_with_a_wrong_clock_does_not_part_the_others(tmp_path):
+    machines = {"a": range(300), "wrong": range(9000, 9300), "c": range(60, 300)}
+    times, notes = replay(tmp_path, machines)
+    assert list(times[:, 0]) == [60, 9000, 60] and "its own first row: wrong" in notes

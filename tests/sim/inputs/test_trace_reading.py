@@ -27,6 +27,11 @@ def read(tmp_path):
     [
         ("time,network\n,Mbit/s", "{}0,8", "network", [1e6]),
         ("Time,Network (Mbit/s)", "{}0,8", "network", [1e6]),
+        ("time,network (MB/sec)", "{}0,8", "network", [8e6]),
+        ("time,network [KB/S]", "{}0,8", "network", [8e3]),
+        ("time,network bits/sec", "{}0,8", "network", [1]),
+        ("time,network\n,MBytes per second", "{}0,8", "network", [8e6]),
+        ("time,network", "{}0,8 Mbits/sec", "network", [1e6]),
         ("time,network_mbps,cpu", "{}0,8,1", "network", [1e6]),
         ("time,received [kB/s],sent [MB/s]", "{}0,1,1", "network", [1_001_000]),
         ("time,used (GiB),total", "{}0,256,1 TiB", "storage", [25]),

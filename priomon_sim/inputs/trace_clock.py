@@ -1,0 +1,105 @@
+"""Puts recorded machines on one clock, so that rows recorded together are replayed together.
+
+The clock ticks at the times of the machine whose steps are closest to the interval. Each machine
+advances by one row per tick, and waits or skips only when its row is too far from the clock. Jitter
+therefore costs no rows, and machines with the same times stay as they are.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+
+import numpy as np
+from numpy.typing import NDArray
+
+from priomon_results.stats.quantiles import median
+from priomon_sim.inputs.trace import Trace, list_names
+
+# How far a row's time may be from its tick, in intervals. The sum is the longest step of a slot.
+MAX_AGE = 0.9
+MAX_ADVANCE = 0.6
+MIN_OVERLAP = 0.25  # of the shortest recording
+
+Times = NDArray[np.float64]
+
+
+def align_machines(trace: Trace, count: int) -> Trace:
+    """Put the first `count` machines on one clock, which starts once they all have values.
+
+    A machine whose recording hardly overlaps with the others stays as it is, and gets a note.
+    """
+    times = trace.times[:count]
+    if len(times) < 2:
+        return trace
+    together = _find_recorded_together(times)
+    notes = [*trace.notes]
+    if apart := [name for index, name in enumerate(trace.nodes[:count]) if index not in together]:
+        notes.append(
+            "these machines hardly overlap in time with the others, so each starts at its own "
+            f"first row: {list_names(apart, 3)}"
+        )
+    if not together:
+        return replace(trace, notes=notes)
+
+    series = [*trace.series]
+    skipped = moved = 0
+    ticks = _list_ticks([times[index] for index in sorted(together)], trace.interval)
+    for index in together:
+        rows = _follow_clock(times[index], ticks, trace.interval)
+        series[index] = series[index][rows]
+        skipped += int(rows[0])
+        moved += int(np.abs(np.diff(rows) - 1).sum())
+    if skipped:
+        notes.append(
+            f"the replay begins when its machines all have values, which skips {skipped:,} of "
+            "their rows (see `workload.align: start`)"
+        )
+    if moved:
+        notes.append(f"rows that were repeated or skipped to keep the machines in step: {moved:,}")
+    return replace(trace, series=series, notes=notes, times=(), aligned=together)
+
+
+def _find_recorded_together(times: Sequence[Times]) -> set[int]:
+    """Return the machines that overlap with the typical period, if they do so with each other."""
+    periods = [(own[0], own[-1]) for own in times]
+    begins, ends = zip(*periods, strict=True)
+    typical = median(begins), median(ends)
+    near = {index: period for index, period in enumerate(periods) if _overlap([period, typical])}
+    return set(near) if len(near) > 1 and _overlap(near.values()) else set()
+
+
+def _overlap(periods: Iterable[tuple[float, float]]) -> bool:
+    begins, ends = np.array([*periods]).T
+    return bool(ends.min() - begins.max() >= MIN_OVERLAP * (ends - begins).min())
+
+
+def _list_ticks(times: Sequence[Times], interval: float) -> Times:
+    """Return the clock's ticks, from the latest first row until the last machine has ended."""
+
+    def deviation(own: Times) -> float:
+        return float(abs((own[-1] - own[0]) / max(len(own) - 1, 1) - interval))
+
+    begin = max(own[0] for own in times)
+    leader = min(times, key=deviation)
+    leader = leader[np.searchsorted(leader, begin, side="right") - 1 :]
+    ticks: Times = leader + (begin - leader[0])
+    end = max(own[-1] for own in times) + interval
+    return np.concatenate([ticks, np.arange(ticks[-1] + interval, end, interval)])
+
+
+def _follow_clock(times: Times, ticks: Times, interval: float) -> NDArray[np.intp]:
+    """Return the index of a machine's row at each tick, until its last row."""
+    oldest = np.searchsorted(times, ticks - MAX_AGE * interval)
+    newest = np.searchsorted(times, ticks + MAX_ADVANCE * interval, side="right") - 1
+    steady = np.arange(oldest[0], len(times))
+    size = len(steady)
+    if size <= len(ticks) and ((oldest[:size] <= steady) & (steady <= newest[:size])).all():
+        return steady
+    rows: list[int] = []
+    row = -1
+    for low, high in zip(oldest.tolist(), newest.tolist(), strict=True):
+        rows.append(row := min(max(row + 1, low), high))
+        if row == len(times) - 1:
+            break
+    return np.array(rows, np.intp)

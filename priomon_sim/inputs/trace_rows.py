@@ -1,0 +1,157 @@
+"""Turns the rows of one recorded machine into a regular time series.
+
+The *interval* is the recording's median time step, and a *slot* is one interval long. Real
+recordings jitter, so a step of 0.5 to 1.5 intervals counts as one slot. Missing rows, rows that are
+too close together and empty cells are *gaps*. They are either rejected, or filled with the last
+value and counted.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Sequence
+from typing import Literal, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from priomon_sim.inputs.csv_table import CsvFile
+
+DAY_SECONDS = 86_400
+MAX_GAP_SLOTS = 10_000  # filling a longer gap would invent most of the series
+NAME_THE_MACHINES = "if a column names the machines, give it as workload.columns.node"
+
+Gaps = Literal["refuse", "hold"]
+
+
+class Slots(NamedTuple):
+    """A machine's values and recorded time in each slot."""
+
+    values: NDArray[np.float64]
+    times: NDArray[np.float64]
+    filled: int  # values
+    skipped: int  # rows
+
+
+class MachineRows:
+    """The parsed rows of one machine: their line numbers, times, and values for each metric."""
+
+    def __init__(self, file: CsvFile, metrics: int) -> None:
+        self.error = file.error
+        self.lines = array("q")
+        self.times = array("d")
+        self.values = [array("d") for _ in range(metrics)]
+        self.lacks = np.zeros(metrics, bool)
+        """For each metric, whether only other machines measure it."""
+
+    def add(self, line: int, time: float, values: Sequence[float]) -> None:
+        """Append a row."""
+        self.lines.append(line)
+        self.times.append(time)
+        for column, value in zip(self.values, values, strict=True):
+            column.append(value)
+
+    def drop_incomplete_start(self) -> int:
+        """Remove the rows before the first one that has every value, and return their number."""
+        complete = ~np.isnan(np.array(self.values)[~self.lacks]).any(axis=0)
+        first = int(complete.argmax())
+        del self.lines[:first]
+        for column in (self.times, *self.values):
+            del column[:first]
+        return first
+
+    def reverse(self) -> None:
+        """Reverse the order of the rows."""
+        self.lines.reverse()
+        for column in (self.times, *self.values):
+            column.reverse()
+
+
+def put_oldest_first(rows: MachineRows) -> None:
+    """Reverse the rows if they are sorted newest first.
+
+    Raises `TraceError` if they are not sorted by time in either direction.
+    """
+    times = np.array(rows.times)
+    is_time_of_day = times.max() < DAY_SECONDS and (np.diff(times) < -DAY_SECONDS / 2).any()
+    if len(rows.times) > 1 and rows.times[0] > rows.times[-1]:
+        rows.reverse()
+    backward_steps = np.flatnonzero(np.diff(rows.times) < 0)
+    if len(backward_steps):
+        index = backward_steps[0]
+        advice = "sort each machine's rows by time"
+        if is_time_of_day:
+            advice = "add a column date if the recording crosses midnight"
+        elif len(set(rows.times)) < len(times):
+            advice += f", and, {NAME_THE_MACHINES}"
+        raise rows.error(
+            rows.lines[index + 1], f"the time is earlier than in line {rows.lines[index]}; {advice}"
+        )
+
+
+def resample(rows: MachineRows, metrics: Sequence[str], interval: float, gaps: Gaps) -> Slots:
+    """Return one row per `interval`. Raises `TraceError`."""
+    values, filled = _fill_empty_cells(rows, metrics, gaps)
+    row_of_slot = array("q")
+    times = array("d")
+    # Each step is measured from the previous slot, so that jitter does not accumulate.
+    slot_start = rows.times[0] - interval
+    for index, time in enumerate(rows.times):
+        slots = (time - slot_start) / interval
+        if gaps == "refuse" and not 0.5 <= slots <= 1.5:
+            raise rows.error(
+                rows.lines[index],
+                (
+                    f"found a step of {slots * interval:g} s, expected {interval:g} s; "
+                    "repair the recording or set gaps to hold"
+                ),
+            )
+        if slots > MAX_GAP_SLOTS:
+            raise rows.error(
+                rows.lines[index],
+                f"found a gap of {slots * interval:g} s; expected at most {MAX_GAP_SLOTS} samples",
+            )
+        if slots < 0.5:  # if several rows fall into one slot, the last one wins
+            row_of_slot[-1] = index
+            continue
+        if slots > 1.5:
+            missing = round(slots) - 1
+            filled += missing * len(metrics)
+            row_of_slot.extend([row_of_slot[-1]] * missing)
+            step = (time - slot_start) / (missing + 1)
+            times.extend(slot_start + step * slot for slot in range(1, missing + 1))
+        row_of_slot.append(index)
+        times.append(time)
+        slot_start = time
+    skipped = len(rows.times) - len(set(row_of_slot))
+    return Slots(values[np.frombuffer(row_of_slot, np.int64)], np.array(times), filled, skipped)
+
+
+def _fill_empty_cells(
+    rows: MachineRows, metrics: Sequence[str], gaps: Gaps
+) -> tuple[NDArray[np.float64], int]:
+    """Replace each NaN with the previous row's value. Return the result and the number replaced."""
+    values = np.column_stack([np.frombuffer(column) for column in rows.values])
+    missing = np.isnan(values) & ~rows.lacks
+    if not missing.any():
+        return values, 0
+    row, column = np.argwhere(missing)[0]
+    if gaps == "refuse":
+        raise rows.error(
+            rows.lines[row],
+            (
+                f"{metrics[column]} is empty or NaN, expected a number; "
+                "repair the recording or set gaps to hold"
+            ),
+        )
+    if row == 0:  # incomplete rows at the start remain only if no row is complete
+        raise rows.error(
+            rows.lines[row],
+            (
+                f"{metrics[column]} is empty or NaN, and no row of this machine has all values; "
+                "remove the column or the machine's rows"
+            ),
+        )
+    valid_rows = np.where(missing, 0, np.arange(len(values))[:, None])
+    last_valid_rows = np.maximum.accumulate(valid_rows)
+    return np.take_along_axis(values, last_valid_rows, axis=0), int(missing.sum())
