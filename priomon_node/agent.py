@@ -682,7 +682,7 @@ class Agent(asyncio.DatagramProtocol):
                 self.counters["samples"] += 1
                 for tracer in self.tracers:
                     tracer.on_offer(published, False)
-            tracer.on_step()
+                    tracer.on_step()
 
     # Sending
 
