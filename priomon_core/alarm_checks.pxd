@@ -8,7 +8,7 @@ cdef class AlarmChecks:
     cdef readonly list indexes
     cdef public bint has_published
     cdef tuple _gates
-    cdef dict _slight_crossings
+    cdef dict _recovered_at
     @cython.locals(gate=MetricGate)
     cpdef list select(self, object readings, long long now)
     cdef bint _admit(self, MetricGate gate, object index, double value, long long now) except -1

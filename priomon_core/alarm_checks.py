@@ -4,8 +4,8 @@ A check is a quick reading of a few metrics. It is published only if it has cros
 only then does it count as a sample: filters and counters see no other check.
 
 *Flapping.* A value that hovers at its threshold would cross it with every other check. So checks
-may publish only a few slight crossings in a row, and further ones wait for the next sample. A clear
-crossing never waits.
+may publish only a few slight crossings in a row, and further ones wait for the next sample, until
+the value has been calm for a while. A clear crossing never waits.
 
 *Means.* An agent's CPU and network values are means since its previous sample, and their checks are
 means over the last second. Once a check has published a crossing, the next sample still covers the
@@ -18,7 +18,6 @@ from collections.abc import Mapping, Sequence
 from math import isfinite
 
 from priomon_core.config import SECOND
-from priomon_core.data_budget import REFILL_INTERVALS, TokenBucket
 from priomon_core.errors import SampleError
 from priomon_core.filter import Change, MetricGate
 from priomon_core.metrics import CPU, LOAD, MEMORY, NETWORK, SWAP, Metric
@@ -30,8 +29,8 @@ QUICK_METRICS = {metric.name: metric for metric in (CPU, MEMORY, NETWORK, LOAD, 
 MEAN_METRICS = (CPU.name, NETWORK.name)
 
 CLEAR_CROSSING_BOUNDS = 0.5
-SLIGHT_CROSSING_BURST = 4
-SLIGHT_CROSSING_INTERVAL_NS = 60 * SECOND  # in which a metric earns one more
+SLIGHT_CROSSING_BURST = 8
+SLIGHT_CROSSING_INTERVAL_NS = 30 * SECOND  # a metric earns one more in each calm interval
 
 
 def has_own_threshold(metric: Metric) -> bool:
@@ -65,7 +64,7 @@ class AlarmChecks:
         self.indexes = indexes
         self.has_published = False
         self._gates = gates
-        self._slight_crossings = {index: TokenBucket(SLIGHT_CROSSING_BURST) for index in indexes}
+        self._recovered_at = dict.fromkeys(indexes, 0)  # when a metric has its whole burst again
 
     def select(self, readings: Mapping[int, float], now: int) -> list[Change]:
         """Return the crossings to publish. An invalid reading is left for a sample to report."""
@@ -86,8 +85,11 @@ class AlarmChecks:
         distance = abs(gate.position - gate.rule.metric.position(gate.rule.alarm))
         if distance >= CLEAR_CROSSING_BOUNDS:
             return True
-        interval = SLIGHT_CROSSING_INTERVAL_NS // REFILL_INTERVALS
-        return self._slight_crossings[index].take(interval, now)
+        # A token bucket that a refused crossing empties again, so lasting flapping earns nothing.
+        wanted = max(self._recovered_at[index], now) + SLIGHT_CROSSING_INTERVAL_NS
+        limit = now + SLIGHT_CROSSING_BURST * SLIGHT_CROSSING_INTERVAL_NS
+        self._recovered_at[index] = min(wanted, limit)
+        return wanted <= limit
 
     def reconcile(self, sample: Sequence[float], readings: Mapping[int, float]) -> list[float]:
         """Return a sample in which a current reading replaces each mean that would cross falsely.

@@ -674,6 +674,7 @@ class Agent(asyncio.DatagramProtocol):
         self.after_sampling(values, now)
         for tracer in self.tracers:
             tracer.on_sample(values, now)
+            tracer.on_step()
 
     def _check_alarms(self, now: int) -> None:
         """Publish a crossing between samples. `after_sampling`, and so alert rules, see none."""
