@@ -25,6 +25,10 @@ network:
     high: 100 ms
   loss: 20%               # TCP retransmits, so loss costs bytes and time, but no message is lost
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: trace
   path: traces/workstation.csv.gz

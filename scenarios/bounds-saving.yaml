@@ -15,6 +15,10 @@ network:
   latency: {kind: uniform, low: 10 ms, high: 100 ms}
   loss: 5%
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: trace
   path: traces/workstation.csv.gz

@@ -26,6 +26,10 @@ faults:
     leave: 50%            # half of them leave gracefully, the others crash
     down: 30 s            # mean time until a node restarts
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: synthetic
   every: 1 s

@@ -8,7 +8,6 @@ duration: 60 s
 gossip:
   period: 1 s
   sealed: true         # count the bytes that encryption adds, as agents have it
-sample_every: 250 ms   # an alarm waits for the next sample, but not for the next round
 
 detection:
   detector: swim
@@ -18,12 +17,14 @@ network:
   loss: 20%
 
 metrics:
-  cpu: {alarm: 80}     # an update that crosses this threshold is critical
+  memory: {alarm: 80}  # a crossing of this threshold waits neither for a sample nor for a round
+  cpu: {average: true}   # as in agents, a sample is the mean since the previous one
+  network: {average: true}
 
 workload:
   kind: synthetic
   every: 1 s
-  cpu: {model: ornstein-uhlenbeck, mean: 70, deviation: 6, relaxation: 15 s}
+  memory: {model: ornstein-uhlenbeck, mean: 70, deviation: 6, relaxation: 15 s}
 
 faults:
   - {kind: crash, at: 35 s, nodes: 1}

@@ -26,6 +26,10 @@ faults:
     blocked: 5 s
     running: 1 s
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: synthetic
   every: 1 s

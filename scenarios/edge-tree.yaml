@@ -30,6 +30,9 @@ network:
 metrics:
   cpu:
     bound: 10
+    average: true         # as in agents, a sample is the mean since the previous one
+  network:
+    average: true
   temperature:
     unit: degC
     bound: 1.5

@@ -23,6 +23,10 @@ faults:
     at: 15 s
     nodes: 50 %           # a random sample of the running nodes; or names: "node007, node01*"
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: synthetic
   every: 1 s

@@ -11,6 +11,10 @@ detection: {detector: swim}
 network: {latency: 20 ms}
 measure: {after: 20 s}
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 sweep:
   seeds: 3
   baseline: {filter: none}

@@ -20,6 +20,10 @@ faults:
   - {kind: partition, at: 70 s, lasts: 12 s, nodes: *loose}
   - {kind: partition, at: 90 s, lasts: 12 s, nodes: *loose}
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: synthetic
   every: 1 s

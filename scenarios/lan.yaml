@@ -16,6 +16,10 @@ network:
   loss: 0.01%
   bandwidth: 1 Gbit/s
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: synthetic
   every: 500 ms

@@ -19,9 +19,9 @@ network:
 
 # A change is sent once it exceeds the metric's bound. An update that crosses an alarm threshold is critical.
 metrics:
-  cpu: {priority: high, bound: 5, alarm: 80}
+  cpu: {priority: high, bound: 5, alarm: 80, average: true}
   memory: {priority: medium, bound: 2}
-  network: {priority: medium, bound: 2}    # a factor, because its scale is logarithmic
+  network: {priority: medium, bound: 2, average: true}    # a factor, because its scale is logarithmic
   storage: {priority: low, bound: 1}
 
 # Busy machines, whose values mostly stay within their bounds from one sample to the next.

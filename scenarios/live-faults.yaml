@@ -27,6 +27,10 @@ faults:
   - {kind: partition, at: 45 s, lasts: 15 s, nodes: "node6, node7"}
   - {kind: crash, at: 50 s, nodes: node3, back_after: 5 s}      # restarts before either side declares it dead
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: trace
   path: traces/workstation.csv.gz

@@ -25,8 +25,8 @@ faults:
   - {kind: partition, at: 50 s, lasts: 30 s, site: 1}
 
 metrics:
-  cpu: &low {bound: 1, priority: low}
-  storage: *low
+  cpu: {bound: 1, priority: low, average: true}
+  storage: {bound: 1, priority: low}
   network: {enabled: false}
   memory: {bound: 1, priority: critical, silence: 5 min}
 

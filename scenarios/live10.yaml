@@ -22,6 +22,10 @@ network:
     high: 50 ms
   loss: 0%                # --set network.loss=20%
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: trace
   path: traces/workstation.csv.gz

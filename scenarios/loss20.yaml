@@ -13,6 +13,8 @@ filter: weighted
 # memory, and only briefly more than 5%, so about two of the nodes cross this threshold per second.
 metrics:
   memory: {alarm: 5}
+  cpu: {average: true}    # as in agents, a sample is the mean since the previous one
+  network: {average: true}
 
 # The agents' defaults: updates travel up and down a tree once per period, and SWIM detects failures.
 gossip:

@@ -13,7 +13,8 @@ detection:
   detector: swim
 
 metrics:
-  cpu: {alarm: 80}
+  cpu: {alarm: 80, average: true}
+  network: {average: true}   # as in agents, a sample is the mean since the previous one
 
 network:
   latency: {kind: lognormal, median: 60 ms, sigma: 0.4}

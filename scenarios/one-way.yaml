@@ -32,6 +32,10 @@ faults:
     nodes: node03
     peers: node04         # one link, in both directions
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: synthetic
   every: 1 s

@@ -26,6 +26,10 @@ faults:
     at: 30 s
     nodes: 2              # both sides must learn about crashes during the partition
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: synthetic
   every: 1 s

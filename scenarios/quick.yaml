@@ -12,6 +12,10 @@ gossip:
 network:
   latency: 1 ms
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: synthetic  # cpu, memory, network and storage follow the default models
   every: 1 s       # how often the values change, whatever the gossip period

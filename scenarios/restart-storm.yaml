@@ -23,6 +23,10 @@ faults:
   - {kind: crash, at: 45 s, nodes: "node6*, node7*, node8*"}                    # down until ...
   - {kind: restart, at: 70 s, nodes: 25 of down}                                # ... an operator restarts all but five
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: synthetic
   every: 1 s

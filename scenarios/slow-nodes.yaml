@@ -24,6 +24,10 @@ faults:
     blocked: 16 s         # mean time that a node is blocked ...
     running: 500 ms       # ... and mean time that it then runs
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: synthetic
   every: 1 s

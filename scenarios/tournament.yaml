@@ -11,7 +11,8 @@ network:
   latency: {kind: uniform, low: 10 ms, high: 100 ms}
 
 metrics:
-  cpu: {alarm: 70}
+  cpu: {alarm: 70, average: true}
+  network: {average: true}   # as in agents, a sample is the mean since the previous one
 
 workload:
   kind: synthetic

@@ -11,6 +11,10 @@ detection: {detector: swim}
 
 start: known              # the nodes already know each other's first values
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload:
   kind: trace
   path: traces/workstation.csv.gz       # .csv or .csv.gz, relative to this file

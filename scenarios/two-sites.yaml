@@ -20,6 +20,10 @@ network:
   latency: 1 ms           # within a site
   queue: 256 kB           # 32 s of traffic on the line
 
+metrics:                  # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
+
 workload: {kind: synthetic, every: 1 s}
 
 faults:

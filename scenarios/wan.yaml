@@ -32,6 +32,8 @@ network:
 metrics:
   storage:
     enabled: false
+  cpu: {average: true}    # as in agents, a sample is the mean since the previous one
+  network: {average: true}
 
 workload:
   kind: synthetic

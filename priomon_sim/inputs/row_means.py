@@ -8,7 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import fsum, isfinite
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from numpy.typing import NDArray
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,18 +41,18 @@ class RowMeans:
         first = row if self._sampled_row is None else min(self._sampled_row + 1, row)
         self._sampled_row = row
         for metric, column in self._columns.items():
-            sample[metric] = _average(column, first, row)
+            sample[metric] = average_rows(column, first, row)
 
     def apply_to_check(self, readings: dict[int, float], row: int) -> None:
         """Replace readings of `row` by their means over the window of a check."""
         first = max(0, row + 1 - self._averaging.check_rows)
         for metric in readings.keys() & self._columns.keys():
-            readings[metric] = _average(self._columns[metric], first, row)
+            readings[metric] = average_rows(self._columns[metric], first, row)
 
 
-def _average(column: Sequence[float], first: int, last: int) -> float:
+def average_rows(column: Sequence[float] | NDArray[Any], first: int, last: int) -> float:
     """Return the mean of the rows that have a value, unless the last one has none."""
-    values = [column[row % len(column)] for row in range(first, last + 1)]
+    values = [float(column[row % len(column)]) for row in range(first, last + 1)]
     if not isfinite(values[-1]):
         return values[-1]
     values = [*filter(isfinite, values)]

@@ -15,8 +15,10 @@ from priomon_sim.engine.churn import ChurnPlayer
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.lean_driver import LeanDriver
 from priomon_sim.engine.workload import true_values
+from priomon_sim.inputs.row_means import Averaging, average_rows
 from priomon_sim.network.rng import delay_quantile
 from priomon_sim.planning.plan import MAX_NETWORKX_NODES, Plan, create_plan
+from priomon_sim.planning.sampling import plan_averaging
 from priomon_sim.runner import build
 from priomon_sim.runner.host import available_memory
 from priomon_sim.scenario.document import Scenario
@@ -51,11 +53,19 @@ class Samples:
             return build.default_series(scenario, self.metrics, self._interval), self._interval
         return true_values(scenario, scenario.workload, self.metrics, self._interval)[:2]
 
+    @cached_property
+    def _averaging(self) -> Averaging | None:
+        return plan_averaging(self._scenario, self._rows[1])
+
     def latest(self, node: int) -> Mapping[str, float]:
         """Return a node's latest sample, by metric."""
         series, step = self._rows
         sampled_at = int(self._clock.now) // self._interval * self._interval
         row = series[node][sampled_at // step].tolist()
+        if averaging := self._averaging:
+            first = max(0, (sampled_at - self._interval) // step + 1)
+            for metric in averaging.metrics:
+                row[metric] = average_rows(series[node][:, metric], first, sampled_at // step)
         sample = {metric.name: value for metric, value in zip(self.metrics, row, strict=True)}
         return sample | self.overrides.get(node, {})
 

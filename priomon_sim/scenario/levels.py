@@ -55,7 +55,8 @@ def _unsupported_with_arrays(scenario: Scenario) -> Iterator[YamlPath]:
     plain = Scenario.model_validate({"nodes": 2, "duration": "1 s"})
     default_models = Synthetic.model_validate({"kind": "synthetic"})
     is_set = {
-        ("metrics",): scenario.filter == plain.filter and scenario.metrics != plain.metrics,
+        ("metrics",): scenario.filter == plain.filter
+        and _dump_metrics(scenario) != _dump_metrics(plain),
         # `sim.run` fills in the default models.
         ("workload",): scenario.workload is not None
         and getattr(scenario.workload, "metrics", None) != default_models.metrics,
@@ -72,6 +73,11 @@ def _unsupported_with_arrays(scenario: Scenario) -> Iterator[YamlPath]:
             yield "faults", number, "kind"
         elif fault.kind == "partition" and not fault.nodes:
             yield "faults", number, "site" if fault.site else "edge"
+
+
+def _dump_metrics(scenario: Scenario) -> dict[str, object]:
+    """Return the metrics' settings without `average`, which every shipped scenario has."""
+    return {name: each.model_dump(exclude={"average"}) for name, each in scenario.metrics.items()}
 
 
 def _changed(

@@ -21,6 +21,8 @@ topology:
 
 metrics:
   storage: {enabled: false}          # not in the data set
+  cpu: {average: true}               # as in agents, a sample is the mean since the previous one
+  network: {average: true}
 
 workload:
   kind: trace

@@ -36,6 +36,7 @@ from priomon_sim.faults.actions import (
     StopNode,
     TimedAction,
 )
+from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.build import schedule_faults
@@ -197,9 +198,10 @@ def simulated(assigned: Sequence[Assignment]) -> Driver:
         create_strategy,
         peers,
         links,
-        TrueValues(series, first.sample_every),
+        TrueValues(series, first.step or first.sample_every, averaging=first.averaging),
         first.sample_every,
         1,
+        alarm_every=first.alarm_every,
     )
     driver.clock.run_to(first.duration)
     return driver
@@ -351,6 +353,26 @@ def test_given_samples_are_replayed_in_a_loop(virtual_loop: Any) -> None:
     # The first row is sampled at the start, before any probe.
     assert truths[:7] == ([[10.0, 1.0], [None, 2.0], [90.0, 3.0]] * 3)[1:8]
     assert entries(live, "sampled") == []
+
+
+def test_agents_check_and_average_as_the_simulator_does(virtual_loop: Any) -> None:
+    assigned = assignments(
+        nodes=2,
+        metrics=(replace(CPU, alarm=50.0),),
+        gossip=GossipSettings(period=2 * SECOND),
+        duration=12 * SECOND,
+        sample_every=2 * SECOND,
+        alarm_every=SECOND // 4,
+        step=SECOND // 2,
+        averaging=Averaging((0,), check_rows=2),
+    )
+    driver, live = simulated(assigned), Cluster(virtual_loop, assigned).run(13.01).participants
+    for node, participant in enumerate(live):
+        log, slot = driver.publications, driver.slots[node]
+        levels = [changes[0][1] for _, _, changes in entries(participant, "published")]
+        assert levels == log.levels[slot, 1 : log.newest[slot] + 1, 0].tolist()
+        checked, offered = entries(participant, "checked"), entries(participant, "offered")
+        assert checked and len(checked) + len(offered) == driver.samples[node]
 
 
 def test_machine_is_sampled_if_no_samples_are_given(virtual_loop: Any) -> None:

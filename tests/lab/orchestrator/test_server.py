@@ -210,6 +210,7 @@ def test_fields_of_the_form_become_settings(site, started):
     scenario = started()
     assert (scenario.nodes, scenario.gossip.period, scenario.network.loss.share) == (5, 25e7, 0.01)
     assert (scenario.metrics["cpu"].priority, scenario.metrics["cpu"].bound) == ("low", 7.5)
+    assert scenario.metrics["cpu"].average and scenario.metrics["network"].average
 
 
 def test_form_remembers_changed_fields_and_the_others_follow_the_file(site, started):

@@ -102,7 +102,10 @@ def test_every_sample_is_written_and_the_agents_keep_nothing(cluster):
 def test_model_publishes_and_samples_as_the_agents_do(cluster):
     cluster.start("a1", "a2")
     export(cluster)
-    assert load(SCENARIO).metrics["network"].lasting_error == 3 * 10**9
+    scenario = load(SCENARIO)
+    assert scenario.metrics["network"].lasting_error == 3 * 10**9
+    assert [name for name, each in scenario.metrics.items() if each.average] == ["cpu", "network"]
+    assert (scenario.sample_every, scenario.alarm_every) == (10**9, 250 * 10**6)
 
 
 def test_more_nodes_keep_the_sites_and_their_proportions(cluster):
