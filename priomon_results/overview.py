@@ -94,7 +94,7 @@ def _explain_caveat(caveat: Caveat, summary: Summary) -> list[str]:
     """Return the sentences for one of a run's caveats, with the run's own numbers."""
     if caveat is NOT_CONVERGED:
         pairs = f"{format_percent(summary['coverage_final'])} of the node pairs"
-        return [f"The cluster did not converge: at the end, {pairs} knew each other."]
+        return [f"The cluster did not converge: only {pairs} knew each other."]
     if caveat is FALSE_DEATHS:
         return [_false_deaths_sentence(summary["detection"])]
     if caveat is SATURATED:

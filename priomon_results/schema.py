@@ -329,7 +329,9 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             WITH of_run (name, path) AS (
                 VALUES ('reaction time', '$.truth.reaction_seconds.count'),
                     ('alarm reaction time', '$.truth.alarms.reaction_seconds.count'), ('alarm accuracy', '$.truth.alarms.count'),
-                    ('delivery rate', '$.delivery.count'), ('latency', '$.delivery.count')),
+                    ('delivery rate', '$.delivery.count'), ('latency', '$.delivery.count'),
+                    ('crash suspected', '$.detection.crashes'), ('first holds it dead', '$.detection.crashes'),
+                    ('99 % hold it dead', '$.detection.crashes'), ('all hold it dead', '$.detection.crashes')),
             of_part (parts, name, path) AS (
                 VALUES ('$.truth.metrics', ': reaction time', '$.reaction_seconds.count'),
                     ('$.priorities', ' reaction time', '$.reaction_seconds.count'),

@@ -306,6 +306,7 @@ CRASH_ENTRIES = (
         "s",
         "Median time from a crash until the first node suspects it.",
         parts=MEDIAN_PARTS,
+        count_key="detection.crashes",
     ),
     CatalogEntry(
         "detection.seconds.first",
@@ -313,6 +314,7 @@ CRASH_ENTRIES = (
         "s",
         "Median time from a crash until the first node declares it dead.",
         parts=MEDIAN_PARTS,
+        count_key="detection.crashes",
     ),
     CatalogEntry(
         "detection.seconds.t99",
@@ -320,6 +322,7 @@ CRASH_ENTRIES = (
         "s",
         "Median time from a crash until 99% of the nodes that knew it declare it dead.",
         parts=MEDIAN_PARTS,
+        count_key="detection.crashes",
     ),
     CatalogEntry(
         "detection.seconds.t100",
@@ -327,6 +330,7 @@ CRASH_ENTRIES = (
         "s",
         "Median time from a crash until all nodes that knew it declare it dead.",
         parts=MEDIAN_PARTS,
+        count_key="detection.crashes",
     ),
 )
 DETECTION_ENTRIES = (

@@ -34,6 +34,7 @@ DETECTION = "detection time"
 QUERIES = "query success"
 BUDGET = "data budget used"
 HIGHER_IS_BETTER = (DELIVERY, ACCURACY, SAVING, QUERIES)
+AWAITED = (CONVERGENCE, REACTION, DETECTION)  # for these, a missing value means never
 IN_PERCENT = (DELIVERY, ACCURACY, QUERIES, BUDGET)
 
 
@@ -128,7 +129,7 @@ def read_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]:
             position: math.inf if value is None else value
             for position, summary in enumerate(summaries)
             if not measure.lacks_changes(summary)
-            and ((value := measure.read(summary)) is not None or _was_awaited(headline, summary))
+            and ((value := measure.read(summary)) is not None or headline.kind in AWAITED)
         }
         if values:
             results = [_results_of(headline, summary) for summary in summaries]
@@ -142,13 +143,6 @@ def _results_of(headline: Headline, summary: Summary) -> Any:
     if headline.is_alarm:
         return summary["truth"]["alarms"]
     return summary["truth"]["metrics"][headline.metric] if headline.metric else {}
-
-
-def _was_awaited(headline: Headline, summary: Summary) -> bool:
-    """Return whether a missing value means never, as opposed to nothing to measure."""
-    if headline.kind == DETECTION:
-        return bool(summary["detection"]["crashes"])
-    return headline.kind in (CONVERGENCE, REACTION)
 
 
 def _create_figure(headline: Headline, values: list[float], results: Sequence[Summary]) -> Figure:

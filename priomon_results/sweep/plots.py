@@ -36,6 +36,7 @@ from priomon_results.plots.colours import assign_colours
 from priomon_results.stats.quantiles import interval_name
 from priomon_results.sweep.store import SweepError
 from priomon_results.sweep.table import (
+    ASKED_MEASURES,
     SweepRow,
     SweepTable,
     Value,
@@ -52,8 +53,6 @@ from priomon_results.sweep.table import (
 FINISHED_NOTE = "k/n: only k of n runs have a value"
 CAVEAT_MARK = "!"
 MAX_LEAD_PANELS = 4  # more do not fit on a slide
-# A sweep has these measures only if its scenario asks for them.
-ASKED_MEASURES = ("query success", "data budget used max", "saving")
 THEORY_POINTS = 50
 MAX_LINES = 6  # per panel; more values make a heat map
 MAX_LABELLED_CELLS = 60  # larger heat maps show no numbers

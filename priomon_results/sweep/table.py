@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from priomon_core.formatting import format_names
 from priomon_results.formatting import (
     NO_CHANGES,
     PLACEHOLDER,
@@ -47,6 +48,8 @@ Value = float | str | bool
 Key = tuple[Value, ...]
 
 DESCRIPTION = "description"  # a sweep can vary this setting to name its points
+# A sweep has these measures only if its scenario asks for them, so they come first.
+ASKED_MEASURES = ("query success", "data budget used max", "saving")
 MAX_MAIN_METRICS = 4  # the reaction time and accuracy of further metrics are not shown by default
 MIN_MISSED_PERCENT = 10  # a reaction time leaves out missed changes, so this many are shown too
 MAX_POINT_COLUMNS = 4
@@ -388,7 +391,11 @@ def main_measures(table: SweepTable) -> list[str]:
 
 def varying_measures(table: SweepTable, names: Sequence[str]) -> list[str]:
     """Return those of the measures whose medians differ between the points of a sweep."""
-    return [name for name in names if len({row.median for row in table.rows_of(name)}) > 1]
+    return [
+        name
+        for name in names
+        if len({(row.median, row.lacks_changes) for row in table.rows_of(name)}) > 1
+    ]
 
 
 def list_sweep_warnings(table: SweepTable) -> list[str]:
@@ -402,10 +409,12 @@ def list_sweep_warnings(table: SweepTable) -> list[str]:
         elif count:
             warnings.append(f'At {format_count(count, "point")} ("{caveat.mark}"), {caveat.text}.')
     varied = [path for path in table.paths if len(table.levels(path)) > 1]
+    labels: dict[str, list[str]] = defaultdict(list)  # by the reason
     for name in headline_measures(table):
         for path in find_redefining(name, varied)[:1]:
-            reason = explain_redefinition(name, path)
-            warnings.append(f"The points are not comparable in {measure_label(name)}: {reason}.")
+            labels[explain_redefinition(name, path)].append(measure_label(name))
+    for reason, names in labels.items():
+        warnings.append(f"The points are not comparable in {format_names(names)}: {reason}.")
     return warnings
 
 
@@ -438,6 +447,7 @@ def point_section(table: SweepTable, limit: int | None = None) -> Section:
     ]
     always = [CHURN_ENTRY.name, *table.custom] if table.rows_of(CHURN_ENTRY.name) else table.custom
     measures = [name for name in measures if name not in always] + [*always]
+    measures.sort(key=lambda name: name not in ASKED_MEASURES)
     points, paths, marks = table.points(), table.named_paths(), mark_points(table)
     has_marks = any(marks.values())
     headings = [with_unit(path, table.sweep.units[path]) for path in paths]

@@ -19,7 +19,7 @@ SHORT_SECONDS = 15  # such a scenario has no time to spare after the start of it
 MINIMAL = f"nodes: 3\nduration: {SECONDS} s\n"
 DEGREE = 3
 SIZES = (*range(4, 21), 50, 70, 100)
-TIMELINE_KEYS = ("duration", "at", "lasts", "back_after", "after", "start", "within")
+TIMELINE_KEYS = ("duration", "at", "lasts", "back_after", "after", "start", "within", "deadline")
 
 
 def write_small_scenarios(folder):
@@ -45,7 +45,7 @@ def compress(value, factor, key=None):
         return {key: compress(each, factor, key) for key, each in value.items()}
     if isinstance(value, list):
         return [compress(each, factor) for each in value]
-    if key in TIMELINE_KEYS and value[0].isdigit():
+    if str(key).rpartition(".")[2] in TIMELINE_KEYS and value[0].isdigit():
         return f"{DURATION.parse(value) * factor / SECOND:.3f} s"
     return value
 

@@ -157,10 +157,7 @@ def test_summary_sentences_reflect_the_results(make_run: MakeRun) -> None:
         "saving_vs_baseline": {"scenario": "b", "bytes_ratio": 0.5},
     }
     text = sentences(replace(run, summary=worse))
-    assert (
-        text[-1]
-        == "The cluster did not converge: at the end, 87.5% of the node pairs knew each other."
-    )
+    assert text[-1] == "The cluster did not converge: only 87.5% of the node pairs knew each other."
     assert text[-2].endswith("2 times more than in b.")
 
 
@@ -214,7 +211,7 @@ def test_detection_without_a_crash_has_no_times(make_run: MakeRun) -> None:
     }
     assert {entry.name: entry.format(with_detection) for entry in common_entries([with_detection])}[
         "99 % hold it dead"
-    ] == "-"
+    ] == "no changes"
 
 
 def test_detection_entries_are_omitted_if_a_run_has_no_detection(make_run: MakeRun) -> None:

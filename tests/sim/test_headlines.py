@@ -122,6 +122,7 @@ def test_plot_of_alarms_uses_one_measure_for_all_of_its_runs():
 def test_sweep_shows_query_success_and_the_budget_in_percent(call, tmp_path):
     printed = call("sweep", READS)
     assert re.search(r"query success \(%\) │ 100 │ 100 │ 0 │", printed)
+    assert "detection time (s) │ no changes │" in printed  # no node crashed
     assert "data budget used max (%)" in printed and "80%" in printed
     first = re.search(r"<figure>(.*?)</figure>", (tmp_path / "sweep.html").read_text("utf-8"), re.S)
     assert first[1] == (tmp_path / "plots/headlines.svg").read_text("utf-8")
@@ -136,7 +137,7 @@ def test_sweep_marks_the_points_whose_runs_were_too_short(call, tmp_path):
     assert "warning │ │ too short │" in printed
     for text in (printed, words_of(tmp_path / "sweep.html")):
         assert 'At 1 point ("too short"), the duration was too short' in text
-        assert "not comparable in bandwidth saving: its baseline follows gossip.period" in text
+        assert "not comparable in bandwidth saving: the baseline follows gossip.period" in text
     assert "!: too short" in words_of(tmp_path / "plots/headlines.svg")
 
 
