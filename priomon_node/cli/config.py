@@ -104,5 +104,5 @@ def detected_metrics(settings: AgentSettings) -> dict[str, str]:
         elif metric.name in settings.disable:
             states[metric.name] = "off: disabled"
         else:
-            states[metric.name] = f"off: {disabled_reason}"
+            states[metric.name] = f"off: {disabled_reason}" if disabled_reason else "off"
     return states

@@ -42,7 +42,7 @@ from priomon_node.measure.checks import LocalCheckRunner
 from priomon_node.measure.custom import MetricSource
 from priomon_node.measure.gpu import Nvidia
 from priomon_node.measure.sliding_mean import SlidingMean
-from priomon_node.measure.storage import FileSystem, Storage, extra_storage_metrics
+from priomon_node.measure.storage import ROOT_METRIC, FileSystem, Storage, extra_storage_metrics
 from priomon_node.runtime.concurrency import TimedWorker, Worker, now_ns
 from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import AgentSettings
@@ -286,7 +286,12 @@ def detect_metrics(
     order = [metric.name for metric in STANDARD_METRICS]
     order += sorted(detected.keys() - set(order) - {metric.name for metric in BUILT_IN})
     disks = [DetectedMetric(replace(STORAGE, name=name)) for name in disk_names]
-    return disks + [detected[name] for name in order if name in detected]
+    metrics = disks + [detected[name] for name in order if name in detected]
+    # `storage` may follow another disk. The root comes last, so that it displaces no other metric.
+    has_root = any(disk.path == "/" for disk in machine.disks)
+    if disks and has_root and ROOT_METRIC not in disk_names:
+        metrics.append(DetectedMetric(replace(STORAGE, name=ROOT_METRIC)))
+    return metrics
 
 
 def add_detected_metrics(
@@ -310,6 +315,11 @@ def add_detected_metrics(
     if detected is None:
         machine = this_machine(settings.scope, settings.interfaces or ())
         detected = detect_metrics(requested, machine)
+    other_disks = {each.name for each, _ in detected if each.name.startswith(STORAGE_PREFIX)} - {
+        ROOT_METRIC
+    }
+    if other_disks and other_disks <= unavailable_names and ROOT_METRIC not in requested:
+        unavailable_names.add(ROOT_METRIC)  # it was detected only because of those disks
     optional = []
     for metric, disabled_reason in detected:
         if metric.name in unavailable_names or (disabled_reason and metric.name not in requested):

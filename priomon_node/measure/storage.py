@@ -59,7 +59,7 @@ MAX_MOUNT_DEPTH = 3  # deeper mount points usually belong to containers
 # File systems under these paths are static or temporary.
 IGNORED_MOUNT_PREFIXES = ("/boot", "/efi", "/media", "/run", "/snap", "/Volumes")
 MIN_METRIC_DISK_BYTES = 10e9
-MAX_DISK_METRICS = 4
+MAX_DISK_METRICS = 4  # besides that of the root
 
 SECTOR_BYTES = 512  # the unit of /proc/diskstats, whatever the disk's real sector size
 MAX_BYTES_PER_SECOND = 100e9  # more than any disk achieves
@@ -84,6 +84,9 @@ def storage_metric_name(path: str) -> str:
     """Return the metric name for a mount point, such as storage_home for /home."""
     name = path[0] if portable.WINDOWS_DRIVE.match(path) else path.strip("/")[:40] or "rootfs"
     return STORAGE_PREFIX + "".join(char if f"_{char}".isidentifier() else "_" for char in name)
+
+
+ROOT_METRIC = storage_metric_name("/")
 
 
 def extra_storage_metrics(filesystems: Iterable[FileSystem]) -> list[str]:
@@ -154,7 +157,8 @@ class Storage(Collector):
         """
         known = dict(self.expected)
         for filesystem in self.filesystems:
-            if filesystem.path not in self.broken.values():
+            # The root cannot be unmounted, and a chroot does not list it as a mount.
+            if filesystem.path not in ("/", *self.broken.values()):
                 known[storage_metric_name(filesystem.path)] = filesystem.path
         self.expected = {name: path for name, path in known.items() if name in metric_names}
         self._broken_without_metric = {name for name in self.broken if name not in metric_names}

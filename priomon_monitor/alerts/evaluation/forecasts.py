@@ -21,7 +21,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from priomon_core.alerting.incidents import Incident, Subject
-from priomon_core.metrics import ABSENT
+from priomon_core.metrics import ABSENT, STORAGE
 from priomon_monitor.alerts.evaluation.filesystems import subject_of
 from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import HOUR, Rule, rule_for
@@ -210,12 +210,27 @@ class Forecasts:
         if is_flat or abs(now - read_at) < REFRESH_SECONDS:
             return
         self._last_read[incident] = level, now
-        trend = await forecast(partial(self._read, machine.name, metric), rule.above or 0.0, now)
+        trend = await forecast(partial(self._read_series, machine, metric), rule.above or 0.0, now)
         if trend is None:
             self.trends.pop(incident, None)
         else:
             self.trends[incident] = trend
         self.computed.read.add(incident)
+
+    async def _read_series(
+        self, machine: Machine, metric: str, since: float, until: float
+    ) -> Series:
+        """Return a metric's history.
+
+        A file system can get its metric late, as the root does when a disk is added. If it is the
+        fullest one, `storage` stands in for the time before.
+        """
+        series = await self._read(machine.name, metric, since, until)
+        start = series[0][0] if series else until
+        fullest = max(machine.filesystems, key=lambda each: each.percent, default=None)
+        if start <= since or fullest is None or fullest.metric != metric:
+            return series
+        return [*await self._read(machine.name, STORAGE.name, since, start), *series]
 
 
 def _watched_subjects(

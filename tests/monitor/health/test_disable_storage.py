@@ -16,8 +16,8 @@ MOUNTS = "28 1 8:1 / / rw - ext4 /dev/sda1 rw\n29 28 8:2 / /home rw - ext4 /dev/
 @pytest.mark.parametrize(
     ("disable", "expected_values", "expected_disks"),
     [
-        ("swap", {"storage": 99, "storage_home": 60}, {"/": 99, "/home": 60}),
-        ("storage", {"storage_home": 60}, {"/": 99, "/home": 60}),
+        ("swap", {"storage": 99, "storage_home": 60, "storage_rootfs": 99}, {"/": 99, "/home": 60}),
+        ("storage", {"storage_home": 60, "storage_rootfs": 99}, {"/": 99, "/home": 60}),
         ("storage,storage_rootfs", {"storage_home": 60}, {"/home": 60}),
         ("storage,storage_home", {}, {}),
     ],

@@ -159,10 +159,16 @@ def test_disk_missing_after_a_reboot_is_reported(
 
     samples, names = begin(f"{root}29 28 8:2 / /srv/data rw - ext4 /dev/sdb1 rw", {})
     before = samples.machine.storage.expected
-    assert (names, before) == (["storage_srv_data"], {"storage_srv_data": "/srv/data"})
+    assert (names, before) == (
+        ["storage_srv_data", "storage_rootfs"],
+        {"storage_srv_data": "/srv/data"},
+    )
     samples, names = begin(root, before)
     samples.machine.read(0, ["storage"])
-    assert (names, samples.machine.storage.expected) == (["storage_srv_data"], before)
+    assert (names, samples.machine.storage.expected) == (
+        ["storage_srv_data", "storage_rootfs"],
+        before,
+    )
     assert samples.machine.missing["storage_srv_data"].startswith("nothing is mounted at /srv/data")
     samples, names = begin(root, before, disable="storage_srv_data")
     assert (names, samples.machine.storage.expected) == ([], {})

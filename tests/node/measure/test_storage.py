@@ -127,7 +127,7 @@ def test_read_only_disk_gets_a_metric_and_does_not_hide_a_full_one(
             if metric.name.startswith("storage")
         }
 
-    assert asyncio.run(after(options)) == {"storage": 99, name: math.inf}
+    assert asyncio.run(after(options)) == {"storage": 99, "storage_rootfs": 1, name: math.inf}
     assert asyncio.run(after("rw")) == {"storage": 99}
 
 
