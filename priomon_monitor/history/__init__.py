@@ -2,7 +2,9 @@
 
 recorder, blocks      turn incoming updates into compact blocks
 archive, salvage      store blocks in SQLite, and recover them from a damaged file
-backfill, transfer    fetch missing blocks from peers
+backfill              fills the time in which this agent was off or cut off
+gaps, returns         fill the time in which another machine was unreachable
+fetcher, transfer     copy blocks from a peer
 timeline, last_run    turn events into a readable list, and detect crashes
 service               runs these parts and answers queries
 """

@@ -41,7 +41,7 @@ from priomon_monitor.history.blocks import (
     Tier,
     TrackError,
     downsample,
-    merge_tracks,
+    merge_blocks,
 )
 from priomon_monitor.history.salvage import PAGE_BYTES, PageReader, Row
 from priomon_node.state.directory import make_private
@@ -125,15 +125,21 @@ class Archive:
         """Whether the file is far enough below its size limit to accept backfilled data."""
         return self.size < 0.9 * self._limit
 
-    def save(self, blocks: Iterable[Block], events: Iterable[HistoryEvent], now: float) -> None:
-        """Store blocks and events. If a block is already stored, only its gaps are filled.
+    def save(
+        self,
+        blocks: Iterable[Block],
+        events: Iterable[HistoryEvent],
+        now: float,
+        replace: bool = False,
+    ) -> None:
+        """Store blocks and events. Stored values are kept, unless `replace` prefers the new ones.
 
         Data that is past its retention at `now` (Unix seconds) is then downsampled, and the oldest
         data is deleted if the file is over its size limit.
         """
         with self._transaction() as database:
             for block in blocks:
-                _put_block(database, block)
+                _put_block(database, block, replace)
             database.executemany("INSERT OR IGNORE INTO event VALUES (?, ?, ?, ?)", events)
             _downsample_old_blocks(database, now)
             while _used_bytes(database) > self._limit:
@@ -175,22 +181,26 @@ class Archive:
                 return events, events[-1].at
             return events, _scalar(database, "SELECT min(at) FROM event WHERE node > ''")
 
-    def incidents(self, since: float) -> list[HistoryEvent]:
-        """Return the rows of the incidents that ended after `since`; see incidents.py."""
+    def incidents(self, since: float, until: float = math.inf) -> list[HistoryEvent]:
+        """Return the rows of the incidents that ended between two times; see incidents.py."""
         with self._transaction() as database:
-            query = "SELECT * FROM event WHERE at > ? AND node = ''"
+            query = "SELECT * FROM event WHERE at > ? AND at < ? AND node = ''"
             # The rows at time 0 are backups of the lists of metrics.
-            return [HistoryEvent(*row) for row in database.execute(query, (max(since, 0),))]
+            return [HistoryEvent(*row) for row in database.execute(query, (max(since, 0), until))]
 
-    def span(self, tier: Tier, before: float) -> Span | None:
+    def span(self, tier: Tier, before: float, node: str | None = None) -> Span | None:
         """Return the blocks and events of the newest stored period that starts before `before`.
 
         Each `tier` (resolution) divides time into periods of a fixed length. Return None if there
-        is no such period.
+        is no such period. With `node`, only the blocks of that node count.
         """
         with self._transaction() as database:
             query = f"SELECT max(start) FROM {tier.name} WHERE start < ?"
             start = _scalar(database, query, (before,))
+            # One look-up per period is much faster than a scan of all nodes' rows.
+            count = f"SELECT count(*) FROM {tier.name} WHERE start = ? AND node = ?"
+            while node and start is not None and not _scalar(database, count, (start, node)):
+                start = _scalar(database, query, (start,))
         return None if start is None else self.span_at(tier, start)
 
     def span_at(self, tier: Tier, start: int) -> Span:
@@ -446,18 +456,15 @@ def _oldest_time(database: sqlite3.Connection) -> float | None:
     return float(_scalar(database, query, (start, start + span)) or start)
 
 
-def _put_block(database: sqlite3.Connection, block: Block) -> None:
-    """Insert a block, or fill the gaps in the stored block that has the same key."""
+def _put_block(database: sqlite3.Connection, block: Block, replace: bool = False) -> None:
+    """Insert a block, or merge it with the stored block that has the same key."""
     table = block.tier.name
     key = (block.start, block.node, _metrics_id(database, block.metrics))
     query = f"SELECT track FROM {table} WHERE start = ? AND node = ? AND metrics = ?"
-    row = database.execute(query, key).fetchone()
-    track = block.track
-    if row is not None:
+    if row := database.execute(query, key).fetchone():
         stored = block._replace(track=row[0])
-        with suppress(TrackError):  # a corrupt stored block is simply replaced
-            track = merge_tracks(stored.changes(), block.changes(), block.channels)
-    database.execute(f"INSERT OR REPLACE INTO {table} VALUES (?, ?, ?, ?)", (*key, track))
+        [block] = merge_blocks([block, stored] if replace else [stored, block])
+    database.execute(f"INSERT OR REPLACE INTO {table} VALUES (?, ?, ?, ?)", (*key, block.track))
 
 
 def _metrics_id(database: sqlite3.Connection, text: str) -> int:

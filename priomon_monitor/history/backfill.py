@@ -1,44 +1,37 @@
-"""Fills gaps in the history from a peer.
+"""Fills this agent's own gap, in which it has missed all machines, from one peer.
 
-A gap is the time before this agent started, while it was cut off, or while its clock was wrong.
+That gap is the time before this agent started, while it was cut off, or while its clock was wrong.
 An agent that has just come back also misses the ends of alerts that it never saw firing, so it asks
-again after `CATCH_UP_SECONDS`.
+again after `CATCH_UP_SECONDS`. The gap stays open, even across restarts, until a peer has
+responded. Agents with a data budget neither send nor receive these requests.
 
-    GET /v1/history?tier=exact&before=UNIX
+The peer may have gaps itself. The agent takes them over, and fetches them from their machines.
 
-returns the blocks of all nodes in the newest span that starts before a time. The agent requests one
-span after another, back to the start of the gap. Agents with a data budget neither send nor receive
-these requests. A gap stays open, even across restarts, until a peer has responded.
-
-Peers learn each other's addresses by gossip, so a request carries a short-lived ticket and never a
-token. Release 0.1.0 does not accept tickets. If only such peers can have the missing history, the
-gap stays open until one of them has been upgraded.
+Release 0.1.0 does not accept the tickets of requests. If only such peers can have the missing
+history, the gap stays open until one of them has been upgraded.
 """
 
 from __future__ import annotations
 
 import asyncio
-from functools import partial
+from collections.abc import Iterable
 from math import inf
 from random import sample
 
 from priomon_core.state.identity import Identity
-from priomon_monitor.history.blocks import EXACT, TIERS, Span, Tier
+from priomon_monitor.history.fetcher import MAX_BACKFILL_SECONDS, Fetcher
+from priomon_monitor.history.gaps import Gap
 from priomon_monitor.history.service import History
-from priomon_monitor.history.timeline import find_missing
-from priomon_monitor.history.transfer import decode_span
 from priomon_node.agent import Agent
 from priomon_node.client.peers import PeerClient
 from priomon_node.cluster import releases
 from priomon_node.network.peers import live_peers
-from priomon_node.runtime.concurrency import Worker, sleep_until_tick
+from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.runtime.logs import Log
 
 POLL_SECONDS = 5.0  # between checks whether the agent is cut off or a peer was upgraded
 DETECTION_SECONDS = 60.0  # an agent may be cut off for this long before it notices
 CATCH_UP_SECONDS = 120.0
-MAX_BACKFILL_SECONDS = 30 * 86_400
-REQUEST_PAUSE_SECONDS = 0.5
 RETRY_SECONDS = (60.0, 600.0, 3600.0)  # after failed attempts; the last delay repeats
 CANDIDATES = 5  # the number of peers sampled; the two with the longest uptime are asked
 
@@ -51,7 +44,7 @@ class Backfill:
         self._history = history
         self._client = client
         self._log = log
-        self._worker = Worker()
+        self._fetcher = Fetcher(history, client, log)
         self._asked_at = 0.0  # the Unix time up to which peers were last asked
 
     async def run(self) -> None:
@@ -147,55 +140,25 @@ class Backfill:
             if url is None:
                 continue
             try:
-                results = [await self._fetch_tier(url, tier, since, now) for tier in TIERS[:2]]
+                fetched = await self._fetcher.fetch(url, since, now)
             except Exception as error:  # a bad response from a peer must never stop this task
                 self._history.backfill_error = f"{peer.name}: {error}"
                 self._log.info("no history from peer", peer=url, reason=str(error))
                 continue
             self._history.backfill_error = None
-            if spans := sum(count for count, _ in results):
-                self._log.info("history filled", peer=url, spans=spans)
-            return peer, any(is_complete for _, is_complete in results)
+            self._take_over(fetched.gaps, peer, since)
+            return peer, fetched.is_complete
         return None, False
 
-    async def _fetch_tier(
-        self, url: str, tier: Tier, since: float, until: float
-    ) -> tuple[int, bool]:
-        """Fetch and store a peer's history at one resolution (`tier`), newest period first.
-
-        Return the number of periods stored, and whether the fetch is complete, meaning that it went
-        back to `since` or the history file is full.
-        """
-        before = EXACT.span_start(until) + EXACT.span
-        count = 0
-        while before > since:
-            span = await self._worker.call(partial(self._fetch_span, url, tier, before))
-            if span is None:
-                return count, False
-            if span.start + tier.span <= since:
-                break
-            own = await self._history.span(tier, span.start + 1)
-            missing = find_missing(span.events, own.events if own else ())
-            events = [event for event in missing if since <= event.at < until]
-            has_room = await self._history.add(span.blocks, events)
-            if not has_room:
-                break
-            before = span.start
-            count += 1
-            await asyncio.sleep(REQUEST_PAUSE_SECONDS)
-        return count, True
-
-    def _fetch_span(self, url: str, tier: Tier, before: float) -> Span | None:
-        """Fetch a peer's newest period of history that starts before `before`. May block."""
-        path = f"/v1/history?tier={tier.name}&before={before}"
-        response = self._client.get(url, path, "blocks")
-        span = decode_span(response, tier, before, self._history.now())
-        if span is not None:
-            received = sum(len(response.get(key, ())) for key in ("blocks", "events", "incidents"))
-            skipped = received - len(span.blocks) - len(span.events)
-            if skipped:
-                self._log.warning("invalid history entries skipped", peer=url, entries=skipped)
-        return span
+    def _take_over(self, gaps: Iterable[Gap], peer: Identity, since: float) -> None:
+        """Note the gaps that a peer's history has since a time, which this one now has too."""
+        now = self._history.now()
+        for gap in gaps:
+            if gap.node == peer.name or gap.node not in self._agent.registry.members:
+                continue
+            if gap.until > since and gap.since <= now:
+                until = inf if gap.until == inf else min(gap.until, now)
+                self._history.gaps.add(gap._replace(since=max(gap.since, since), until=until))
 
     def _reachable_peers(self) -> list[Identity]:
         """Return the live peers that may be asked over HTTP."""

@@ -219,6 +219,29 @@ class Block(NamedTuple):
         return read_track(self.track, self.channels, self.tier.ticks)
 
 
+def merge_blocks(blocks: Iterable[Block]) -> list[Block]:
+    """Combine the blocks that describe the same node, period and metrics.
+
+    A later block only fills the holes of an earlier one. A corrupt block counts as empty.
+    """
+    merged: dict[Block, bytes] = {}
+    for block in blocks:
+        key, track = block._replace(track=b""), block.track
+        if key in merged:
+            with suppress(TrackError):
+                earlier = _read_changes(block._replace(track=merged[key]))
+                track = merge_tracks(earlier, _read_changes(block), block.channels)
+        merged[key] = track
+    return [key._replace(track=track) for key, track in merged.items()]
+
+
+def _read_changes(block: Block) -> Track:
+    try:
+        return block.changes()
+    except TrackError:
+        return []
+
+
 class HistoryEvent(NamedTuple):
     """An event in a node's history, such as a restart. `at` is in Unix seconds."""
 

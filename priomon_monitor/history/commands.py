@@ -37,6 +37,7 @@ if TYPE_CHECKING:
 MAX_POINTS = 2000  # per request
 CURVE_WIDTH = 30  # characters
 NOTE_WIDTH = 80
+MAX_LISTED_GAPS = 8
 REQUEST_TIMEOUT_SECONDS = 30.0
 HOUR = 3600.0
 DAY = 86_400.0
@@ -129,7 +130,7 @@ def history(
     since = until - seconds
 
     if node is None and not (as_csv or only):
-        events, complete_since, oldest = _fetch_events(agent, since, until)
+        events, gaps, complete_since, oldest = _fetch_events(agent, since, until)
         if as_json:
             click.echo(json.dumps(events))
             return
@@ -139,7 +140,8 @@ def history(
             lines.append(f"There is no history before {start.day} {start:%B, %H:%M}.")
         elif not events:
             lines.append(f"No events in {format_duration(seconds)}.")
-        click.echo("\n".join([*lines, *_format_events(events), *_format_retention(oldest, now)]))
+        lines += [*_format_events(events), *_format_gaps(gaps, now)]
+        click.echo("\n".join([*lines, *_format_retention(oldest, now)]))
         return
 
     query: Json = {"seconds": seconds, "until": until, "points": MAX_POINTS}
@@ -191,23 +193,38 @@ def _fetch_check_chart(agent: Client, name: str, query: Json) -> Json | None:
 
 def _fetch_events(
     agent: Client, since: float, until: float
-) -> tuple[list[Json], float, float | None]:
+) -> tuple[list[Json], list[Json], float, float | None]:
     """Fetch the events of all machines from `since` to `until` (Unix seconds).
 
-    Return the events, the time from which they are complete, and the start of the history. One
-    response holds only the newest events, so this may send several requests.
+    Return the events, the gaps, the time from which the events are complete, and the start of the
+    history. One response holds only the newest events, so this may send several requests.
     """
     events: list[Json] = []
+    gaps: list[Json] = []
     oldest = None
     while until > since:
         path = f"/v1/happened?{urlencode({'seconds': until - since, 'until': until})}"
         response = agent.request("GET", path, "events", None, REQUEST_TIMEOUT_SECONDS)
         events = response["events"] + events
+        gaps = gaps or response.get("gaps", [])  # the first request covers the whole period
         until = response.get("since_unix_seconds", since)
         oldest = response.get("oldest_unix_seconds")
         if not response["events"]:
             break
-    return events, until, oldest
+    return events, gaps, until, oldest
+
+
+def _format_gaps(gaps: Sequence[Json], reference: float) -> Iterator[str]:
+    """Yield an empty line, and a sentence for each period that this agent has missed."""
+    if gaps:
+        yield ""
+    for gap in gaps[:MAX_LISTED_GAPS]:
+        since, until = gap["since_unix_seconds"], gap["until_unix_seconds"]
+        period = f"from {_format_time(since, reference)}"
+        period += " on" if until is None else f" to {_format_time(until, since)}"
+        yield fill(f"The history of {gap['node']} has a gap {period}: {gap['reason']}.", NOTE_WIDTH)
+    if len(gaps) > MAX_LISTED_GAPS:
+        yield f"There are {len(gaps)} gaps in all."
 
 
 def _format_retention(oldest: float | None, now: float) -> list[str]:
@@ -270,6 +287,7 @@ def _format_chart(
         if _known(_column(chart, metric, "mean"))
     ]
     yield format_columns([header, *rows]) if rows else "No values were recorded in this period."
+    yield from _format_gaps(chart.get("gaps", ()), until)
     bounds = chart.get("error_bounds", {})  # agents before 0.7.0 do not report them
     recorded = [metric | bounds[metric["name"]] for metric in metrics if metric["name"] in bounds]
     is_check = "declared" in chart

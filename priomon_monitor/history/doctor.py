@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING
 
 from priomon_core.formatting import format_duration, format_names
+from priomon_monitor.history.gaps import GapState
 
 if TYPE_CHECKING:
     from priomon_node.client.http_client import Client
@@ -14,6 +15,10 @@ if TYPE_CHECKING:
 
 FORECAST_SECONDS = 8 * 86_400  # the history that the disk forecast needs to see a weekly pattern
 FULL_SHARE = 0.9  # the history counts as full at this fraction of its size limit
+RETRY_ADVICE = (
+    "the agent keeps trying; all machines must keep a history and serve HTTP on the same port, "
+    "and their clocks must agree"
+)
 
 Result = tuple[bool | None, str, str]  # the fields of a `doctor` finding: fine, text, advice
 
@@ -50,6 +55,18 @@ def history_findings(history: Json | None, now: float) -> Iterator[Result]:
         yield True, f"The history reaches back {format_duration(age)} ({size})", ""
     if history["gap"] is not None:
         yield _describe_gap(history["gap"])
+    yield from _describe_machine_gaps(history.get("machine_gaps", ()))
+
+
+def _describe_machine_gaps(gaps: Sequence[Json]) -> Iterator[Result]:
+    """Yield one finding for each kind of gap that can still be closed."""
+    for state in (GapState.UNREACHABLE, GapState.FETCHING, GapState.FAILED):
+        if alike := [gap for gap in gaps if gap["state"] == state]:
+            names = format_names(list(dict.fromkeys(gap["node"] for gap in alike)))
+            since = datetime.fromtimestamp(min(gap["since_unix_seconds"] for gap in alike))
+            text = f"The history of {names} has a gap from {since:%Y-%m-%d %H:%M}"
+            advice = RETRY_ADVICE if state is GapState.FAILED else ""
+            yield None, f"{text}: {alike[0]['reason']}", advice
 
 
 def _describe_gap(gap: Json) -> Result:
@@ -61,8 +78,5 @@ def _describe_gap(gap: Json) -> Result:
         advice = "upgrade PrioMon there; this machine then fetches the history automatically"
     else:
         text += f", and no machine has sent it ({gap['error']})"
-        advice = (
-            "the agent keeps trying; all machines must serve HTTP on the same port, "
-            "and their clocks must agree"
-        )
+        advice = RETRY_ADVICE
     return None, text, advice

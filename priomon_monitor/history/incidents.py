@@ -2,7 +2,8 @@
 
 The cluster remembers only the latest episode of each incident. Every agent therefore copies an
 episode into its history when that episode ends. All agents make the same row of it, so a backfill
-adds no duplicates.
+adds no duplicates. If both sides of a partition have opened an episode, the later one survives, and
+the earlier one is recorded as lasting until then.
 
 The row is an event without a node, at the time of the end. Timelines and earlier releases ignore
 such events.
@@ -37,6 +38,7 @@ KIND_PREFIX = "incident "
 CONTEXT_PREFIX = "context "
 MAINTENANCE, UNPLANNED = "maintenance", "unplanned"
 INTERVAL_SECONDS = 2.0
+SAME_START_SECONDS = 30  # agents that open one episode at once disagree on its start by less
 MAX_INCIDENTS_PER_ANSWER = 1000
 
 
@@ -53,6 +55,8 @@ class IncidentLog:
         self._ledger = ledger
         self._history = history
         self._changed_keys = ledger.store.watch()
+        self._open: dict[str, Episode] = {}  # as last seen, by incident
+        self._clock_jumps = 0
 
     async def run(self) -> None:
         """Save the episodes that end, until cancelled."""
@@ -64,14 +68,22 @@ class IncidentLog:
         """Save the episodes that have ended. If the disk fails, the next call tries again."""
         keys = {key for key in self._changed_keys if key.startswith(EPISODE)}
         self._changed_keys.clear()
-        events = []
-        for key in keys:
-            incident = key.removeprefix(EPISODE)
-            episode = self._read_episode(incident)
-            if episode.ended and not episode.is_firing:
-                events += [encode_episode(incident, episode), *encode_context(incident, episode)]
-        if events and not await self._history.add_incidents(events):
+        if self._clock_jumps != self._history.clock_jumps:
+            self._clock_jumps, self._open = self._history.clock_jumps, {}
+        incidents = (key.removeprefix(EPISODE) for key in keys)
+        episodes = {incident: self._read_episode(incident) for incident in incidents}
+        events = [
+            event
+            for incident, episode in episodes.items()
+            for ended in _find_ended(self._open.get(incident), episode)
+            for event in (encode_episode(incident, ended), *encode_context(incident, ended))
+        ]
+        if events and await self._history.add([], events) is None:
             self._changed_keys.update(keys)
+        elif episodes:
+            self._open = {
+                key: each for key, each in (self._open | episodes).items() if each.is_firing
+            }
 
     async def query(self, since: float, until: float, about: str | None = None) -> Json:
         """Return the incidents that overlap a period (Unix seconds), the latest start first.
@@ -84,8 +96,8 @@ class IncidentLog:
         for key in list(self._ledger.firing):
             episode = self._read_episode(key)
             found[key, episode.since] = _describe(key, episode)
-        for key, episode in _decode_events(await self._history.read_incidents(since)):
-            # Agents that ended an episode at the same moment may disagree on the second.
+        # Agents may disagree on an end. The latest counts, because its agent has seen the most.
+        for key, episode in _decode_events((await self._history.read_incidents(since))[::-1]):
             found.setdefault((key, episode.since), _describe(key, episode))
         incidents = [incident for incident in found.values() if incident["started"] < until]
         if about is not None:
@@ -98,6 +110,19 @@ class IncidentLog:
             "omitted": max(len(incidents) - MAX_INCIDENTS_PER_ANSWER, 0),
             "oldest_unix_seconds": self._history.status()["oldest_unix_seconds"],
         }
+
+
+def _find_ended(previous: Episode | None, current: Episode) -> Iterator[Episode]:
+    """Yield the episodes that have ended when an incident's open episode becomes `current`."""
+    # With a higher phase, the writer knew of the previous episode, and has recorded its end.
+    if (
+        previous
+        and current.phase <= previous.phase + 1
+        and current.since > previous.since + SAME_START_SECONDS
+    ):
+        yield previous._replace(ended=current.since, reason="recovered")
+    if current.ended and not current.is_firing:
+        yield current
 
 
 def encode_episode(incident: str, episode: Episode) -> HistoryEvent:

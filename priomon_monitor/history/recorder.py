@@ -74,14 +74,22 @@ class Recorder:
         """Return a node's unfinished blocks of history, which cover the current five minutes."""
         return [self._block(node, track, track.data) for track in self._tracks.get(node, ())]
 
-    def unsaved_blocks(self) -> list[Block]:
-        """Return all blocks that are not on disk. Unfinished blocks end at the current time."""
+    def unsaved_blocks(self, only: str | None = None) -> list[Block]:
+        """Return the unsaved blocks of all nodes or one. Open ones end at the current time."""
         now = self._current_tick()
-        return self.finished + [
+        return [block for block in self.finished if only in (None, block.node)] + [
             self._block(node, track, track.snapshot(now))
             for node, tracks in self._tracks.items()
+            if only in (None, node)
             for track in tracks
         ]
+
+    def resume(self, identity: Identity) -> None:
+        """Record the values of a node that has returned. It sends only those that have changed."""
+        replica = self._agent.replica
+        if (slot := replica.latest.find(identity.key)) is not None:
+            changes = replica.latest.changes(slot, 0, replica.versions[slot])
+            self._record(slot, changes, self._agent.now_ns())
 
     def end(self, node: str) -> None:
         """Mark a node's values as unknown from now on."""

@@ -74,14 +74,22 @@ class HistoryApi:
 
     @endpoint("GET /v1/history")
     async def export_history(self, request: Request) -> Json:
-        """Return stored blocks to an agent that is filling a gap (see history/backfill.py)."""
+        """Return stored blocks to an agent that is filling a gap (see history/fetcher.py)."""
         tiers = {tier.name: tier for tier in TIERS}
         tier = tiers.get(request.query_params.get("tier", ""))
         if tier is None:
             raise HTTPException(400, f"tier: expected one of {', '.join(tiers)}")
         now = self._agent.unix_time()
         before = number_parameter(request, "before", now, 2 * now)
-        return await require_history(self._history).export_span(tier, before)
+        incidents_before = 0.0
+        if "incidents_before" in request.query_params:
+            incidents_before = number_parameter(request, "incidents_before", now, 2 * now)
+        node = request.query_params.get("node") or None
+        history = require_history(self._history)
+        try:
+            return await history.export_span(tier, before, node, incidents_before)
+        except OSError as error:
+            raise HTTPException(503, str(error)) from None
 
 
 def require_history(history: History | None) -> History:

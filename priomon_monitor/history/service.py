@@ -12,6 +12,7 @@ import sqlite3
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from math import inf
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -20,6 +21,7 @@ from priomon_core.cluster.renames import NamePeriod, find_periods, list_renames
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_duration
 from priomon_core.metrics import Metric
+from priomon_core.state.identity import Identity
 from priomon_monitor.history.archive import ADVICE_BY_CODE, Archive, RepairedError
 from priomon_monitor.history.blocks import (
     EXACT,
@@ -29,8 +31,10 @@ from priomon_monitor.history.blocks import (
     Tier,
     build_chart,
     encode_metrics,
+    merge_blocks,
     read_segments,
 )
+from priomon_monitor.history.gaps import Gap, Gaps, decode_gaps, encode_gaps
 from priomon_monitor.history.recorder import MAX_CLOCK_SKEW_SECONDS, Recorder
 from priomon_monitor.history.timeline import (
     CHECK,
@@ -41,7 +45,7 @@ from priomon_monitor.history.timeline import (
     shorten,
     subject_key,
 )
-from priomon_monitor.history.transfer import encode_span
+from priomon_monitor.history.transfer import MAX_INCIDENT_DELAY_SECONDS, encode_span, select_node
 from priomon_node.agent import Agent
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.concurrency import DiskWorker, sleep_until_tick
@@ -61,6 +65,8 @@ REPAIR_NOTICE_SECONDS = 600.0  # how long the page reports a repair of the file
 MAX_EVENTS_PER_ANSWER = 2000
 # After discovering its first peer, the agent needs this long to discover all running nodes.
 DISCOVERY_NS = 60 * SECOND
+# While a machine has been unreachable for less than this, the own values are saved at every write.
+CHECKPOINT_SECONDS = 86_400
 MIN_OUTAGE_SECONDS = 5.0  # a shorter time without values may only be clock skew
 
 Result = TypeVar("Result")
@@ -84,6 +90,8 @@ class History:
         """Peers that may have the missing history, but must be upgraded before they send it."""
         self.backfill_error: str | None = None
         """The error of the last failed request for the missing history."""
+        self.gaps = Gaps()
+        """The periods that are missing because another machine was unreachable."""
         self._advice = ""
         self._unreported_repairs: list[RepairedError] = []
         self._repair_notice_until = 0.0  # Unix seconds
@@ -138,8 +146,9 @@ class History:
             bool(self._unsaved)
             and self._agent.now_ns() / SECOND - self._unsaved[0].at >= EVENT_DELAY_SECONDS
         )
-        if self._recorder.finished or has_due_events or self._is_failing():
-            await self._save()
+        has_no_copy = self._may_have_only_copy()
+        if self._recorder.finished or has_due_events or has_no_copy or self._is_failing():
+            await self._save(with_open_block=has_no_copy)
         else:
             await self._run_on_disk(self._archive.check)
         await self._mark_running()
@@ -158,8 +167,8 @@ class History:
     ) -> Json:
         """Return a node's history from `since` to `until` (Unix seconds) in at most `points` steps.
 
-        The result is {node, times, metrics, events, oldest_unix_seconds}. `build_chart` describes
-        `times`, `metrics` and `only`. Each event is {unix_seconds, kind, text}.
+        The result is {node, times, metrics, events, gaps, oldest_unix_seconds}. `build_chart`
+        describes `times`, `metrics` and `only`. Each event is {unix_seconds, kind, text}.
         """
 
         def build_result(blocks: Iterable[Block], events: Iterable[HistoryEvent]) -> Json:
@@ -181,18 +190,19 @@ class History:
 
         def read() -> Json:
             blocks, events = self._read_periods(periods)
-            return build_result(blocks + unsaved_blocks, events + unsaved_events)
+            return build_result(merge_blocks(blocks + unsaved_blocks), events + unsaved_events)
 
         result = await self._run_on_disk(read)
         if result is None:  # the disk failed
             result = build_result(unsaved_blocks, unsaved_events)
-        return result | {"oldest_unix_seconds": self._oldest()}
+        gaps = self.gaps.describe(since, until, node)
+        return result | {"gaps": gaps, "oldest_unix_seconds": self._oldest()}
 
     async def events(self, since: float, until: float) -> Json:
         """Return the timeline of all nodes from `since` to `until` (Unix seconds).
 
-        The result is {events, since_unix_seconds, oldest_unix_seconds}. `since_unix_seconds` is
-        later than `since` if the history starts later, or if there were too many events.
+        The result is {events, gaps, since_unix_seconds, oldest_unix_seconds}. `since_unix_seconds`
+        is later than `since` if the history starts later, or if there were too many events.
         """
         unsaved = self._unsaved_events()
         read = partial(self._archive.events, since, until, MAX_EVENTS_PER_ANSWER)
@@ -202,6 +212,7 @@ class History:
         recent = [event for event in unsaved if since <= event.at < until]
         return {
             "events": build_timeline(stored + recent),
+            "gaps": self.gaps.describe(since, until),
             "since_unix_seconds": max(since, complete_since),
             "oldest_unix_seconds": self._oldest(),
         }
@@ -223,10 +234,17 @@ class History:
 
         def read() -> list[tuple[float, float]]:
             blocks, _ = self._read_periods(periods)
-            return extract(blocks)
+            return extract(merge_blocks(blocks + unsaved))
 
-        stored = await self._run_on_disk(read) or []
-        return stored + extract(unsaved)
+        return await self._run_on_disk(read) or extract(unsaved)
+
+    def resume(self, identity: Identity) -> None:
+        """Continue the record of a machine that has returned, with the values that it has now."""
+        self._recorder.resume(identity)
+
+    def started_at(self) -> float:
+        """Return the agent's start time (Unix seconds), adjusted for any later clock change."""
+        return self.now() - (self._agent.now_ns() - self._agent.started_ns) / SECOND
 
     def now(self) -> float:
         """Return Unix time in seconds."""
@@ -241,55 +259,63 @@ class History:
         """Return the start time of the newest blocks on disk (Unix seconds), or None."""
         return await self._run_on_disk(partial(self._archive.newest, self.now()))
 
-    async def span(self, tier: Tier, before: float) -> Span | None:
+    async def span(self, tier: Tier, before: float, node: str | None = None) -> Span | None:
         """Return the blocks and events of the newest period that starts before `before`, or None.
 
-        `tier` selects the resolution. Data that is not yet on disk is included.
+        `tier` selects the resolution, and `node` one machine. Unsaved data is included.
         """
-        unsaved_blocks = self._recorder.unsaved_blocks() if tier is EXACT else []
+        unsaved_blocks = self._recorder.unsaved_blocks(node) if tier is EXACT else []
         unsaved_events = self._unsaved_events()
-        stored = await self._run_on_disk(lambda: self._archive.span(tier, before)) or Span(
-            0, [], []
-        )
-        start = max(
-            (block.start for block in (*stored.blocks, *unsaved_blocks) if block.start < before),
-            default=None,
-        )
+        stored = await self._run_on_disk(partial(self._archive.span, tier, before, node))
+        starts = [block.start for block in unsaved_blocks if block.start < before]
+        start = max([*starts, stored.start] if stored else starts, default=None)
         if start is None:
             return None
-        if stored.start != start:  # events reach the disk sooner than the blocks of their period
-            stored = await self._run_on_disk(partial(self._archive.span_at, tier, start)) or Span(
-                start, [], []
-            )
-        blocks = [block for block in unsaved_blocks if block.start == start]
-        events = [event for event in unsaved_events if start <= event.at < start + tier.span]
-        return Span(start, stored.blocks + blocks, stored.events + events)
+        if stored is None or stored.start != start:  # events reach the disk before their blocks
+            stored = await self._run_on_disk(partial(self._archive.span_at, tier, start))
+        _, blocks, events = stored or Span(start, [], [])
+        blocks += [block for block in unsaved_blocks if block.start == start]
+        events += [event for event in unsaved_events if start <= event.at < start + tier.span]
+        span = Span(start, merge_blocks(blocks), events)
+        return span if node is None else select_node(span, node)
 
-    async def export_span(self, tier: Tier, before: float) -> Json:
-        """Return the newest period of history before `before` as JSON, for a peer's backfill."""
-        return encode_span(await self.span(tier, before), self.now())
+    async def export_span(
+        self, tier: Tier, before: float, node: str | None = None, incidents_before: float = 0
+    ) -> Json:
+        """Return the newest period of history before `before` as JSON; see fetcher.py."""
+        response = encode_span(await self.span(tier, before, node), self.now())
+        if incidents_before:
+            since = incidents_before - MAX_INCIDENT_DELAY_SECONDS
+            response["earlier_incidents"] = await self.read_incidents(since, incidents_before)
+            response["gaps"] = [] if node else encode_gaps(self._list_all_gaps())
+        return response
 
-    async def add(self, blocks: Sequence[Block], events: Sequence[HistoryEvent]) -> bool:
-        """Store blocks and events from a peer. Return whether there is room for more."""
+    def _list_all_gaps(self) -> Iterator[Gap]:
+        """Yield the gaps of other machines, and this agent's own as a gap of every member."""
+        yield from self.gaps
+        if self.missing_since is not None:
+            for name in self._agent.registry.members:
+                yield Gap(name, self.missing_since, self.now(), is_shown=False)
+
+    async def add(
+        self, blocks: Sequence[Block], events: Sequence[HistoryEvent], replace: bool = False
+    ) -> bool | None:
+        """Store blocks and events from a peer; see `Archive.save`.
+
+        Return whether there is room for earlier ones, or None if the disk fails.
+        """
 
         def save() -> bool:
-            self._archive.save(blocks, events, self.now())
-            return self._archive.has_room
+            archive = self._archive
+            archive.save(blocks, events, self.now(), replace)
+            # A full file makes room by deleting what is older still.
+            return archive.has_room or all(each.start > (archive.oldest or 0) for each in blocks)
 
-        return bool(await self._run_on_disk(save))
+        return await self._run_on_disk(save)
 
-    async def add_incidents(self, rows: Sequence[HistoryEvent]) -> bool:
-        """Store the rows of incidents that have ended. Return False if the disk fails."""
-
-        def save() -> bool:
-            self._archive.save([], rows, self.now())
-            return True
-
-        return bool(await self._run_on_disk(save))
-
-    async def read_incidents(self, since: float) -> list[HistoryEvent]:
-        """Return the rows of the incidents that ended after `since`. Raises `OSError`."""
-        rows = await self._run_on_disk(partial(self._archive.incidents, since))
+    async def read_incidents(self, since: float, until: float = inf) -> list[HistoryEvent]:
+        """Return the rows of the incidents that ended between two times. Raises `OSError`."""
+        rows = await self._run_on_disk(partial(self._archive.incidents, since, until))
         if rows is None:
             raise OSError(f"the history cannot be read: {self.problem}")
         return rows
@@ -315,7 +341,7 @@ class History:
         peer_starts = [peer.generation / 1000 for peer in live_peers(self._agent)]
         if last_run is None or not peer_starts:
             return
-        first_start = min(self._started_at(), *peer_starts)
+        first_start = min(self.started_at(), *peer_starts)
         if first_start - last_run.seen_at < MIN_OUTAGE_SECONDS:
             return
         # Every live machine has started since the previous run. That also happens in a rolling
@@ -332,10 +358,10 @@ class History:
             await self.add([], [HistoryEvent(first_start, self._agent.identity.name, OUTAGE, text)])
 
     def status(self) -> Json:
-        """Return {bytes, limit_bytes, oldest_unix_seconds, problem, advice, gap}.
+        """Return {bytes, limit_bytes, oldest_unix_seconds, problem, advice, gap, machine_gaps}.
 
         `gap` is None unless an attempt to fill one has failed. Then it is {since_unix_seconds,
-        awaited_upgrades, error}.
+        awaited_upgrades, error}. See `Gaps.describe` for `machine_gaps`.
         """
         gap = None
         if self.awaited_upgrades or self.backfill_error:
@@ -351,6 +377,7 @@ class History:
             "problem": self.problem,
             "advice": self._advice,
             "gap": gap,
+            "machine_gaps": self.gaps.describe(),
         }
 
     def describe_problems(self) -> Iterator[str]:
@@ -363,13 +390,14 @@ class History:
         advice = self._advice[:1].upper() + self._advice[1:]
         yield f"{title}: {self.problem} ({self._archive.file}). {advice}."
 
-    def _started_at(self) -> float:
-        """Return the agent's start time (Unix seconds), adjusted for any later clock change."""
-        return self.now() - (self._agent.now_ns() - self._agent.started_ns) / SECOND
+    def _may_have_only_copy(self) -> bool:
+        """Return whether a crash would lose values of this machine that some peer has not seen."""
+        recent = self.now() - CHECKPOINT_SECONDS
+        return any(gap.is_shown and recent < gap.since and gap.until == inf for gap in self.gaps)
 
     def _oldest(self) -> float:
         """Return the time of the oldest data (Unix seconds)."""
-        started_at = self._started_at()
+        started_at = self.started_at()
         return min(started_at, self._archive.oldest or started_at)
 
     async def _read_last_run(self) -> None:
@@ -382,6 +410,8 @@ class History:
             if last_run is None:
                 return
             self.missing_since = last_run.missing_since
+            for gap in decode_gaps(last_run.gaps):
+                self.gaps.add(gap)
             if not last_run.has_shut_down:
                 await self._record_crash(last_run.seen_at)
 
@@ -395,7 +425,7 @@ class History:
 
     async def _mark_running(self, has_shut_down: bool = False) -> None:
         await self._read_last_run()
-        run = LastRun(self.now(), has_shut_down, self.missing_since)
+        run = LastRun(self.now(), has_shut_down, self.missing_since, encode_gaps(self.gaps))
         with suppress(OSError):  # a failing disk is reported when the history itself is written
             await self._worker.call(partial(self._last_run_file.write, run))
 
@@ -403,6 +433,8 @@ class History:
         """Record an event that the agent reports, if it belongs in the history."""
         if kind == "node joined" and self._was_already_running(fields["name"]):
             return
+        if kind in ("node died", "node left", "node restarted", "node joined"):
+            self._open_gap_of(fields["name"], kind)
         if kind in ("node died", "node left"):
             self._recorder.end(fields["name"])
         style = style_for(kind, fields)
@@ -420,6 +452,17 @@ class History:
             text = style.singular
         self._record_event(fields["name"], style.history_kind, text)
 
+    def _open_gap_of(self, name: str, event: str) -> None:
+        """Note that a machine may have a history that this agent has not seen."""
+        identity = self._agent.replica.latest.current(name)
+        if identity is None or self._agent.registry.wanted_name(identity) != name:
+            return  # a name with an address lasts only as long as a name conflict
+        since = now = self.now()
+        if event == "node joined" and name not in self.gaps.by_node:
+            # It may have started on the other side of a partition.
+            since = min(max(identity.generation / 1000, self.started_at()), now)
+        self.gaps.add(Gap(name, since, is_shown=event == "node died"))
+
     def _was_already_running(self, node: str) -> bool:
         """Return whether a newly discovered node was already running when this agent started.
 
@@ -432,7 +475,7 @@ class History:
         known = self._agent.replica.latest.current(node)
         started_later = (
             known is not None
-            and self._started_at() < known.generation / 1000 <= self.now() + MAX_CLOCK_SKEW_SECONDS
+            and self.started_at() < known.generation / 1000 <= self.now() + MAX_CLOCK_SKEW_SECONDS
         )
         return now - self._first_peer_ns < DISCOVERY_NS and not started_later
 
@@ -490,8 +533,8 @@ class History:
         offset = self.now() - self._agent.now_ns() / SECOND
         return [event._replace(at=round(event.at + offset, 3)) for event in self._unsaved]
 
-    async def _save(self) -> None:
-        """Write the finished blocks and the events.
+    async def _save(self, with_open_block: bool = False) -> None:
+        """Write the finished blocks and the events, and optionally this machine's open block.
 
         Data that arrives during the write stays in memory for the next one.
         """
@@ -501,9 +544,11 @@ class History:
             blocks = list(finished)
             events = self._unsaved_events()
             now = self.now()
+            own_name = self._agent.identity.name
+            own_blocks = self._recorder.unsaved_blocks(own_name) if with_open_block else []
 
             def save() -> bool:
-                self._archive.save(blocks, events, now)
+                self._archive.save(blocks + own_blocks, events, now)
                 return True
 
             if await self._run_on_disk(save):

@@ -6,13 +6,24 @@ from base64 import b64decode, b64encode
 from contextlib import suppress
 from typing import Any
 
+from priomon_core.alerting.episodes import MAX_DOUBLINGS, RESOLVE_DELAY_NS
+from priomon_core.config import SECOND
 from priomon_core.state.identity import Address, Identity
 from priomon_monitor.history.blocks import Block, HistoryEvent, Span, Tier, TrackError
 from priomon_monitor.history.recorder import MAX_CLOCK_SKEW_SECONDS
-from priomon_monitor.history.timeline import shorten
+from priomon_monitor.history.timeline import OUTAGE, shorten
 
 # The exceptions that JSON of an unexpected shape can cause.
 MALFORMED_JSON_ERRORS = (ArithmeticError, AttributeError, LookupError, TypeError, ValueError)
+# An incident is recorded when its end is certain, which can be this long after that end.
+MAX_INCIDENT_DELAY_SECONDS = 2 * (RESOLVE_DELAY_NS << MAX_DOUBLINGS) / SECOND
+
+
+def select_node(span: Span, node: str) -> Span:
+    """Return one machine's part of a span, with all incidents."""
+    blocks = [block for block in span.blocks if block.node == node]
+    events = [each for each in span.events if each.node in (node, "") and each.kind != OUTAGE]
+    return Span(span.start, blocks, events)
 
 
 def encode_span(span: Span | None, now: float) -> dict[str, Any]:
@@ -59,20 +70,30 @@ def decode_span(response: dict[str, Any], tier: Tier, before: float, now: float)
                 span.blocks.append(block)
         for row in response["events"]:
             with suppress(*MALFORMED_JSON_ERRORS):
-                event = _decode_event(row, start, tier)
+                event = _decode_event(row, start, start + tier.span)
                 span.events.append(event._replace(node=_checked_name(event.node)))
         for row in response.get("incidents", ()):
             with suppress(*MALFORMED_JSON_ERRORS):
-                span.events.append(_decode_event(row, start, tier)._replace(node=""))
+                span.events.append(_decode_event(row, start, start + tier.span)._replace(node=""))
     except MALFORMED_JSON_ERRORS as error:
         raise TrackError(f"invalid response: {error}") from None
     return span
 
 
-def _decode_event(row: Any, start: int, tier: Tier) -> HistoryEvent:
+def decode_earlier_incidents(response: dict[str, Any], before: float) -> list[HistoryEvent]:
+    """Return the valid rows of the incidents that a peer sent for `incidents_before`."""
+    events = []
+    for row in response.get("earlier_incidents", ()):
+        with suppress(*MALFORMED_JSON_ERRORS):
+            event = _decode_event(row, before - MAX_INCIDENT_DELAY_SECONDS, before)
+            events.append(event._replace(node=""))
+    return events
+
+
+def _decode_event(row: Any, since: float, until: float) -> HistoryEvent:
     """Return an event, with its node unchecked. Raises one of `MALFORMED_JSON_ERRORS`."""
     at, node, kind, text = row
-    if not (start <= at < start + tier.span and kind.isprintable() and isinstance(text, str)):
+    if not (since <= at < until and kind.isprintable() and isinstance(text, str)):
         raise ValueError("invalid event")
     return HistoryEvent(float(at), node, shorten(kind), shorten(text))
 

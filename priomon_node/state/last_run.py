@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from priomon_node.state.directory import replace_file
 
@@ -22,6 +23,7 @@ class LastRun(NamedTuple):
     seen_at: float  # when the agent was last known to be running
     has_shut_down: bool  # whether it stopped cleanly
     missing_since: float | None = None  # the start of a gap in the history that is not filled yet
+    gaps: Sequence[Any] = ()  # those of single machines, as JSON rows
 
 
 class LastRunFile:
@@ -40,9 +42,8 @@ class LastRunFile:
             missing_since = content["missing_since"]
             if missing_since is not None:
                 missing_since = float(missing_since)
-            return LastRun(
-                self._path.stat().st_mtime, bool(content["has_shut_down"]), missing_since
-            )
+            seen_at, has_shut_down = self._path.stat().st_mtime, bool(content["has_shut_down"])
+            return LastRun(seen_at, has_shut_down, missing_since, content.get("gaps", ()))
         except (OSError, ValueError, TypeError, LookupError):
             return None
 
@@ -57,6 +58,7 @@ class LastRunFile:
                 "has_shut_down": run.has_shut_down,
                 "missing_since": run.missing_since,
             }
+            | ({"gaps": run.gaps} if run.gaps else {})
         )
         if text != self._written or not self._path.exists():
             replace_file(self._path, text + "\n")

@@ -307,7 +307,7 @@ class DemoContent:
             episode = Episode(2, severity, since, int(since + seconds))
             episode = episode._replace(reason="recovered", problem=title)
             rows.append(encode_episode(Incident(rule, Subject(*subject)).key, episode))
-        await history.add_incidents([*rows, *self._encode_planned_reboot()])
+        await history.add([], [*rows, *self._encode_planned_reboot()])
 
     def _encode_planned_reboot(self):
         since, cause = int(self._began - 3.2 * DAY), "down gateway"

@@ -18,7 +18,7 @@ from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.description import Release, format_description
 from priomon_core.state.identity import Address, Identity
-from priomon_monitor.history import backfill
+from priomon_monitor.history import backfill, fetcher
 from priomon_monitor.history.backfill import Backfill
 from priomon_monitor.history.blocks import (
     EXACT,
@@ -164,7 +164,7 @@ def test_backfill_fills_the_gap_from_a_peer_after_retries(
         return AppClient(theirs, url)
 
     monkeypatch.setattr(http_client, "Client", peer)
-    monkeypatch.setattr(backfill, "REQUEST_PAUSE_SECONDS", 0)
+    monkeypatch.setattr(fetcher, "REQUEST_PAUSE_SECONDS", 0)
     monkeypatch.setattr(backfill, "POLL_SECONDS", 0.01)
     monkeypatch.setattr(backfill, "RETRY_SECONDS", (0, 0, 0))
     begun = EXACT.span_start(NOW)
@@ -224,7 +224,7 @@ def test_history_of_an_old_peer_is_fetched_after_its_upgrade(
 
     peer_client: Any = SimpleNamespace(url_of=lambda peer: peer.name, get=ask)
     monkeypatch.setattr(backfill, "live_peers", lambda _: [*peers.values()])
-    monkeypatch.setattr(backfill, "REQUEST_PAUSE_SECONDS", 0)
+    monkeypatch.setattr(fetcher, "REQUEST_PAUSE_SECONDS", 0)
     monkeypatch.setattr(backfill, "POLL_SECONDS", 0.01)
     # Only the upgrade can cause the second request.
     monkeypatch.setattr(backfill, "RETRY_SECONDS", (math.inf,))

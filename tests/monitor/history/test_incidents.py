@@ -15,7 +15,7 @@ from priomon_monitor.history.archive import Archive
 from priomon_monitor.history.blocks import EXACT, Span
 from priomon_monitor.history.incidents import IncidentLog, encode_episode
 from priomon_monitor.history.service import History
-from priomon_monitor.history.transfer import decode_span, encode_span
+from priomon_monitor.history.transfer import decode_earlier_incidents, decode_span, encode_span
 
 NOW = 300 * 5_000_000
 DISK = "disk_full:filesystem:/my%20films nas"
@@ -137,7 +137,7 @@ def test_backfill_carries_incidents_without_duplicates_and_hides_them_from_older
     async def scenario():
         await site.record(SHOP, ended(200, 100))  # the peer saw the end a second later
         await site.history.add([], decode_span(response, EXACT, NOW, NOW).events)
-        assert await site.periods() == [(200, 100), (250, 240)]
+        assert await site.periods() == [(200, 99), (250, 240)]
 
     asyncio.run(scenario())
 
@@ -159,3 +159,29 @@ def test_incident_keeps_its_cause_and_whether_it_was_planned(site, key, fields, 
             assert (incident["cause"], incident["in_maintenance"]) == context
 
     asyncio.run(scenario())
+
+
+@pytest.mark.parametrize(
+    ("successor", "periods"),
+    [
+        (opened(300), [(300, None), (900, 300)]),  # from the other side of a partition
+        (opened(895), [(895, None)]),  # the same episode, opened by two agents at once
+        (opened(300, phase=3), [(300, None)]),  # its writer has the row with the true end
+    ],
+)
+def test_open_episode_that_a_rival_replaces_is_kept(site, successor, periods):
+    async def scenario():
+        await site.record(SHOP, opened(900))
+        await site.record(SHOP, successor)
+        return await site.periods()
+
+    assert asyncio.run(scenario()) == periods
+
+
+def test_peer_gets_an_incident_that_ended_before_its_gap_but_was_recorded_later(site):
+    async def scenario():
+        await site.record(SHOP, ended(2000, 100))
+        return await site.history.export_span(EXACT, NOW, "nas", incidents_before=NOW - 300)
+
+    rows = decode_earlier_incidents(json.loads(json.dumps(asyncio.run(scenario()))), NOW - 300)
+    assert rows == [encode_episode(SHOP, ended(2000, 100))]

@@ -12,6 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -634,7 +635,7 @@ def test_own_probes_count_towards_the_maxima_that_peers_fetch(harness: Harness) 
 def test_last_run_of_a_later_release_is_not_misread(tmp_path: Path) -> None:
     file = tmp_path / "history.json"
     LastRunFile(tmp_path).write(LastRun(START, True, None))
-    assert LastRunFile(tmp_path).read() == (START, True, None)
+    assert LastRunFile(tmp_path).read() == LastRun(START, True, None)
     file.write_text(file.read_text().replace('"version": 1', '"version": 2'))
     assert LastRunFile(tmp_path).read() is None
 
@@ -654,3 +655,12 @@ def test_one_slow_probe_is_the_highest_response_time_but_not_the_mean(harness: H
     times = chart["metrics"]["response_time"]
     assert times["high"] == [pytest.approx(4000, rel=0.1)]
     assert times["mean"] == [pytest.approx(100, rel=0.2)]
+
+
+def test_full_history_accepts_a_gap_but_nothing_older_than_it_has(harness: Harness) -> None:
+    def add(start: int) -> bool | None:
+        block = Block(EXACT, start, "b", encode_metrics(BUILT_IN), b"")
+        return asyncio.run(harness.history.add([block], []))
+
+    with patch.object(Archive, "has_room", False):
+        assert [add(START - ago) for ago in (3000, 600, 6000)] == [False, True, False]
