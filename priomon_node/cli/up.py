@@ -52,12 +52,14 @@ from priomon_node.cli.services import (
     require_service_support,
 )
 from priomon_node.cli.systemd import command_line
+from priomon_node.network.errors import REJOIN_ADVICE
 from priomon_node.network.keys import Key, write_key
 from priomon_node.platform import IS_WINDOWS
 from priomon_node.platform.files import sudo_user_home
 from priomon_node.platform.processes import is_root
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.default_paths import find_agent_paths, paths_for_user
+from priomon_node.state.directory import PEERS
 
 SERVICE_OPTION = click.Option(
     ["--service"], is_flag=True, help="Install or upgrade a systemd or launchd service."
@@ -292,6 +294,11 @@ def ensure_key(settings: AgentSettings) -> None:
         write_key(file, Key.generate())
     except (PriomonError, OSError) as error:
         raise click.ClickException(f"cannot create the cluster's key: {error}") from None
+    if settings.state_dir is not None and (settings.state_dir / PEERS.name).exists():
+        warn(
+            f"{file} was missing, so a new key was created, which this machine's cluster does not "
+            f"accept; {REJOIN_ADVICE}"
+        )
 
 
 def remember_options(file: Path | None, flags: SettingFlags) -> SettingFlags:

@@ -17,6 +17,10 @@ SEND_FAILED = "datagrams cannot be sent"
 BOUNCED = "datagrams come back"
 UNREADABLE = "datagrams cannot be read"
 
+REJOIN_ADVICE = (
+    "restore the key file, or run `priomon invite` on another machine, "
+    "and here the `priomon join` command that it prints, with --replace"
+)
 LIKELY_CAUSES = {
     # Why datagrams could not be sent or caused an ICMP error, by errno.
     "EPERM": "a firewall on this machine blocks UDP",
@@ -32,7 +36,8 @@ LIKELY_CAUSES = {
     # Why received datagrams could not be read, by `WireError.cause`.
     "plain": "the sender has no key",
     "unknown key": (
-        "the sender has a different key; compare the output of `priomon keys` on both machines"
+        "the sender has a different key; compare the output of `priomon keys` on both machines. "
+        f"If this machine has lost its key, {REJOIN_ADVICE}"
     ),
     "forged": "the sender has a different cluster name",
     "sealed": "the sender has a key, and this agent has none",

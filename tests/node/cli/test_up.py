@@ -12,10 +12,12 @@ import pytest
 
 from priomon_core.state.identity import Address
 from priomon_node.cli import greeting, systemd
+from priomon_node.cli.up import ensure_key
 from priomon_node.network.invitations import Invitations
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import Permission, derive_token
 from priomon_node.settings.agent import AgentSettings
+from priomon_node.state.directory import PEERS
 
 Greet = Callable[[], str]
 
@@ -104,3 +106,16 @@ def test_greeting_shows_only_urls_at_which_the_agent_listens(host: str, urls: li
     text = greeting.format_greeting("web-1 is up", "10.0.0.1", Address(host, 7947), "s3cret", [])
     assert [word for word in text.split() if word.startswith("http://")] == urls
     assert ("password s3cret" in text) == (host != "127.0.0.1")
+
+
+@pytest.mark.parametrize("had_peers", [False, True])
+def test_new_key_warns_only_on_a_machine_that_was_in_a_cluster(
+    tmp_path, monkeypatch, capsys, had_peers
+):
+    for variable in ("CONFIGURATION_DIRECTORY", "STATE_DIRECTORY"):
+        monkeypatch.setenv(variable, str(tmp_path))
+    if had_peers:
+        (tmp_path / PEERS.name).write_text("{}")
+    ensure_key(AgentSettings(key_file=tmp_path / "cluster.key", state_dir=tmp_path))
+    assert (tmp_path / "cluster.key").exists()
+    assert ("--replace" in capsys.readouterr().err) == had_peers
