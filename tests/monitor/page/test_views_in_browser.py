@@ -1,6 +1,11 @@
 """Every view of the page with the demo cluster's content, in a real browser."""
 
+import json
+from urllib.parse import parse_qsl
+from urllib.request import urlopen
+
 import pytest
+from selenium.webdriver import ActionChains
 from selenium.webdriver.common.by import By
 
 from tests.support.axe import find_violations
@@ -77,6 +82,8 @@ def check_machine(visitor):
         return data.some((red, index) => index % 4 === 0 && red > 200 && data[index + 1] < 100);"""
     until(lambda: visitor.evaluate(has_red))
     assert "nas is down" in visitor.read("#incidents")
+    titles = visitor.driver.find_elements(By.CSS_SELECTOR, ".chart-card h2")
+    assert "Fullest storage" in [title.text for title in titles]
 
     visitor.open("/#machine=web-3")  # what a dead machine last reported is not shown as fine
     visitor.until("#health", "Health last known")
@@ -116,6 +123,42 @@ def test_views_show_their_content_and_are_accessible(visitor, start):
         visitor.keep(f"view-{name}-phone")
         assert visitor.evaluate("return document.documentElement.scrollWidth") == 390, name
         assert find_violations(visitor) == [], name
+    assert visitor.complaints() == []
+
+
+def test_incident_opens_its_period_which_can_be_moved_and_narrowed(visitor, start):
+    def period():
+        options = dict(parse_qsl(visitor.evaluate("return location.hash")[1:]))
+        until = int(options.get("until", 0))
+        return until - int(options["span"]), until
+
+    port = free_port()
+    start("-m", "tests.support.demo_cluster", "6", "--http", f"127.0.0.1:{port}", "--show=trouble")
+    visitor.site = f"http://127.0.0.1:{port}"
+    until(lambda: is_listening("127.0.0.1", port))
+    visitor.emulate("light", **LAPTOP)
+    open_view(visitor, "history")
+    with urlopen(f"{visitor.site}/v1/incidents?about=nas") as response:
+        [incident] = [each for each in json.load(response)["incidents"] if each["rule"] == "down"]
+    visitor.driver.find_element(By.LINK_TEXT, "nas is down").click()
+    visitor.read(".chart canvas")
+    visitor.keep("incident-period")
+    since, end = period()
+    assert since == incident["started"] - 600
+    assert end == incident["ended"] + 600
+
+    visitor.click("[aria-label=Earlier]")
+    since, earlier_end = period()
+    assert earlier_end == pytest.approx(end - (earlier_end - since) / 2, abs=1)
+    visitor.read(".chart canvas")
+    area = visitor.driver.find_element(By.CSS_SELECTOR, ".u-over")
+    quarter = area.size["width"] // 4
+    ActionChains(visitor.driver).drag_and_drop_by_offset(area, quarter, 0).perform()
+    length = earlier_end - since
+    expected = since + length / 2, since + length * 3 / 4
+    until(lambda: period() == pytest.approx(expected, abs=length / 50))
+    visitor.driver.find_element(By.XPATH, "//button[normalize-space()='Hour']").click()
+    visitor.until(".period h2", "Metrics last 1 h")
     assert visitor.complaints() == []
 
 

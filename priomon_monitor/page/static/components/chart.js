@@ -1,38 +1,14 @@
-// Charts of a metric's history, and the choice of their period.
+// Charts of a metric's history. Dragging across one narrows the period of all.
 
 import { agentTime } from "../lib/cluster.js";
 import { formatReading, formatTick, formatTime } from "../lib/format.js";
 import { createPlot, loadPlotLibrary, plotData, plotSize } from "../lib/plot.js";
 import { html, useLayoutEffect, useRef, useState } from "../lib/preact.js";
-import { useOption } from "../lib/router.js";
-import { Choice } from "./button.js";
 import { Card } from "./layout.js";
+import { showPeriod } from "./period.js";
 import { ErrorLine } from "./text.js";
 
-/** @type {[string, string][]} */
-const SPANS = [
-  ["3600", "Hour"],
-  ["86400", "Day"],
-  ["604800", "Week"],
-  ["2592000", "Month"],
-];
 const darkMode = matchMedia("(prefers-color-scheme: dark)");
-
-/**
- * Return the period of the view's charts in seconds, and the control that changes it.
- * @returns {[number, Children]}
- */
-export function useSpan(initial = "3600") {
-  const [span, setSpan] = useOption(
-    "span",
-    initial,
-    SPANS.map(([seconds]) => seconds),
-  );
-  return [
-    Number(span),
-    html`<${Choice} label="Period" options=${SPANS} value=${span} onChange=${setSpan} />`,
-  ];
-}
 
 /**
  * `colour` is the number of a `--series` token.
@@ -49,7 +25,7 @@ export function Chart({ label, colour, ...content }) {
     const area = /** @type {HTMLElement} */ (element.current);
     function draw() {
       plot.current?.destroy();
-      plot.current = area.isConnected ? createPlot(area, () => latest.current) : null;
+      plot.current = area.isConnected ? createPlot(area, () => latest.current, showPeriod) : null;
     }
     const observer = new ResizeObserver(() => plot.current?.setSize(plotSize(area)));
     observer.observe(area);

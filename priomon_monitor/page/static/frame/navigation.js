@@ -15,6 +15,13 @@ routeStore.subscribe(() => {
   if (!current.backHash) list.scroll = scrollY;
 });
 
+// An incident below the charts links to another period of the same view.
+addEventListener("hashchange", () => {
+  if (routeStore.value.has("span")) {
+    document.querySelector(".period")?.scrollIntoView({ block: "center" });
+  }
+});
+
 addEventListener("keydown", (event) => {
   const isTyping =
     event.target instanceof Element && event.target.matches("input, textarea, select");

@@ -6,6 +6,7 @@ import { formatAxisTime } from "./format.js";
 
 const MIN_TRAFFIC_SCALE = 1e5; // B/s; on a smaller scale an idle machine would look busy
 const MIN_OUTAGE_PIXELS = 3;
+const MIN_DRAG_PIXELS = 5;
 const SHORT_SPAN_SECONDS = 900; // its labels may have seconds, which makes them wider
 const HATCH_PIXELS = 8; // between two lines
 
@@ -95,9 +96,10 @@ function shadeOutages(plot, outages, colour) {
  * Create a plot in the colour of the CSS variable `--series`. `content` returns what to draw.
  * @param {HTMLElement} element
  * @param {() => PlotContent} content
+ * @param {(since: number, until: number) => void} onSelect Gets the period that a user has dragged.
  * @returns {import("uplot")}
  */
-export function createPlot(element, content) {
+export function createPlot(element, content, onSelect) {
   const style = getComputedStyle(element);
   // The tokens are colours of the form #rrggbb, so two more digits make them translucent.
   const token = (/** @type {string} */ name) => style.getPropertyValue(name).trim();
@@ -119,6 +121,16 @@ export function createPlot(element, content) {
     return gradient;
   }
 
+  /** @param {import("uplot")} plot */
+  function reportSelection(plot) {
+    const { left, width } = plot.select;
+    plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
+    // The other charts of the view repeat the selection, without an event of their own.
+    if (width > 0 && plot.cursor.event) {
+      onSelect(plot.posToVal(left, "x"), plot.posToVal(left + width, "x"));
+    }
+  }
+
   /** @type {import("uplot").Options} */
   const options = {
     ...plotSize(element),
@@ -126,7 +138,7 @@ export function createPlot(element, content) {
     legend: { show: false },
     cursor: {
       y: false,
-      drag: { x: false },
+      drag: { x: true, setScale: false, dist: MIN_DRAG_PIXELS },
       sync: { key: "view" },
       points: { fill: colour, size: 7 },
     },
@@ -162,6 +174,7 @@ export function createPlot(element, content) {
     bands: [{ series: [2, 1], fill: `${colour}38` }],
     hooks: {
       drawAxes: [(plot) => shadeOutages(plot, content().outages ?? [], token("--bad-fill"))],
+      setSelect: [reportSelection],
       setCursor: [({ cursor }) => content().onHover?.(cursor.idx ?? null)],
     },
   };

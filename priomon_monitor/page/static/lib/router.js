@@ -3,6 +3,7 @@
 //   #page=checks              checks, jobs, history or settings; without it, the overview
 //   #machine=NAME             one machine
 //   #check=NAME[&node=NAME]   one check or heartbeat
+//   &span=SECONDS&until=UNIX  the period of a machine's or check's charts
 
 import { Store, useStore } from "./store.js";
 
@@ -31,6 +32,20 @@ export function navigate(hash) {
 }
 
 /**
+ * Change options of the current view. An empty value removes its option.
+ * @param {Record<string, string>} options
+ */
+export function setOptions(options) {
+  const parameters = readFragment();
+  for (const [name, value] of Object.entries(options)) {
+    if (value) parameters.set(name, value);
+    else parameters.delete(name);
+  }
+  history.replaceState(null, "", `#${parameters}`);
+  routeStore.set(parameters);
+}
+
+/**
  * Return an option of the current view, and a function that sets it. The option has its `initial`
  * value if it is missing, or is not one of the `choices`.
  * @param {string} name
@@ -41,12 +56,7 @@ export function navigate(hash) {
 export function useOption(name, initial, choices) {
   const given = useRoute().get(name);
   const isValid = given !== null && (!choices || choices.includes(given));
-  const setOption = (/** @type {string} */ value) => {
-    const parameters = readFragment();
-    if (value === initial) parameters.delete(name);
-    else parameters.set(name, value);
-    history.replaceState(null, "", `#${parameters}`);
-    routeStore.set(parameters);
-  };
+  const setOption = (/** @type {string} */ value) =>
+    setOptions({ [name]: value === initial ? "" : value });
   return [isValid ? given : initial, setOption];
 }

@@ -5,6 +5,18 @@ import { useApi } from "./use_api.js";
 
 const POINTS = 240;
 
+/**
+ * The `seconds` before the Unix time `until`. If that is null, the period follows the present.
+ * @typedef {{ seconds: number, until: number | null }} Period
+ */
+
+/**
+ * Return the query that requests a period from the agent.
+ * @param {Period} period
+ */
+export const periodQuery = ({ seconds, until }) =>
+  until ? `seconds=${seconds}&until=${until}` : `seconds=${seconds}`;
+
 /** @typedef {{ times: number[], metrics: Record<string, Series> }} History */
 
 /**
@@ -34,26 +46,28 @@ function trim(history) {
 }
 
 /**
- * Return the values and events of the last `span` seconds at `path`, or nothing if that is null.
+ * Return the values, events and gaps of a period at `path`, or nothing if that is null.
  * @param {string | null} path
- * @param {number} span
- * @returns {{ history?: History, errorBounds: Record<string, Json>, events: Json[], error?: string }}
+ * @param {Period} period
+ * @returns {{ history?: History, errorBounds: Record<string, Json>, events: Json[], gaps: Json[], error?: string }}
  */
-export function useHistory(path, span) {
-  const query = (/** @type {number} */ seconds) => `${path}?seconds=${seconds}&points=${POINTS}`;
+export function useHistory(path, { seconds: span, until }) {
+  const query = (/** @type {number} */ seconds) =>
+    `${path}?${periodQuery({ seconds, until })}&points=${POINTS}`;
   const refreshSeconds = Math.max(10, span / 2880);
   const { data: whole, error } = useApi(path && query(span), refreshSeconds);
 
   // If most of the period has no values, fetch the rest in more detail. Halving the period keeps
   // the request the same from one refresh to the next.
   let shorter = span;
-  if (whole && Object.keys(whole.metrics).length) {
+  if (whole && !until && Object.keys(whole.metrics).length) {
     const filled = (span * (whole.times.length - firstIndex(whole) + 1)) / whole.times.length;
     while (shorter / 2 > filled) shorter /= 2;
   }
   const { data: detailed } = useApi(shorter < span ? query(shorter) : null, 10);
 
   const best = detailed ?? whole;
-  const history = useMemo(() => best && trim(best), [best]);
-  return { history, errorBounds: best?.error_bounds ?? {}, events: whole?.events ?? [], error };
+  const history = useMemo(() => best && (until ? best : trim(best)), [best, until]);
+  const { events = [], gaps = [] } = whole ?? {};
+  return { history, errorBounds: best?.error_bounds ?? {}, events, gaps, error };
 }

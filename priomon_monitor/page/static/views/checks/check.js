@@ -1,14 +1,20 @@
 // The view of one check: its response time, its uptime, and what each machine saw.
 
-import { ChartCard, useSpan } from "../../components/chart.js";
+import { ChartCard } from "../../components/chart.js";
 import { Card, Figures } from "../../components/layout.js";
 import { Named } from "../../components/named.js";
+import { PeriodToolbar, usePeriod } from "../../components/period.js";
 import { DailyStrip, StripAxis, useRecentStrips } from "../../components/strip.js";
 import { Table } from "../../components/table.js";
 import { ErrorLine, Message } from "../../components/text.js";
 import { pathSegment } from "../../lib/api.js";
 import { useCluster } from "../../lib/cluster.js";
-import { formatExactDuration, formatFullDate, formatResponseTime } from "../../lib/format.js";
+import {
+  DAY_SECONDS,
+  formatExactDuration,
+  formatFullDate,
+  formatResponseTime,
+} from "../../lib/format.js";
 import { html } from "../../lib/preact.js";
 import { machineHash } from "../../lib/router.js";
 import { checkState } from "../../lib/states.js";
@@ -42,11 +48,11 @@ const RESULT_COLUMNS = [
 
 /** @param {{ check: Check }} props */
 function ResponseChart({ check }) {
-  const [span, spanChoice] = useSpan("86400");
-  const { history, error } = useHistory(`v1/checks/${pathSegment(check.name)}/history`, span);
-  const outages = useOutages(check.name, span, ["check_down"]);
+  const period = usePeriod(DAY_SECONDS);
+  const { history, error } = useHistory(`v1/checks/${pathSegment(check.name)}/history`, period);
+  const outages = useOutages(check.name, period, ["check_down"]);
   return html`
-    <div class="toolbar"><h2>History</h2>${spanChoice}</div>
+    <${PeriodToolbar} title="History" period=${period} />
     <${ErrorLine} prefix="Cannot load the history" error=${error} />
     <${ChartCard} title="Response time" metric=${RESPONSE_TIME} colour=${1} outages=${outages}
       value=${formatResponseTime(check.response_seconds)} times=${history?.times}

@@ -4,6 +4,7 @@ import { useFold } from "../../components/fold.js";
 import { Badge } from "../../components/icon.js";
 import { Card } from "../../components/layout.js";
 import { Named } from "../../components/named.js";
+import { hashAround } from "../../components/period.js";
 import { Table } from "../../components/table.js";
 import { ErrorLine } from "../../components/text.js";
 import { agentTime, useCluster } from "../../lib/cluster.js";
@@ -11,6 +12,9 @@ import { DAY_SECONDS, formatDuration, formatLength, formatTime } from "../../lib
 import { html } from "../../lib/preact.js";
 import { checkHash, machineHash } from "../../lib/router.js";
 import { useApi } from "../../lib/use_api.js";
+import { periodQuery } from "../../lib/use_history.js";
+
+/** @typedef {import("../../lib/use_history.js").Period} Period */
 
 const RECENT_DAYS = 30;
 const RECENT_AT_FIRST = 5;
@@ -19,7 +23,7 @@ const RECOVERY_SECONDS = 300; // an incident that outlasts its cause by more is 
 const ENDINGS = new Map(
   Object.entries({
     rule_off: "Its rule was switched off",
-    removed: "The machine was removed",
+    removed: "The machine was removed or renamed",
     unmounted: "It was unmounted",
     not_measured: "It is no longer measured",
     deleted: "It was removed",
@@ -89,33 +93,42 @@ export function subjectHash(subject) {
 }
 
 /**
- * Fetch the incidents of a machine or check in the last `seconds`.
+ * Fetch the incidents of a machine or check in a period.
  * @param {string} about
- * @param {number} seconds
+ * @param {Period} period
  * @returns {{ incidents?: Incident[], error?: string }}
  */
-function useIncidents(about, seconds) {
-  const query = new URLSearchParams({ about, seconds: `${seconds}` });
+function useIncidents(about, period) {
+  const query = `${new URLSearchParams({ about })}&${periodQuery(period)}`;
   const { data, error } = useApi(useCluster().has_history ? `v1/incidents?${query}` : null, 15);
   return { incidents: data?.incidents, error };
 }
 
 /**
- * Return the start and end of each incident that one of `rules` raised in the last `seconds`.
+ * Return the start and end of each incident that one of `rules` raised in a period.
  * @param {string} about
- * @param {number} seconds
+ * @param {Period} period
  * @param {string[]} rules
  */
-export function useOutages(about, seconds, rules) {
-  const { incidents = [] } = useIncidents(about, seconds);
+export function useOutages(about, period, rules) {
+  const { incidents = [] } = useIncidents(about, period);
   return incidents
     .filter(({ rule }) => rules.includes(rule))
     .map(({ started, ended }) => [started, ended ?? Infinity]);
 }
 
 /**
- * With a `period` in Unix time, each row shows where in it the incident lies, and links to its
- * subject.
+ * Return the fragment of an incident's subject, at the time of the incident if it has charts.
+ * @param {Incident} incident
+ */
+function incidentHash(incident) {
+  const { node, subject } = incident;
+  const hash = node ? machineHash(node) : subjectHash(subject);
+  return hash && (node || subject.kind === "check") ? hashAround(hash, incident) : hash;
+}
+
+/**
+ * With a `period` in Unix time, each row shows where in it the incident lies.
  * @param {{ incidents: Incident[], period?: [number, number], empty: string }} props
  */
 export function IncidentTable({ incidents, period, empty }) {
@@ -124,8 +137,8 @@ export function IncidentTable({ incidents, period, empty }) {
     {
       title: "Incident",
       cell(incident) {
-        const { node, subject, title, severity } = incident;
-        const href = period && (node ? machineHash(node) : subjectHash(subject));
+        const { title, severity } = incident;
+        const href = incidentHash(incident);
         return html`
           <div class=${incident.ended === null ? "" : "ended"}>
             <${Named} tone=${toneOf(incident)} state=${severity} name=${title} href=${href}>${describeContext(incident)}<//>
@@ -168,7 +181,10 @@ export function IncidentTable({ incidents, period, empty }) {
  * @param {{ about: string }} props
  */
 export function RecentIncidents({ about }) {
-  const { incidents, error } = useIncidents(about, RECENT_DAYS * DAY_SECONDS);
+  const { incidents, error } = useIncidents(about, {
+    seconds: RECENT_DAYS * DAY_SECONDS,
+    until: null,
+  });
   const [shown, foldButton] = useFold(incidents ?? [], RECENT_AT_FIRST);
   if (!incidents && !error) return null;
   return html`

@@ -1,15 +1,18 @@
 // The metrics of one machine, each with its history. Outages of the machine are shaded.
 
-import { ChartCard, useSpan } from "../../components/chart.js";
+import { ChartCard } from "../../components/chart.js";
+import { Mark } from "../../components/icon.js";
 import { Bar } from "../../components/meter.js";
+import { PeriodToolbar, usePeriod } from "../../components/period.js";
 import { ErrorLine } from "../../components/text.js";
 import { pathSegment } from "../../lib/api.js";
-import { isStale, useCluster } from "../../lib/cluster.js";
+import { agentTime, isStale, useCluster } from "../../lib/cluster.js";
 import {
   CHECK_UNIT,
   formatLatest,
   formatPercent,
   formatQuantity,
+  formatTime,
   formatUsage,
   metricTitle,
 } from "../../lib/format.js";
@@ -51,15 +54,21 @@ function describeErrorBounds(metrics, bounds) {
   return phrases.length ? `Error bounds: ${phrases.join(", ")}.` : "";
 }
 
+/** @param {Json} gap */
+function describeGap({ since_unix_seconds: since, until_unix_seconds: until, reason }) {
+  const end = until === null ? "on" : `to ${formatTime(until, agentTime())}`;
+  return `The history has a gap from ${formatTime(since, agentTime())} ${end}: ${reason}.`;
+}
+
 /** @param {{ machine: Machine, filesystems?: FileSystemUsage[] }} props */
 export function MachineCharts({ machine, filesystems = [] }) {
   const { metrics, notices, summaries, has_history: hasHistory } = useCluster();
-  const [span, spanChoice] = useSpan();
-  const { history, errorBounds, error } = useHistory(
+  const period = usePeriod();
+  const { history, errorBounds, gaps, error } = useHistory(
     hasHistory ? `v1/history/${pathSegment(machine.name)}` : null,
-    span,
+    period,
   );
-  const outages = useOutages(machine.name, span, OUTAGE_RULES);
+  const outages = useOutages(machine.name, period, OUTAGE_RULES);
   const toneOf = metricTones(notices);
 
   const cards = metrics.map((metric, index) => {
@@ -71,23 +80,29 @@ export function MachineCharts({ machine, filesystems = [] }) {
     let title = metricTitle(name);
     let value = reading ? formatLatest(reading, metric) : "not measured";
     let note = describeCapacity(name, summaries.get(machine.name));
+    const isFullest = name === "storage" && filesystems.length > 1;
     // The exact usage agrees with the list of file systems, unlike the metric's rounded value.
     const filesystem = filesystemOf(name, filesystems);
     if (filesystem && reading) {
-      title = `Storage: ${filesystem.path}`;
       [value, note] = [formatPercent(filesystem.percent), formatUsage(filesystem)];
+      if (name !== "storage") title = `Storage: ${filesystem.path}`;
     } else if (note && name !== "storage") {
       note = `of ${note}`;
     }
+    if (period.until) note = "now"; // the figure is not from that period
+    // The past values of "storage" may belong to other file systems than the current one.
+    if (isFullest) [title, note] = ["Fullest storage", `now ${filesystem?.path}`];
+    const bar = reading && unit === "%" && html`<${Bar} percent=${reading[0]} tone=${tone} />`;
     return html`
       <${ChartCard} key="${name} ${unit}" title=${title} metric=${metric} value=${value} tone=${tone}
         note=${isStale(machine) ? "last known" : note} times=${history?.times} series=${series}
         outages=${outages} colour=${COLOURS.get(name) ?? 4}>
-        ${reading && unit === "%" && html`<${Bar} percent=${reading[0]} tone=${tone} />`}
+        ${period.until ? history && html`<p class="empty">No values were recorded.</p>` : bar}
       <//>`;
   });
   return html`
-    ${hasHistory && html`<div class="toolbar"><h2>Metrics</h2>${spanChoice}</div>`}
+    ${hasHistory && html`<${PeriodToolbar} title="Metrics" period=${period} />`}
+    ${gaps.map((gap) => html`<p class="note gap"><${Mark} tone="warn" /> ${describeGap(gap)}</p>`)}
     <${ErrorLine} prefix="Cannot load the history" error=${error} />
     <div id="metrics" class="charts">${cards}</div>
     ${history && html`<p class="note">${describeErrorBounds(metrics, errorBounds)}</p>`}`;

@@ -1,13 +1,15 @@
 // All containers of a machine. Selecting one shows the history of its CPU and memory.
 
-import { Chart, useSpan } from "../../components/chart.js";
+import { Chart } from "../../components/chart.js";
 import { Icon, Mark } from "../../components/icon.js";
 import { Card } from "../../components/layout.js";
+import { usePeriod } from "../../components/period.js";
 import { Table } from "../../components/table.js";
 import { ErrorLine, Message } from "../../components/text.js";
 import { pathSegment } from "../../lib/api.js";
+import { agentTime } from "../../lib/cluster.js";
 import { DAY_SECONDS, formatBytes, formatPercent } from "../../lib/format.js";
-import { html } from "../../lib/preact.js";
+import { html, useMemo } from "../../lib/preact.js";
 import { useOption } from "../../lib/router.js";
 import { HEALTH_STATES } from "../../lib/states.js";
 import { useApi } from "../../lib/use_api.js";
@@ -37,12 +39,32 @@ function toneOf({ state, health }, isStale) {
   return health === "ok" && state !== "running" ? "paused" : HEALTH_STATES[health].tone;
 }
 
+/**
+ * Return the steps of a container's history that overlap a period.
+ * @param {Json} history
+ * @param {number} since
+ * @param {number} until
+ */
+function cropHistory(history, since, until) {
+  const countUpTo = (/** @type {number} */ end) =>
+    history.times.filter((/** @type {number} */ time) => time <= end).length;
+  const [first, last] = [Math.max(countUpTo(since) - 1, 0), countUpTo(until)];
+  const crop = (/** @type {unknown} */ value) =>
+    Array.isArray(value) ? value.slice(first, last && last + 1) : value;
+  return Object.fromEntries(Object.entries(history).map(([key, value]) => [key, crop(value)]));
+}
+
 /** @param {{ machine: string, container: string }} props */
 function ContainerCharts({ machine, container }) {
-  const [span] = useSpan();
+  const { seconds, until } = usePeriod();
+  // This history can only be requested up to now. Whole hours keep the request the same.
+  const span = seconds + (until ? Math.ceil((agentTime() - until) / 3600) * 3600 : 0);
   const query = new URLSearchParams({ container, seconds: `${Math.min(span, MAX_SPAN_SECONDS)}` });
   const { data, error } = useApi(`v1/container-history/${pathSegment(machine)}?${query}`, 60);
-  const history = data?.history;
+  const history = useMemo(
+    () => (data && until ? cropHistory(data.history, until - seconds, until) : data?.history),
+    [data, seconds, until],
+  );
   const hasValues = history?.running_percent.some(
     (/** @type {number | null} */ value) => value !== null,
   );
