@@ -24,11 +24,13 @@ from priomon_core.state.identity import truncate_utf8
 
 MAX_ITEMS = 100  # per machine
 MAX_BYTES = 16_000  # of keys and texts, per machine
-# Votes on shared checks have a quota of their own, so that they neither displace nor yield to other
-# items; see cluster/votes.py.
+# Votes on shared checks (cluster/votes.py) have a quota of their own, and so have the items about
+# rules, so that they neither displace nor yield to other items.
 VOTE_TOPIC = "vote"
 MAX_VOTES = 100
 ASSESSMENT_TOPIC = "assessed"  # whether the machine's samples have reached the thresholds of rules
+RULES_TOPIC = "rules"  # the versions of the rules that the machine's settings change
+MAX_RULE_ITEMS = 150  # of these two topics together
 URGENT_MARK = "!"  # at the start of a vote or assessment that has to spread at once
 MAX_ENTRIES_PER_MACHINE = 256  # with tombstones
 # A machine repairs its entries at most this often. Otherwise two machines that have the same name
@@ -272,7 +274,7 @@ class StatusStore:
         entries = [
             entry
             for entry in self.table.find(f"{self.own_name()}\t", now=0)
-            if _split_key(entry.key)[1] != VOTE_TOPIC
+            if _split_key(entry.key)[1] not in (VOTE_TOPIC, ASSESSMENT_TOPIC, RULES_TOPIC)
         ]
         size = sum(_size(entry.key, entry.text) for entry in entries)
         return min(100.0, 100 * max(len(entries) / MAX_ITEMS, size / MAX_BYTES))
@@ -333,19 +335,23 @@ class StatusStore:
         ]
         items.sort(key=lambda pair: (-pair[1].importance, pair[0]))
         selected: dict[str, str] = {}
-        votes: dict[str, str] = {}
+        votes: list[tuple[str, str]] = []
+        about_rules: list[tuple[str, str]] = []
+        separate = {VOTE_TOPIC: votes, ASSESSMENT_TOPIC: about_rules, RULES_TOPIC: about_rules}
         room = MAX_BYTES
         for key, item in items:
             if not item.text or validation_error(Entry(key, item.text, 1, 0, FOREVER)):
                 continue
-            if _split_key(key)[1] == VOTE_TOPIC:
-                if len(votes) < MAX_VOTES:
-                    votes[key] = item.text
+            if (topic := topic_of(key)) in separate:
+                separate[topic].append((key, item.text))
                 continue
             room -= _size(key, item.text)
             if room >= 0 and len(selected) < MAX_ITEMS:
                 selected[key] = item.text
-        selected |= votes
+        selected.update(votes[:MAX_VOTES])
+        # Peers accept a fixed number of entries, one of which counts the items that are left out.
+        free = MAX_ENTRIES_PER_MACHINE - 1 - len(selected)
+        selected.update(about_rules[: min(MAX_RULE_ITEMS, free)])
         if dropped := len(items) - len(selected):
             selected[f"{name}\t{_OWN_TOPIC}\t{_DROPPED}"] = str(dropped)
         return selected

@@ -23,6 +23,8 @@ from priomon_core.alerting.incidents import CLUSTER
 from priomon_core.errors import FieldError, SettingError
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_monitor.alerts.evaluation.limits import find_limits
+from priomon_monitor.alerts.wording import describe_wide_margin
 from priomon_monitor.settings.store import ClusterSettings
 from priomon_node.agent import Agent
 from priomon_node.cluster.encrypted_table import EncryptedEntries
@@ -35,6 +37,7 @@ from priomon_node.settings.quiet_hours import QuietHours
 from priomon_node.settings.rules import Rule, read_rule
 from priomon_node.settings.values import RawValue, suggest_name
 
+WIDE_MARGIN = 2  # the factor between an alert's threshold and its end that deserves a warning
 KEY_PREFIX = "alerting "  # of the keys in the configuration store
 HASH_BYTES = 4  # same length as older agents' random keys, so entries can hold as much text
 # The channel types that may be set cluster-wide, because they run no code.
@@ -169,6 +172,15 @@ class SharedStore:
         """Yield a warning if some machines ignore a part of a rule."""
         for check in self.rule_checks:
             yield from check(rule, self._evaluator.machines.values())
+
+    def describe_wide_margins(self, rule: Rule) -> Iterator[str]:
+        """Yield a warning if an alert of a rule would end far from its threshold by default."""
+        can_set_end = (rule.above is None) != (rule.below is None) and not rule.within
+        if not can_set_end or rule.resolve_at is not None or rule.severity == "off":
+            return
+        for metric in cluster_metrics(self._agent):
+            if metric.name == rule.metric and metric.scale == "log" and metric.bound >= WIDE_MARGIN:
+                yield describe_wide_margin(find_limits(rule, metric)[0], metric)
 
     def validate_rule(self, rule: Rule) -> None:
         """Raise `SettingError` if a rule is too long for `store_rules`."""

@@ -167,6 +167,32 @@ def describe_average(metric: Metric, mean: float, threshold: float, seconds: flo
     return Statement(metric.name.replace("_", " "), predicate, f"The threshold is {limit}.")
 
 
+def describe_margin(
+    metric: Metric, reached: float, current: float, threshold: float, is_average: bool
+) -> Statement:
+    """Return the text of an open alert whose value is between its threshold and its end."""
+    worst, now, limit = (
+        format_quantity(each, metric.unit).strip() for each in (reached, current, threshold)
+    )
+    predicate = f"reached {'an average of ' if is_average else ''}{worst}, now {now}"
+    return Statement(metric.name.replace("_", " "), predicate, f"The threshold is {limit}.")
+
+
+def describe_wide_margin(limit: Limit, metric: Metric) -> str:
+    """Return the warning for a rule whose alert ends far from its threshold by default."""
+    suggestion = limit.threshold * (0.9 if limit.is_upper else 1.1)
+    return (
+        f"an alert resolves only {describe_end(limit, metric.unit)}, a factor of {metric.bound:g} "
+        f"from the threshold, and no new one is sent until then; to end it sooner, set resolve_at, "
+        f"such as --resolve-at {suggestion:.12g}"
+    )
+
+
+def describe_name_regained(name: str) -> Statement:
+    """Describe the end of an alert that a machine had under a name with its address."""
+    return Statement("", f"is called {name} again", "Any open alerts continue under that name.")
+
+
 def describe_end(limit: Limit, unit: str) -> str:
     """Return where an alert resolves, such as "at 85%", or "" for a check."""
     if unit == CHECK_UNIT:

@@ -193,6 +193,46 @@ def test_cluster_keeps_its_state_during_a_rolling_upgrade(commit: str, machines:
 
 
 @pytest.mark.verify
+def test_upgrade_from_0_7_keeps_the_history_and_sends_each_notification_once(
+    machines: Machines,
+) -> None:
+    def all_have_notified(count: int) -> bool:
+        lists = [agent.get("/v1/alerts")["alerts"] for agent in machines.agents.values()]
+        told = [it for alerts in lists for it in alerts if it["state"] == "firing" and it["told"]]
+        return len(told) == count * len(NAMES)
+
+    def read_history(name: str) -> set[tuple[str, int, float]]:
+        """Return the machine, second and value of everything that an agent has recorded."""
+        path = "/v1/history/{}?metric=queue&seconds=600&points=600"
+        charts = [machines.agents[name].get(path.format(each)) for each in NAMES]
+        return {
+            (chart["node"], second, value)
+            for chart in charts
+            for second, value in zip(chart["times"], chart["metrics"]["queue"]["high"], strict=True)
+            if value is not None
+        }
+
+    earlier = release_environment("8446fdcc", machines.folder)
+    for name in NAMES:
+        machines.start(name, earlier)
+    expected = [(name, "firing") for name in NAMES]
+    until(lambda: all_have_notified(len(expected)))
+    for name in NAMES:
+        recorded = read_history(name)
+        assert {node for node, _, _ in recorded} == {*NAMES}
+        machines.start(name, {})
+        until(machines.see_each_other)
+        assert recorded <= read_history(name)
+        # An alert about an old or a new agent begins at each stage of the upgrade.
+        rule = f"stage_{len(expected)}", "--metric", "queue", "--above", "15"
+        machines.tell(name, {}, "alerts", "rule", *rule, "--nodes", "db-2")
+        expected.append(("db-2", "firing"))
+        until(lambda: all_have_notified(len(expected)))
+        until(lambda: len(machines.messages()) >= len(expected))
+        assert machines.messages() == sorted(expected)
+
+
+@pytest.mark.verify
 def test_alerts_within_their_margin_stay_open_during_an_upgrade(machines: Machines) -> None:
     def all_show(state: str) -> bool:
         lists = [agent.get("/v1/alerts")["alerts"] for agent in machines.agents.values()]

@@ -27,7 +27,7 @@ from priomon_core.shared.status import (
 from priomon_node.settings.rules import Rule
 
 PROBLEM_IMPORTANCE = 95
-IMPORTANCE = 45  # an item that reports no problem must not displace one that does
+IMPORTANCE = 45  # over the quota, the assessments that report no problem are left out
 
 
 class State(StrEnum):
@@ -48,6 +48,7 @@ class Assessment(NamedTuple):
     state: State
     value: float | None = None  # the sample or mean to quote, if the condition holds
     seconds: float = 0  # the time that a mean covers
+    latest: float | None = None  # the current value, if it has fallen back from the threshold
 
     @property
     def evidence(self) -> Evidence:
@@ -60,7 +61,8 @@ class Assessment(NamedTuple):
 
     def to_item(self, is_urgent: bool) -> StatusItem:
         """Encode the assessment. An urgent one is sent at once, instead of with the next round."""
-        text = (URGENT_MARK if is_urgent else "") + encode_json(self)
+        fields = self[:-1] if self.latest is None else self
+        text = (URGENT_MARK if is_urgent else "") + encode_json(fields)
         return StatusItem(text, IMPORTANCE if self.value is None else PROBLEM_IMPORTANCE)
 
 
@@ -90,11 +92,12 @@ def _decode(text: str) -> Assessment | None:
     """Parse an item, or return None if it is invalid. Later releases may append fields."""
     try:
         fields = json.loads(text.removeprefix(URGENT_MARK))
-        condition, generation, version, state, value, seconds, *_ = fields
+        condition, generation, version, state, value, seconds, *more = fields
+        latest = more[0] if more else None
         found = Assessment(condition, int(generation), int(version), State(state))
         if found.state in (State.UNKNOWN, State.CLEAR):
             return found
-        is_valid = isfinite(value) and isfinite(seconds)
+        is_valid = isfinite(value) and isfinite(seconds) and isfinite(latest or 0)
     except DECODE_ERRORS:
         return None
-    return found._replace(value=value, seconds=seconds) if is_valid else None
+    return found._replace(value=value, seconds=seconds, latest=latest) if is_valid else None

@@ -34,6 +34,7 @@ from priomon_node.settings.rules import Rule, group_rules, rules_for
 # and limits the traffic of a value that hovers around its threshold.
 MIN_PROBLEM_NS = 5 * SECOND
 VALUE_INTERVAL_NS = 30 * SECOND  # the shortest time between two updates of a quoted value
+LATEST_STEP = 0.2  # in error bounds; the whole margin is usually one bound wide
 
 
 class _Published(NamedTuple):
@@ -132,18 +133,24 @@ class Assessor:
         if watch.state in (State.UNKNOWN, State.CLEAR):
             return result
         seconds = 0 if watch.average is None else watch.average.seconds
-        return result._replace(value=watch.value, seconds=seconds)
+        value, latest = watch.quote
+        return result._replace(value=value, seconds=seconds, latest=latest)
 
 
 def _is_outdated(published: _Published, watch: Watch, now: int) -> bool:
     """Return whether to replace a published assessment now."""
     old, age = published.assessment, now - published.at
     if watch.state is old.state:
-        if old.value is None or watch.value is None or age < VALUE_INTERVAL_NS:
+        value, latest = watch.quote
+        if old.value is None or value is None or age < VALUE_INTERVAL_NS:
             return False
         position = watch.metric.position
+        if latest is not None and old.latest is not None:
+            return abs(position(latest) - position(old.latest)) >= LATEST_STEP
+        if latest != old.latest:  # the value has entered or left the margin
+            return True
         has_grown = watch.average is not None and watch.average.seconds != old.seconds
-        return has_grown or abs(position(watch.value) - position(old.value)) >= 1
+        return has_grown or abs(position(value) - position(old.value)) >= 1
     if watch.state is State.FIRING:
         return True
     if old.value is not None:

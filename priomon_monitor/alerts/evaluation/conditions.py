@@ -125,7 +125,7 @@ class Conditions:
         limit = self._reached_limit(rule, incident, metric, reading.level)
         if limit is None or self._is_harmless_swap(rule, incident, machine, metric):
             return self._recovery(rule, incident)
-        holds = _describe_breach(rule, metric, limit, value)
+        holds = _describe_published(rule, metric, limit, value)
         if reason := dict(machine.check_failures).get(metric.name):
             return holds._replace(statement=holds.statement.with_detail(f"Reason: {reason}."))
         return holds
@@ -141,7 +141,7 @@ class Conditions:
         limit = self._reached_limit(rule, incident, metric, metric.level(mean))
         if limit is None or not (average.is_complete or incident in self.holding):
             return Clear(Reason.RECOVERED) if average.is_complete else INCOMPLETE_AVERAGE
-        holds = _describe_breach(rule, metric, limit, mean, average.seconds)
+        holds = _describe_published(rule, metric, limit, mean, average.seconds)
         # The period has passed already, so the alert does not wait for it again.
         return holds._replace(since=self.now - average.covered)
 
@@ -196,18 +196,36 @@ def observe_assessment(rule: Rule, metric: Metric, assessment: Assessment) -> Ob
         return Unknown("the machine has too few samples")
     limit = min(limits, key=lambda each: abs(each.threshold - value))
     has_waited = assessment.state is State.FIRING
-    return _describe_breach(rule, metric, limit, value, assessment.seconds)._replace(
+    return _describe_breach(
+        rule, metric, limit, value, assessment.seconds, assessment.latest
+    )._replace(
         evidence=assessment.evidence,
         has_waited=has_waited,
         not_before=None if has_waited else NEVER,
     )
 
 
-def _describe_breach(
+def _describe_published(
     rule: Rule, metric: Metric, limit: Limit, value: float, seconds: float = 0
 ) -> Holds:
-    """Describe a value, or a mean over `seconds`, that has reached a limit."""
-    if rule.average:
+    """Describe a published value. Within the margin, the threshold stands in for the peak."""
+    if limit.quantize(metric).holds(metric.level(value)):
+        return _describe_breach(rule, metric, limit, value, seconds)
+    return _describe_breach(rule, metric, limit, limit.threshold, seconds, value)
+
+
+def _describe_breach(
+    rule: Rule,
+    metric: Metric,
+    limit: Limit,
+    value: float,
+    seconds: float,
+    latest: float | None = None,
+) -> Holds:
+    """Describe a value, or a mean over `seconds`, that has reached a limit; see `Assessment`."""
+    if latest is not None and metric.unit != CHECK_UNIT:
+        statement = wording.describe_margin(metric, value, latest, limit.threshold, rule.average)
+    elif rule.average:
         statement = wording.describe_average(metric, value, limit.threshold, seconds)
     else:
         statement = wording.describe_threshold(metric, value, limit.threshold)

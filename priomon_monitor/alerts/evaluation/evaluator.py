@@ -91,14 +91,16 @@ class AlertEvaluator:
         self._agent = agent
         self._report = report
         self._absences = Absences(agent, self.rulebook, self.freshness)
-        self._metric_rules = MetricRules(self.rulebook, self.ledger, stores.status, read_history)
-        self._assessor = Assessor(agent, self.rulebook, self.ledger, lambda it: self.alerts.get(it))
+        self._metric_rules = MetricRules(
+            self.rulebook, self.ledger, stores.status, read_history, self._find_alert
+        )
+        self._assessor = Assessor(agent, self.rulebook, self.ledger, self._find_alert)
         agent.after_sampling = self._assessor.add_sample
         self.outages = self._absences.outages
         self.observer = Observer(
             agent, self.rulebook, self.ledger, self.freshness, self._absences, self._metric_rules
         )
-        self.texts = AlertTexts(stores.status, self.rulebook, self.causes)
+        self.texts = AlertTexts(stores.status, self.rulebook, self.causes, agent.registry)
         self._writer = EpisodeWriter(
             agent, self.ledger, self.outages, self.rulebook, self.causes, self.texts
         )
@@ -190,6 +192,9 @@ class AlertEvaluator:
             return
         evaluation = Evaluation(view, self._observations, self.alerts, self.muting.holds_back)
         self._rotation.enqueue(self._writer.write(evaluation, fresh, resting))
+
+    def _find_alert(self, key: str) -> Alert | None:
+        return self.alerts.get(key)
 
     def _follow_clock(self) -> None:
         """After a clock step, forget pending absences, whose starts may rest on the old time."""

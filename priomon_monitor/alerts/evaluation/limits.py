@@ -31,6 +31,10 @@ class Limit(NamedTuple):
             return value >= self.threshold or (has_fired and value > self.resolve_at)
         return value <= self.threshold or (has_fired and value < self.resolve_at)
 
+    def worse(self, first: float, second: float) -> float:
+        """Return the one of two values that is worse."""
+        return max(first, second) if self.is_upper else min(first, second)
+
     def quantize(self, metric: Metric) -> Limit:
         """Return this limit for comparisons with published values; see `Metric.level`."""
         return Limit(self.is_upper, metric.level(self.threshold), metric.level(self.resolve_at))
@@ -44,6 +48,16 @@ def find_limits(rule: Rule, metric: Metric) -> tuple[Limit, ...]:
         _build_limit(is_upper, threshold, rule.resolve_at, metric)
         for is_upper, threshold in ((True, above), (False, rule.below))
         if threshold is not None
+    )
+
+
+def is_reached_with(rule: Rule, other: Rule) -> bool:
+    """Return whether a value that reaches a threshold of the `other` rule reaches one of `rule`."""
+    return (
+        rule.metric == other.metric
+        and rule.has_threshold == other.has_threshold
+        and (other.above is None or (rule.above is not None and rule.above <= other.above))
+        and (other.below is None or (rule.below is not None and rule.below >= other.below))
     )
 
 

@@ -18,6 +18,8 @@ from priomon_monitor.alerts.evaluation.averages import Averages
 from priomon_monitor.alerts.evaluation.conditions import Conditions, observe_assessment
 from priomon_monitor.alerts.evaluation.filesystems import subject_of
 from priomon_monitor.alerts.evaluation.forecasts import Forecasts, SeriesReader
+from priomon_monitor.alerts.evaluation.lifecycle import Alert
+from priomon_monitor.alerts.evaluation.limits import is_reached_with
 from priomon_monitor.alerts.evaluation.muting import Instrument
 from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
@@ -36,7 +38,10 @@ ASSESSMENT_TIMEOUT_NS = 10 * SECOND
 
 
 class MetricRules:
-    """The `AlertSource` for all rules on metrics. Without `read_history` there are no forecasts."""
+    """The `AlertSource` for all rules on metrics. Without `read_history` there are no forecasts.
+
+    `find_alert` returns the agent's alert for an incident, if it has one.
+    """
 
     rules = ()  # it evaluates every rule that no other source has
 
@@ -46,11 +51,14 @@ class MetricRules:
         ledger: Ledger,
         status: StatusStore,
         read_history: SeriesReader | None,
+        find_alert: Callable[[str], Alert | None],
     ) -> None:
         self.forecasts = None if read_history is None else Forecasts(read_history)
         self._rulebook = rulebook
         self._ledger = ledger
         self._status = status
+        self._find_alert = find_alert
+        self._holding: set[str] = set()  # the incidents to which hysteresis applies
         self._conditions = Conditions({}, (), (), (), 0)
         self._unmeasured_since: dict[str, int] = {}  # by incident
         # Each machine as it was when it was last searched for problems with these rules.
@@ -83,10 +91,11 @@ class MetricRules:
         trends = {} if self.forecasts is None else self.forecasts.trends
         predicted = () if self.forecasts is None else self.forecasts.computed
         errors = partial(filesystems.read_filesystem_errors, self._status)
+        self._holding = {key for key in view.reported if key in view.active}
         self._conditions = Conditions(
             trends,
             predicted,
-            {key for key in view.reported if key in view.active},
+            self._holding,
             view.machines,
             view.now,
             errors,
@@ -176,6 +185,8 @@ class MetricRules:
         key = incident.key
         if episode := self._ledger.firing.get(key):
             rule = self._rulebook.tighten(rule, incident, episode, view.members)
+        if self._is_edited(rule, key):
+            self._holding.discard(key)
         if incident.subject.kind == FILESYSTEM:
             observation = self._observe_filesystem(rule, key, machine, filesystem)
         elif rule.is_per_filesystem:
@@ -192,6 +203,13 @@ class MetricRules:
             return Unknown("the metric has no value")
         return observation._replace(rule=rule) if isinstance(observation, Holds) else observation
 
+    def _is_edited(self, rule: Rule, key: str) -> bool:
+        """Return whether an open alert has yet to reach the threshold that its rule has now."""
+        alert = self._find_alert(key)
+        return (
+            alert is not None and alert.state == "firing" and not is_reached_with(rule, alert.rule)
+        )
+
     def _observe_machine(self, rule: Rule, key: str, machine: Machine) -> Observation:
         """Observe a machine through its own assessment, or else through its published values."""
         reading = machine.readings.get(rule.metric)
@@ -204,6 +222,8 @@ class MetricRules:
         does_assess = machine.name in self._status.machines_with(ASSESSMENT_TOPIC)
         if does_assess and isinstance(observation, Holds):
             return observation._replace(not_before=self._assessments_due.get(machine.name))
+        if does_assess and machine.name in self._assessments_due and self._is_edited(rule, key):
+            return Unknown("the machine has not assessed the edited rule yet")
         return observation
 
     def _defer_to_older_agents(

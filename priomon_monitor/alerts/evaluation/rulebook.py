@@ -17,7 +17,7 @@ from priomon_core.alerting.episodes import Episode
 from priomon_core.alerting.incidents import DOWN, Incident
 from priomon_core.alerting.ledger import OLDER_RULE_VERSION
 from priomon_core.metrics import CHECK_UNIT, STORAGE, Metric
-from priomon_core.shared.status import StatusItem, StatusStore
+from priomon_core.shared.status import RULES_TOPIC, StatusItem, StatusStore
 from priomon_core.state.description import STORAGE_PREFIX
 from priomon_monitor.alerts.evaluation.limits import find_limits
 from priomon_monitor.alerts.evaluation.threshold import Threshold
@@ -37,7 +37,6 @@ from priomon_node.settings.rules import (
     rules_for,
 )
 
-TOPIC = "rules"
 IMPORTANCE = 100
 MAX_CACHED_MACHINES = 4096  # in the cache of rules by machine
 
@@ -148,8 +147,8 @@ class Rulebook:
         If a member has a rule that this machine does not know, that rule may watch any metric.
         """
         knows_all_rules = not _has_unversioned_rules(members) and all(
-            self._status.get(name, TOPIC).items() <= self._versions.items()
-            for name in self._status.machines_with(TOPIC)
+            self._status.get(name, RULES_TOPIC).items() <= self._versions.items()
+            for name in self._status.machines_with(RULES_TOPIC)
             if name in members
         )
         return lambda metric: knows_all_rules and not is_watched(metric, self.rules)
@@ -159,7 +158,7 @@ class Rulebook:
     def publish(self, now: int) -> None:
         """Publish the versions of the rules that this machine has changed."""
         items = {name: StatusItem(text, IMPORTANCE) for name, text in self._versions.items()}
-        self._status.publish(TOPIC, items, now)
+        self._status.publish(RULES_TOPIC, items, now)
 
     def version(self, incident: Incident) -> str:
         """Return this machine's version of an incident's rule, or "" if that is unchanged."""
@@ -213,7 +212,9 @@ class Rulebook:
             return False
         if episode.rule_version == OLDER_RULE_VERSION:
             return _has_unversioned_rules(members)
-        versions = (_version_of(incident.rule, self._status.get(name, TOPIC)) for name in members)
+        versions = (
+            _version_of(incident.rule, self._status.get(name, RULES_TOPIC)) for name in members
+        )
         return episode.rule_version in versions
 
     def _is_shared(self, name: str, machine: HasLabels, part: str) -> bool:

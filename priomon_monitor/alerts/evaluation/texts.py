@@ -6,8 +6,10 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from priomon_core.alerting.incidents import Incident
+from priomon_core.cluster.members import MemberRegistry
 from priomon_core.shared.busiest import read_busiest
 from priomon_core.shared.status import StatusStore
+from priomon_core.state.identity import append_address
 from priomon_monitor.alerts import wording
 from priomon_monitor.alerts.evaluation.causes import Causes
 from priomon_monitor.alerts.evaluation.lifecycle import Alert
@@ -20,12 +22,15 @@ from priomon_node.settings.rules import Rule
 class AlertTexts:
     """Adds what the cluster knows, such as the busiest processes, to the texts of alerts."""
 
-    def __init__(self, status: StatusStore, rulebook: Rulebook, causes: Causes) -> None:
+    def __init__(
+        self, status: StatusStore, rulebook: Rulebook, causes: Causes, registry: MemberRegistry
+    ) -> None:
         self.explain: Callable[[Alert], str] = lambda alert: ""
         """Returns a further sentence about an alert, or ""."""
         self._status = status
         self._rulebook = rulebook
         self._causes = causes
+        self._registry = registry
 
     def describe(self, alert: Alert) -> str:
         """Return an alert's text, followed by the busiest processes or fullest disk if known."""
@@ -46,6 +51,8 @@ class AlertTexts:
         if isinstance(seen, Clear) and seen.statement is not None:
             return seen.statement
         name, subject = Incident.parse(key)
+        if reason == Reason.REMOVED and (regained := self._find_regained_name(subject.node)):
+            return wording.describe_name_regained(regained)
         if alert is not None:
             rule = replace(alert.rule, name=name)
             return wording.describe_resolution(rule, subject, reason, alert.is_check)
@@ -72,6 +79,12 @@ class AlertTexts:
         if alert.part is not None:
             fields |= {"subject": alert.part.name, "subject_kind": alert.part.kind}
         return event, fields | {"reason": alert.reason.value, "text": text, "summary": summary}
+
+    def _find_regained_name(self, former: str) -> str | None:
+        """Return the name of the member that was called `former` during a name conflict, if any."""
+        members = self._registry.members.values() if "@" in former else ()
+        names = (each.name for each in members if append_address(each.name, each.address) == former)
+        return next(names, None)
 
     def _describe_consumers(self, alert: Alert) -> str:
         """Describe the busiest processes behind a CPU or memory alert, or return "" if unknown."""

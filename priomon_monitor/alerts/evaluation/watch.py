@@ -6,6 +6,7 @@
     firing  -> clear     when a sample has moved back to the value at which the alert ends
 
 A rule with `average` compares the mean of its period instead, and does not wait again.
+An open alert of an edited rule continues only if its last high value reaches the new threshold.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from priomon_core.metrics import MEMORY, Metric
 from priomon_monitor.alerts.evaluation.assessments import State
 from priomon_monitor.alerts.evaluation.averages import MAX_SAMPLE_NS, MovingAverage
 from priomon_monitor.alerts.evaluation.lifecycle import MAX_GAP_NS, Alert
-from priomon_monitor.alerts.evaluation.limits import find_limits, find_memory_limit
+from priomon_monitor.alerts.evaluation.limits import Limit, find_limits, find_memory_limit
 from priomon_node.settings.rules import Rule
 
 BUCKETS = 600  # per average, which is thus exact for ten minutes of one sample a second
@@ -34,6 +35,10 @@ class Watch:
         """When the condition began, or None if it does not hold."""
         self.value: float | None = None
         """The latest value that has reached the threshold, if the condition holds."""
+        self.peak: float | None = None
+        """The worst value that has reached the threshold, if the condition holds."""
+        self.latest: float | None = None
+        """The current value, if it is between the threshold and the end of the alert."""
         self.average: MovingAverage | None = None
         indexes = {metric.name: index for index, metric in enumerate(metrics)}
         self._index = indexes[rule.metric]
@@ -54,15 +59,28 @@ class Watch:
         if rule.average and (old.rule.metric, old.rule.wait) == (rule.metric, rule.wait):
             self.average = old.average
         if self._has_thresholds_of(old.rule) and old.metric.alarm == self.metric.alarm:
-            self.since, self.value = old.since, old.value
+            self.since, self.value, self.peak = old.since, old.value, old.peak
             self._has_fired, self._has_recovered = old._has_fired, old._has_recovered
+        else:
+            self._continue_edited(old.rule, old.value)
 
     def restore(self, alert: Alert, value: float | None) -> None:
         """Continue an alert from before the agent's restart, with the value that it has quoted."""
-        if alert.state != "resolved" and self._has_thresholds_of(alert.rule):
+        if alert.state == "resolved":
+            self._has_recovered = True
+        elif self._has_thresholds_of(alert.rule):
             self.since, self._sampled_at = alert.observed_since, alert.last_held
-            self.value = value
+            self.value = self.peak = value
             self._has_fired = self._was_reported = alert.state == "firing"
+        else:
+            self._continue_edited(alert.rule, value)
+
+    def _continue_edited(self, old: Rule, value: float | None) -> None:
+        """Grant an open alert the margin of the new threshold only if `value` has reached that."""
+        if value is not None and old.metric == self.rule.metric and self._find_reached(value):
+            self.value = self.peak = value
+        else:
+            self._has_recovered = True
 
     def add(self, sample: Sequence[float], is_reported: bool, now: int) -> None:
         """Advance the state. `is_reported` says whether the rule's episode is open."""
@@ -91,17 +109,40 @@ class Watch:
             self._clear()
         elif self._holds(value, sample, has_fired=False):
             self._has_recovered = False
-            self._hold(value, now)
+            self._note_reached(value)
+            self._hold(now)
         elif is_open:
-            self._hold(value if self.value is None else self.value, now)
+            self.latest = value
+            self._hold(now)
         else:
             self._clear()
 
-    def _clear(self) -> None:
-        self.state, self.since, self.value, self._has_fired = State.CLEAR, None, None, False
+    @property
+    def quote(self) -> tuple[float | None, float | None]:
+        """The value that has reached the threshold, and the current one if that no longer does."""
+        if self.latest is None:
+            return self.value, None
+        if self.peak is not None:
+            return self.peak, self.latest
+        # A crash has lost the value. The nearest threshold was certainly reached.
+        latest = self.latest
+        return min(
+            (each.threshold for each in self._limits), key=lambda it: abs(it - latest)
+        ), latest
 
-    def _hold(self, value: float, now: int) -> None:
-        self.value = value
+    def _clear(self) -> None:
+        self.state, self.since, self._has_fired = State.CLEAR, None, False
+        self.value = self.peak = self.latest = None
+
+    def _find_reached(self, value: float) -> Limit | None:
+        return next((limit for limit in self._limits if limit.holds(value)), None)
+
+    def _note_reached(self, value: float) -> None:
+        limit, peak = self._find_reached(value), self.peak
+        self.peak = value if limit is None or peak is None else limit.worse(peak, value)
+        self.value, self.latest = value, None
+
+    def _hold(self, now: int) -> None:
         if self.since is None:
             self.since = now
         waited = now - self.since if self.average is None else self.average.covered

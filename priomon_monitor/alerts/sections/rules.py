@@ -75,6 +75,8 @@ class RuleSection(Section[Rule]):
         if problem := describe_long_advice(item):
             yield f"{self.key}.{item.name}.advice: {problem}"
         yield from self._store.describe_ignored_keys(item)
+        for problem in self._store.describe_wide_margins(item):
+            yield f"{self.key}.{item.name}: {problem}"
         try:
             self._store.check_metric(item)
         except SettingError as error:

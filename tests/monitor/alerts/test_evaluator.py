@@ -559,7 +559,7 @@ def test_forecast_alert_ends_when_no_metric_covers_its_disk(measured, predicted,
     )
     incident = Incident(rule.name, subject_of(machine, disk))
     status = StatusStore(Writer(int, print), str)
-    source = MetricRules(Rulebook(status, [rule]), SimpleNamespace(firing={}), status, None)
+    source = MetricRules(Rulebook(status, [rule]), SimpleNamespace(firing={}), status, None, {}.get)
     source.forecasts = SimpleNamespace(trends={}, computed={incident.key} if predicted else ())
     machines = {"db-1": machine}
     for now in (0, MAX_UNMEASURED_NS):

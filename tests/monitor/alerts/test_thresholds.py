@@ -1,5 +1,7 @@
 """Tests that the alerts of whole agents follow the samples, whatever the filter publishes."""
 
+from dataclasses import replace
+
 import pytest
 from click.testing import CliRunner
 
@@ -8,6 +10,7 @@ from priomon_core.errors import FieldError
 from priomon_core.metrics import BATTERY, CPU, MEMORY, NETWORK, SWAP, TEMPERATURE
 from priomon_core.shared.status import ASSESSMENT_TOPIC, StatusItem
 from priomon_monitor.alerts.commands.alerts import alerts
+from priomon_monitor.alerts.evaluation.assessments import Assessment, State, hash_condition
 from priomon_monitor.alerts.evaluation.limits import find_limits
 from priomon_monitor.alerts.evaluation.watch import Watch
 from priomon_monitor.alerts.shared_store import parse_rule
@@ -31,6 +34,10 @@ def use_memory(site, *phases):
     for percent, seconds in phases:
         site.set_memory(percent)
         site.wait(seconds)
+
+
+def title_on(site, name):
+    return site[name].evaluator.alerts["memory_full n1"].title
 
 
 def run_command(site, *words):
@@ -85,7 +92,9 @@ def test_new_rule_does_not_fire_on_a_published_spike(site):
 def test_listing_and_alert_show_the_value_at_which_it_resolves(site):
     assert "or above, for 5 s; resolves at 85%" in run_command(site, "rules")
     use_memory(site, (96, 10), (86, 80))
-    assert f"{FIRING}. It resolves at 85%." in run_command(site, "list")
+    assert "reached 96%, now 86%. The threshold is 95%. It resolves at 85%." in run_command(
+        site, "list"
+    )
     assert site.titles == [FIRING]
     assert "resolves at 90%" in run_command(site, "rule", "memory_full", "--resolve-at", "90")
     site.wait(80)
@@ -103,8 +112,107 @@ def test_alert_within_its_margin_survives_silence_and_a_restart(site, end):
     site.wait(90)
     assert [it["state"] for it in site.channel.alerts if it["rule"] == "memory_full"] == ["firing"]
     assert site["n0"].evaluator.holds("memory_full n1")
-    if end == "stop":  # a crash can lose the quoted value, and the current one is shown
-        assert site["n0"].evaluator.alerts["memory_full n1"].title == FIRING
+    reached = {"stop": 96, "crash": 95}[end]  # a crash can lose the value, but not the threshold
+    assert title_on(site, "n0") == f"memory on n1 reached {reached}%, now 86%"
+
+
+def test_alert_within_its_margin_quotes_its_peak_and_the_current_value(site):
+    use_memory(site, (99, 5), (96, 5), (90, 32))
+    assert title_on(site, "n0") == "memory on n1 reached 99%, now 90%"
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("is_off", [False, True])
+@pytest.mark.parametrize(("above", "titles"), [(98, [RESOLVED]), (96, []), (90, [])])
+def test_alert_of_an_edited_rule_needs_the_new_threshold(site, above, titles, is_off):
+    use_memory(site, (96.5, 10), (89, 5))
+    if is_off:
+        site.stop("n1")
+    run_command(site, "rule", "memory_full", "--above", str(above))
+    if is_off:
+        site.start("n1")
+    site.wait(90)
+    assert site.titles[1:] == titles
+
+
+@pytest.mark.verify
+def test_alert_of_a_shared_rule_keeps_its_margin_across_a_restart(site):
+    run_command(site, "rule", "memory_full", "--above", "70")
+    use_memory(site, (72, 10), (65, 5))
+    site.stop("n1")
+    site.start("n1")
+    site.wait(90)
+    assert title_on(site, "n0") == "memory on n1 reached 72%, now 65%"
+    assert len(site.titles) == 1
+
+
+def test_alert_of_a_file_system_needs_the_new_threshold_too(site):
+    site.set_disks(srv=95.5)
+    site.wait(8)
+    run_command(site, "rule", "disk_full", "--above", "95.2")
+    site.wait(3)
+    assert site["n0"].evaluator.holds("disk_full:filesystem:/srv n1")
+    run_command(site, "rule", "disk_full", "--above", "96")
+    site.wait(3)
+    assert not any(host.evaluator.holds("disk_full:filesystem:/srv n1") for host in site.running)
+
+
+@pytest.mark.parametrize(("sample", "state"), [(92, "clear"), (96, "firing")])
+def test_raised_threshold_grants_its_margin_only_if_it_was_reached(sample, state):
+    old, new = (
+        Watch(Rule("busy", wait=0, metric="cpu", above=it), (CPU,), SECOND, 0) for it in (90, 95)
+    )
+    old.add((sample,), True, 0)
+    new.continue_from(old)
+    new.add((92,), True, SECOND)
+    assert new.state == state
+
+
+@pytest.mark.parametrize(("gap", "state"), [(170, "firing"), (190, "pending")])
+def test_wait_starts_again_after_a_long_gap_in_the_samples(gap, state):
+    watch = Watch(Rule("busy", wait=60, metric="cpu", above=90), (CPU,), SECOND, 0)
+    watch.add((95,), False, 0)
+    watch.add((95,), False, gap * SECOND)
+    assert watch.state == state
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"wait": 600},
+        {"above": 91},
+        {"below": 5},
+        {"resolve_at": 70},
+        {"average": True},
+        {"metric": "gpu"},
+    ],
+)
+def test_assessment_does_not_apply_to_a_rule_with_another_condition(change):
+    rule = Rule("busy", wait=60, metric="cpu", above=90)
+    assessment = Assessment(hash_condition(rule), 1, 1, State.FIRING, 95)
+    assert assessment.applies_to(replace(rule, severity="critical"), 1)
+    assert not assessment.applies_to(replace(rule, **change), 1)
+
+
+def test_rule_with_a_margin_of_a_factor_of_two_suggests_resolve_at(site):
+    words = "rule", "uplink", "--metric", "network", "--above", "100000000"
+    output = run_command(site, *words)
+    assert "resolves only at 50 MB/s" in output
+    assert "--resolve-at 90000000" in output
+    assert "resolves only" not in run_command(site, *words, "--resolve-at", "90000000")
+    assert "resolves only" not in run_command(
+        site, "rule", "busy", "--metric", "cpu", "--above", "9"
+    )
+
+
+def test_many_rules_do_not_displace_the_file_systems():
+    rules = {f"rule_{it}": {"metric": "memory", "above": 99} for it in range(60)}
+    with Site() as site:
+        site["n1"].hardware.set_disks({f"/mnt/{number}": 10 for number in range(10)} | {"/": 10})
+        site.start("n1", alerts=rules)
+        site.wait(3)
+        [node] = site["n1"].expect("GET", "/v1/nodes")["nodes"]
+    assert (len(node["filesystems"]), node["status_dropped"]) == (11, 0)
 
 
 def test_wait_continues_when_the_bound_changes(site):
@@ -218,3 +326,13 @@ def test_resolve_at_that_cannot_take_effect_is_refused(keys):
     with pytest.raises(FieldError) as caught:
         parse_rule({"rule": "busy", "metric": "cpu", "resolve_at": 50} | keys)
     assert caught.value.field == "resolve_at"
+
+
+@pytest.mark.verify
+def test_original_that_gets_its_name_back_is_not_reported_as_removed(site):
+    site.start("clone", name="n1")
+    site.wait(60)
+    site.crash("clone")
+    site.wait(150)
+    assert "Resolved: n1@10.0.0.2:7946 is called n1 again" in site.titles
+    assert not any("removed" in title for title in site.titles)
