@@ -60,10 +60,6 @@ class DetectionTimeouts:
         is_limited = controller.rate or controller.budget.delay or controller.reports.limited
         return bool(is_limited) or controller.paths.was_slow(now) or self.is_starting()
 
-    def is_line_clear(self, now: int) -> bool:
-        """Return whether an echo has just shown that the node's own line has no queue."""
-        return self._controller.is_clear(now)
-
     def is_starting(self) -> bool:
         """Return whether the node is so new that its first answers may still be in a queue."""
         return self._rounds < START_ROUNDS

@@ -56,7 +56,7 @@ class RollCall:
         self._congestion = congestion
         self._timeouts = timeouts
         self._random = random
-        self._heard_since = NEVER  # witnesses have been heard after this time
+        self._heard_since = NEVER  # witnesses have been heard since this time
         self._ends_at = 0
         self._failed_at = -NEVER
         self._owed = 0  # the probes that failed probes have earned
@@ -71,15 +71,13 @@ class RollCall:
 
     def note_report(self, key: int, now: int) -> None:
         """Plan to probe a node that a peer considers dead, but cannot vouch for."""
-        membership = self._membership
-        is_other = key != membership.replica.key and membership.replica.known(key) is not None
-        is_news = is_other and membership.state(key) == State.ALIVE
-        if is_news and len(self._reported) < MAX_PROBES and self._is_safe(now):
+        has_room = self._membership.is_active and len(self._reported) < MAX_PROBES
+        if has_room and self._is_live_peer(key) and self._is_safe(now):
             self._reported[key] = None
 
     def is_recent(self, heard_at: int) -> bool:
         """Return whether a message from that time makes its sender a witness."""
-        return heard_at > self._heard_since
+        return heard_at >= self._heard_since
 
     def start_round(
         self, heard_at: Mapping[int, int], is_accused: Callable[[int], bool], now: int
@@ -90,7 +88,7 @@ class RollCall:
         another failed probe of a node would add nothing.
         """
         membership = self._membership
-        reported = [key for key in self._reported if membership.state(key) == State.ALIVE]
+        reported = [key for key in self._reported if self._is_live_peer(key)]
         self._reported.clear()
         witnesses = self._partners.witnesses = self._find_witnesses(heard_at, now)
         membership.has_witnesses = bool(witnesses) and not self._congestion.is_blocked(now)
@@ -99,8 +97,7 @@ class RollCall:
         vouching = self._random.sample(list(witnesses), min(WITNESS_PROBES, len(witnesses)))
         if self._awareness.score:
             return vouching
-        if self._timeouts.is_line_clear(now):
-            membership.shorten_suspicions(self._timeouts.suspicion_factor, now)
+        membership.shorten_suspicions(self._timeouts.suspicion_factor, now)
         count = min(self._owed, MAX_PROBES - len(reported))
         self._owed -= count
         unheard = self._partners.choose_except(count, lambda k: k in witnesses or is_accused(k))
@@ -118,11 +115,13 @@ class RollCall:
             return {}
         began_at = min(self._heard_since, now - membership.period)
         self._heard_since = max(began_at, now - WITNESS_PERIODS * membership.period)
-        return {
-            key: None
-            for key, at in heard_at.items()
-            if self.is_recent(at) and membership.state(key) == State.ALIVE
-        }
+        recent = (key for key, at in heard_at.items() if self.is_recent(at))
+        return dict.fromkeys(filter(self._is_live_peer, recent))
+
+    def _is_live_peer(self, key: int) -> bool:
+        replica = self._membership.replica
+        is_peer = key != replica.key and replica.known(key) is not None
+        return is_peer and self._membership.state(key) == State.ALIVE
 
     def _has_cause(self, now: int) -> bool:
         """Return whether many nodes seem to be missing."""
