@@ -65,8 +65,8 @@ GROUPS: dict[str, dict[str, Part]] = {
         "priority-filter": table_from("priority_filter 601"),
         "detectors": simulations.detectors,
         "crash-times": table_from("crash_times --seeds 701..703"),
+        "crash-shares": table_from("crash_shares --seeds 701..702"),
         "incidents": transcript("incidents --seeds 1..10"),
-        "quorum-reads": script("benchmarks.quorum_reads"),
     },
     "guides": {
         "examples": guides.examples,

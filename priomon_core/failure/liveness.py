@@ -18,16 +18,16 @@ others dead. For `SELF_DOUBT_PERIODS` after a refutation it therefore forwards n
 others ignore its accusations. It also ignores accusations against nodes that it considers alive,
 because these were probably cut off with it and are about to refute too.
 
+As a result, the order of claims matters in exactly one case. If an accuser is itself accused, nodes
+disagree about its accusation, depending on which of the two claims they received first. They agree
+again when the accused node refutes, or when a node that all of them consider alive declares it
+dead.
+
 *Minorities.* A node that sees no majority cannot tell a mass failure from a partition. It sends its
 verdicts only as *questions* (`Membership.question_death`), however much later that is, so they do
 no harm when a partition heals. The only node that takes a question for a verdict is one that lacks
 a majority too, suspects the same node, and has witnesses (roll_call.py). A minority without
 witnesses forwards no accusations at all.
-
-Apart from that, the order of claims matters in one case. If an accuser is itself accused, nodes
-disagree about its accusation, depending on which of the two claims they received first. They agree
-again when the accused node refutes, or when a node that all of them consider alive declares it
-dead.
 
 *Memory* is bounded: states are dropped with their origins, and tombstones and refusals have both a
 time to live and a maximum number.
