@@ -10,7 +10,7 @@ Settings = Mapping[str, Any]  # a scenario, as it is stored with a run
 
 def note_different_speeds(first: Settings, second: Settings) -> list[str]:
     """Return a note if the workloads follow gossip periods or sampling intervals that differ."""
-    steps = _find_implied_step(first), _find_implied_step(second)
+    steps = find_implied_step(first), find_implied_step(second)
     if None in steps or steps[0] == steps[1]:
         return []
     return [
@@ -19,7 +19,7 @@ def note_different_speeds(first: Settings, second: Settings) -> list[str]:
     ]
 
 
-def _find_implied_step(settings: Settings) -> Any:
+def find_implied_step(settings: Settings) -> Any:
     """Return the duration of the workload's rows, unless the workload has a speed of its own."""
     workload = settings.get("workload")
     every = workload.get("every", "sample") if isinstance(workload, dict) else "sample"

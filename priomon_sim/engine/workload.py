@@ -18,12 +18,14 @@ import numpy as np
 
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import Metric
+from priomon_results import workload_speed
 from priomon_results.formatting import format_duration, format_number
 from priomon_sim.inputs.folders import list_data_files
 from priomon_sim.inputs.trace import Trace, list_names, read_trace
 from priomon_sim.inputs.trace_clock import align_machines
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.fields import hash_file
+from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.workload import (
     AS_RECORDED,
     Columns,
@@ -45,12 +47,9 @@ LARGE_FILE_MAX_LINES = 100_000
 
 def find_implied_step(scenario: Scenario) -> int | None:
     """Return the duration (ns) of the workload's rows, unless it has a speed of its own."""
-    workload = scenario.workload
-    if workload is not None and workload.every is not None:
-        return None
-    if workload is not None and workload.kind == "trace":
-        return scenario.gossip.period
-    return scenario.sample_interval
+    settings = scenario.model_dump(mode="json", include={"workload", "sample_every", "gossip"})
+    step = workload_speed.find_implied_step(settings)
+    return None if step is None else round(DURATION.parse(step))
 
 
 def note_implied_speed(scenario: Scenario) -> list[str]:
