@@ -6,11 +6,16 @@ FOLDER_NAME = "scenarios"
 PACKAGE = Path(__file__).parent
 
 
+def find_shipped_folder() -> Path:
+    """Return the folder of the shipped scenarios."""
+    # A wheel has the folder inside the package (see setup.py), and a checkout next to it.
+    folders = [root / FOLDER_NAME for root in (PACKAGE, PACKAGE.parent)]
+    return next(filter(Path.exists, folders), Path(FOLDER_NAME))
+
+
 def find_scenario_folder() -> Path:
     """Return the current folder's `scenarios` if it has one, and otherwise the shipped folder."""
-    # A wheel has the folder inside the package (see setup.py), and a checkout next to it.
-    folders = [root / FOLDER_NAME for root in (Path(), PACKAGE, PACKAGE.parent)]
-    return next(filter(Path.exists, folders), folders[0])
+    return Path(FOLDER_NAME) if Path(FOLDER_NAME).exists() else find_shipped_folder()
 
 
 def locate_scenario(path: Path) -> Path:

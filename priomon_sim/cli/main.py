@@ -43,6 +43,7 @@ from priomon_sim.cli.options import (
     start_workers,
 )
 from priomon_sim.cli.play import play
+from priomon_sim.cli.scenarios import scenarios_
 from priomon_sim.cli.sweep import points, saving, sweep, sweep_plot, tournament
 from priomon_sim.cli.tune import tune
 from priomon_sim.cli.why import why
@@ -71,7 +72,7 @@ EXIT_CODES = {
 }
 GROUP_OPTIONS = ("-h", "--help", "--version", "--debug")
 HELP_SECTIONS = {
-    "Run a scenario": ("run", "validate", "play", "why", "saving"),
+    "Run a scenario": ("run", "scenarios", "validate", "play", "why", "saving"),
     "Read results": ("show", "report", "plot", "export", "compare"),
     "Run many variants": ("sweep", "points", "sweep-plot", "tournament", "tune"),
     "Test the protocol": ("check", "fuzz", "incidents"),
@@ -456,6 +457,7 @@ for _command in (
     play,
     points,
     saving,
+    scenarios_,
     sweep,
     sweep_plot,
     tournament,
