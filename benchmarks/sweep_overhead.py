@@ -1,9 +1,15 @@
 """Measures what a sweep adds to the CPU time of its runs: keeping them apart, and planning them.
 
-python benchmarks/sweep_overhead.py
+    python benchmarks/sweep_overhead.py [--against CHECKOUT]
+
+With another checkout, it compares whole sweeps instead, in a worker and including all processes.
+That checkout must be compiled and have its own .venv.
 """
 
+import argparse
 import json
+import subprocess
+import sys
 import time
 from functools import partial
 from pathlib import Path
@@ -21,6 +27,29 @@ from priomon_sim.sweeps.worker import run_point
 
 RUNS = 100
 POINTS = 300
+TURNS = 3
+STRATEGIES = ("study:Stateful", "study:Stateless", "tree")
+USERS_MODULE = """
+from priomon_sim.protocols import Cyclon
+
+class Stateless(Cyclon):
+    pass
+
+class Stateful(Cyclon):
+    seen = set()
+
+    def begin(self, peers):
+        self.seen.add(self.me)
+        super().begin(peers)
+"""
+# Runs a sweep, and prints the CPU time of all processes. Those that have ended count as children.
+TIME_SWEEP = """
+import psutil
+from priomon_sim.cli.main import main
+main("sweep study.yaml --jobs 1 --quiet".split(), standalone_mode=False)
+processes = [psutil.Process(), *psutil.Process().children(recursive=True)]
+print(sum(sum(process.cpu_times()[:4]) for process in processes))
+"""
 
 
 class Stateless(Cyclon):
@@ -80,6 +109,32 @@ def compare_isolation():
         print(f"{protocol.__name__}: {isolated:.1f} s / {plain:.1f} s = {isolated / plain:.2f}")
 
 
+def measure_sweep(python, strategy):
+    """Return the CPU time of the command that sweeps `RUNS` small runs."""
+    sweep = {"grid": {"network.loss": [0, 0.1]}, "seeds": RUNS // 2}
+    settings = {"nodes": 20, "duration": "10 s", "gossip": {"strategy": strategy}, "sweep": sweep}
+    with TemporaryDirectory() as folder:
+        Path(folder, "study.py").write_text(USERS_MODULE)
+        Path(folder, "study.yaml").write_text(json.dumps(settings))
+        return float(subprocess.check_output([python, "-c", TIME_SWEEP], cwd=folder))
+
+
+def compare_checkouts(other, strategies):
+    """Print the shortest time of each sweep here and in another checkout, measured in turns."""
+    pythons = sys.executable, other.absolute() / ".venv/bin/python"
+    for strategy in strategies:
+        turns = [[measure_sweep(python, strategy) for python in pythons] for _ in range(TURNS)]
+        ours, theirs = map(min, zip(*turns, strict=True))
+        print(f"{strategy}: {ours:.2f} s / {theirs:.2f} s = {ours / theirs:.2f}", flush=True)
+
+
 if __name__ == "__main__":
-    compare_isolation()
-    compare_planning()
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--against", type=Path)
+    parser.add_argument("strategies", nargs="*", default=STRATEGIES)
+    options = parser.parse_args()
+    if options.against:
+        compare_checkouts(options.against, options.strategies)
+    else:
+        compare_isolation()
+        compare_planning()

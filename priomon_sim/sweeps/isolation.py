@@ -43,6 +43,7 @@ class IsolatedRunner:
         self._in_worker = in_worker
         self._has_user_code = not all(map(is_built_in, classes.values()))
         self._code = UserCode(classes)
+        self._classes: dict[str, Classes] = {}  # by point
         self._has_threads: bool | None = None  # known once the code is imported
 
     def __call__(self, point: Point, timeout: float | None = None) -> Outcome:
@@ -78,11 +79,12 @@ class IsolatedRunner:
         """Return the classes of a run if it has any of the user's."""
         if self._has_threads is None:
             self._import_code(host_threads=set())
-        with modules_lock, importing_from(self._code.sources), suppress(Exception):
-            scenario = self._base.variant(values_of(point), point.seed)
-            fill_caches(scenario)
-            return scenario.classes if scenario.has_user_code else {}
-        return {}
+        if (key := repr(point.parameters)) not in self._classes:
+            with modules_lock, importing_from(self._code.sources), suppress(Exception):
+                scenario = self._base.variant(values_of(point), point.seed)
+                self._classes[key] = scenario.classes if scenario.has_user_code else {}
+                fill_caches(scenario)
+        return self._classes.get(key, {})
 
     def _compute(self, point: Point) -> Outcome:
         return (self._work or run_point)(self._base, point)

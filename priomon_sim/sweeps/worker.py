@@ -20,7 +20,9 @@ from priomon_results.store import Store, column_types, to_arrays
 from priomon_results.sweep.store import FILE_HASHES_KEY, Outcome, Point
 from priomon_sim.engine.workload import load_trace
 from priomon_sim.runner.experiment import InterruptedRunError, execute
+from priomon_sim.runner.mistakes import describe_mistakes
 from priomon_sim.scenario.model import Scenario
+from priomon_sim.scenario.parameters import normalize_parameters
 from priomon_sim.scenario.workload import Trace
 from priomon_sim.sweeps.plan import BaseScenario
 
@@ -38,6 +40,10 @@ def fill_caches(scenario: Scenario) -> None:
     """Do the work that only the first run of a process needs, so that its forks can skip it."""
     for table in CURVE_TABLES:
         column_types(table)
+    for cls in scenario.classes.values():
+        describe_mistakes(cls)
+    if protocol := scenario.classes.get(scenario.gossip.strategy):
+        normalize_parameters(protocol, scenario.gossip.parameters)
     if isinstance(scenario.workload, Trace):
         load_trace(scenario, scenario.workload)
 
