@@ -34,12 +34,12 @@ x-metrics:
     cpu8: *cpu, memory8: *memory, network8: *network, storage8: *storage,
     }
 
-x-idle:   # as in filter-saving.yaml: 2% CPU and hardly any traffic. The copies of memory drift more slowly
+x-idle:   # 2% CPU, hardly any traffic, and steady memory: a value seldom leaves its bound
   - &c {model: ornstein-uhlenbeck, mean: 2, deviation: 1}
   - &m {model: random-walk, deviation: 0.05, low: 20, high: 90}
   - &n {model: bursts, base: 500, peak: 5000}
   - &s {model: random-walk, deviation: 0.01, low: 30, high: 80}
-  - &idle {kind: synthetic, every: 1 s, cpu: *c, network: *n}
+  - &idle {kind: synthetic, every: 1 s, cpu: *c, memory: *m, network: *n, storage: *s}
   - &idle-twelve {<<: *idle,
     cpu2: *c, memory2: *m, network2: *n, storage2: *s,
     cpu3: *c, memory3: *m, network3: *n, storage3: *s,

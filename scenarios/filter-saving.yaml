@@ -20,9 +20,10 @@ sweep:
   baseline: {filter: none}
   grid:
     workload:
-      - kind: synthetic   # idle: 2% CPU and hardly any traffic
+      - kind: synthetic   # idle: 2% CPU, steady memory and hardly any traffic
         every: 1 s
         cpu: {model: ornstein-uhlenbeck, mean: 2, deviation: 1}
+        memory: {model: random-walk, deviation: 0.05, low: 20, high: 90}
         network: {model: bursts, base: 500, peak: 5000}
       - kind: synthetic   # typical: the built-in models
         every: 1 s

@@ -15,12 +15,12 @@ from typing import Any, NamedTuple
 
 from priomon_core.subclassing import is_built_in
 from priomon_results.store import Store
-from priomon_results.sweep.store import Outcome, Point, planned_points
+from priomon_results.sweep.store import FILE_HASHES_KEY, Outcome, Point, planned_points
 from priomon_sim.scenario.classes import find_classes, find_plugins
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.plan import BaseScenario
-from priomon_sim.sweeps.worker import FILE_HASHES_KEY, values_of
+from priomon_sim.sweeps.worker import values_of
 
 IGNORED_KEYS = {"wall_seconds", "notes"}
 LEAK_NOTE = "a repetition gave another result, so runs may have seen each other's state"

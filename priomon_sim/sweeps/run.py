@@ -20,6 +20,7 @@ from priomon_core.errors import PriomonError
 from priomon_results.store import Store
 from priomon_results.sweep import store as stored
 from priomon_results.sweep.store import (
+    FILE_HASHES_KEY,
     Outcome,
     PointStatus,
     Sweep,
@@ -50,7 +51,6 @@ from priomon_sim.sweeps.resume import (
     find_resumable,
     print_restart_note,
 )
-from priomon_sim.sweeps.worker import FILE_HASHES_KEY
 
 MAX_WORKER_DEATHS = 3  # per run; after that, the run itself is assumed to be the cause
 MAX_LISTED_FAILURES = 20

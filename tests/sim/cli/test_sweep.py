@@ -52,7 +52,9 @@ def test_sweep_writes_a_database_plots_and_a_report(database: Path) -> None:
         "sweep.html",
         "plots",
     }
-    assert {path.name for path in (folder / "plots").iterdir()} == {"sweep.svg", "sweep.png"}
+    assert {path.name for path in (folder / "plots").iterdir()} == {
+        f"{name}.{kind}" for name in ("sweep", "headlines") for kind in ("svg", "png")
+    }
 
 
 def test_repeated_sweep_reuses_all_runs_and_prints_json(database: Path) -> None:
@@ -216,7 +218,9 @@ def test_sweep_plot_draws_the_chosen_measure(database: Path, tmp_path: Path) -> 
         f"sweep-lag-p99-over-gossip-fanout.{kind}" for kind in ("svg", "png")
     }
     assert invoke("sweep-plot", database, "-o", tmp_path).stdout.split() == [
-        str(tmp_path / f"sweep.{kind}") for kind in ("svg", "png")
+        str(tmp_path / f"{name}.{kind}")
+        for name in ("sweep", "headlines")
+        for kind in ("svg", "png")
     ]
     assert (
         "--x and --y must be used together"
