@@ -105,6 +105,7 @@ def set_setting(run, path, value):
     return run
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize(
     ("setting", "labels"),
     [
@@ -144,7 +145,7 @@ def test_everything_that_differs_is_named_beside_a_setting(vary, before, after, 
     assert "may be due to any of these" in trade.notes[0]
 
 
-def test_what_an_older_run_lacks_is_unknown_and_not_changed(vary):
+def test_hash_that_an_older_run_lacks_is_unknown_and_not_changed(vary):
     old = set_setting(vary({}, code_version="0.6.0", inputs={}), "measured", "a.json")
     new = set_setting(vary({}, inputs={"a.json": "2"}), "measured", "a.json")
     del old.parameters["measure"]["custom_after"]
