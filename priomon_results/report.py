@@ -55,6 +55,7 @@ from priomon_results.schema import Run
 from priomon_results.stats.quantiles import interval_name, median, median_interval
 from priomon_results.store import Store
 from priomon_results.templating import render_template
+from priomon_results.testbed import describe_testbed
 
 MAIN_PLOTS = ("reaction", "convergence", "delivery", "saving")  # shown right below the summary
 MAX_SEED_COLUMNS = 6  # with more seeds, only the median is shown; --json has them all
@@ -105,6 +106,7 @@ def write_report(
         footnotes=describe_scope(run),
         details=list_details(run),
         comparison=comparison,
+        testbed=describe_testbed(run.summary),
         priorities=priority_section(run) if spreads_metrics(run.summary) else None,
         seeds=seeds_section(summaries) if len(summaries) > 1 else None,
         measures=[

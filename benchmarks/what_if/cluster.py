@@ -1,20 +1,16 @@
 """Runs real agents in two sites. Their network shares no code with the simulator's."""
 
-import asyncio
-import os
-import socket
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from random import Random
+from random import random, randrange, uniform
 
 from benchmarks.peers.monitors import get_json
 from benchmarks.peers.testbed import Machine, Testbed
 from benchmarks.peers.workload import Usage, read_trace
-from benchmarks.tun import open_tun
+from benchmarks.tun import address_of, carry_packets
 from priomon_node.settings.values import GOSSIP_PORT, HTTP_PORT
 
 PRIOMON = (sys.executable, "-m", "priomon")
@@ -24,10 +20,6 @@ JITTER = 0.1
 WORKLOADS = 12
 QUIET_CPU_FACTOR = 0.1
 START_TIMEOUT_SECONDS = 120
-
-
-def address_of(index: int) -> str:
-    return f"10.0.1.{index + 1}"
 
 
 def is_in_branch(index: int) -> bool:
@@ -40,43 +32,22 @@ def make_workloads(size: int, seconds: int) -> Iterator[list[Usage]]:
 
     A machine repeats its excerpt, so every measurement of this length sees the same work.
     """
-    trace, random = read_trace(), Random()
+    trace = read_trace()
     for index in range(size):
         start = index % WORKLOADS * len(trace) // WORKLOADS
         factor = QUIET_CPU_FACTOR if index % 4 == 3 else 1
         rows = [Usage(factor * cpu, memory) for cpu, memory in (2 * trace)[start : start + seconds]]
-        offset = random.randrange(seconds)
+        offset = randrange(seconds)
         yield rows[offset:] + rows[:offset]
 
 
-@contextmanager
-def carry_packets(machines: Sequence[Machine]) -> Iterator[None]:
-    """Connect the machines through a thread that delays and drops their IP packets."""
-    devices = [open_tun(each.namespace, address_of(index)) for index, each in enumerate(machines)]
-    indexes = {socket.inet_aton(address_of(index)): index for index in range(len(machines))}
-    loop, random = asyncio.new_event_loop(), Random()
-
-    def carry(source: int) -> None:
-        packet = os.read(devices[source], 2048)
-        target = indexes.get(packet[16:20])
-        if target is not None and random.random() >= LOSS:
-            is_local = is_in_branch(source) == is_in_branch(target)
-            delay = LOCAL_DELAY_SECONDS if is_local else REMOTE_DELAY_SECONDS
-            delay *= random.uniform(1 - JITTER, 1 + JITTER)
-            loop.call_later(delay, os.write, devices[target], packet)
-
-    for index, device in enumerate(devices):
-        loop.add_reader(device, carry, index)
-    thread = threading.Thread(target=loop.run_forever)
-    thread.start()
-    try:
-        yield
-    finally:
-        loop.call_soon_threadsafe(loop.stop)
-        thread.join()
-        loop.close()
-        for device in devices:
-            os.close(device)
+def draw_delay(source: int, target: int) -> float | None:
+    """Return the seconds that a packet takes between two machines, or None if it is lost."""
+    if random() < LOSS:
+        return None
+    is_local = is_in_branch(source) == is_in_branch(target)
+    delay = LOCAL_DELAY_SECONDS if is_local else REMOTE_DELAY_SECONDS
+    return delay * uniform(1 - JITTER, 1 + JITTER)
 
 
 class Cluster:
@@ -119,5 +90,8 @@ class Cluster:
 @contextmanager
 def start_cluster(size: int, seconds: int) -> Iterator[Cluster]:
     """Yield a new cluster whose workloads repeat after `seconds`."""
-    with Testbed(size, [*make_workloads(size, seconds)]) as bed, carry_packets(bed.machines):
+    with (
+        Testbed(size, [*make_workloads(size, seconds)]) as bed,
+        carry_packets([each.namespace for each in bed.machines], draw_delay),
+    ):
         yield Cluster(bed.machines)

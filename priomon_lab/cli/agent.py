@@ -48,4 +48,4 @@ def agent(file: Path | None, once: bool, **options: object) -> None:
         )
     from priomon_lab.experiment.api import ExperimentApi
 
-    serve(load_settings, lambda program: [ExperimentApi(program, once).route])
+    serve(load_settings, lambda program: ExperimentApi(program, once).routes)

@@ -1,4 +1,4 @@
-"""Implements the `cluster` command, which compares local agents with their simulation."""
+"""Implements the `cluster` command, which compares real agents with their simulation."""
 
 from __future__ import annotations
 
@@ -14,10 +14,13 @@ from typing import TYPE_CHECKING
 import click
 
 from priomon_core.errors import PriomonError
-from priomon_sim.cli.options import STRICT_OPTION
+from priomon_lab.cli.options import AGENTS_OPTION, ALL_AGENTS_OPTION, parse_agents
+from priomon_sim.cli.options import STRICT_OPTION, parse_overrides
 from priomon_sim.suggestions import label_error
 
 if TYPE_CHECKING:
+    from priomon_lab.orchestrator.agents import Member
+    from priomon_lab.orchestrator.pool import AgentPool
     from priomon_sim.runner.experiment import Progress
     from priomon_sim.scenario.document import Scenario
 
@@ -30,7 +33,9 @@ SMALLEST_BURST = "network.burst=1500B"  # one packet
 Examples:
   python -m priomon_lab cluster scenarios/live-alarms.yaml --strict
   python -m priomon_lab cluster scenarios/live-priorities.yaml --network kernel
-  python -m priomon_lab cluster scenarios/live10.yaml --seeds 1..5 --set network.loss=20%"""
+  python -m priomon_lab cluster scenarios/live10.yaml --seeds 1..5 --set network.loss=20%
+  python -m priomon_lab cluster scenarios/live-alarms.yaml --network real \\
+      --agents edge1 --agents edge2 --all-agents --token-file http.token"""
 )
 @click.argument("scenario", type=click.Path(path_type=Path))
 @click.option(
@@ -43,12 +48,20 @@ Examples:
 @click.option(
     "--seeds", metavar="FIRST..LAST", help="Run once for each seed of a range, such as 1..5."
 )
+@AGENTS_OPTION
+@ALL_AGENTS_OPTION
+@click.option(
+    "--token-file", type=click.Path(path_type=Path), help="File with the agents' command token."
+)
 @click.option(
     "--network",
-    type=click.Choice(["emulated", "kernel"]),
+    type=click.Choice(["emulated", "kernel", "real"]),
     default="emulated",
     show_default=True,
-    help="What limits and drops packets: the agents, or Linux with tc and nftables.",
+    help=(
+        "What limits and drops packets: the agents, Linux with tc and nftables, "
+        "or the real network between --agents."
+    ),
 )
 @click.option("--details", is_flag=True, help="Print all measures.")
 @STRICT_OPTION
@@ -74,6 +87,9 @@ def cluster(
     as_json: bool,
     quiet: bool,
     strict: bool = False,
+    agents: tuple[str, ...] = (),
+    all_agents: bool = False,
+    token_file: Path | None = None,
 ) -> None:
     """Compare SCENARIO on real agents with its simulation.
 
@@ -83,6 +99,10 @@ def cluster(
 
     With `--network kernel`, each agent runs in its own network namespace, and adds only the delay.
     This needs Linux, and either root or user namespaces. The host's network is not changed.
+
+    With `--agents`, the run uses agents that are already running (`python -m priomon_lab agent`).
+    With `--network real`, they emulate only the faults. The run then measures the round trips and
+    the packet loss between them, and simulates that network instead of the scenario's.
 
     After the run, the agents' traces are checked against the same invariants as in `python -m
     priomon_sim check`.
@@ -94,10 +114,12 @@ def cluster(
     failed; 2 usage error or invalid scenario; 3 a measure is outside its tolerance but the host was
     overloaded; 130 interrupted.
     """
+    hosts = parse_agents(agents, token_file, all_agents, network)
     kernel = network == "kernel"
     if kernel:
         _isolate_process()
     try:
+        from priomon_lab.orchestrator.pool import AgentPool
         from priomon_sim.cli.install import allow_imports_from_current_folder
         from priomon_sim.cli.main import EXIT_CODES, load_scenarios
     except ImportError as error:
@@ -107,6 +129,11 @@ def cluster(
     allow_imports_from_current_folder()
     try:
         scenarios = load_scenarios(scenario, overrides, seeds)
+        pool = None
+        if hosts and token_file:
+            pool = AgentPool(hosts, token_file, all_agents, network == "real")
+            fitted = _fit_to_agents(pool, scenario, scenarios[0], overrides, quiet)
+            scenarios = load_scenarios(scenario, fitted, seeds)
         if kernel and scenarios[0].level == "replica" and _needs_burst(scenarios[0]):
             scenarios = load_scenarios(scenario, [*overrides, SMALLEST_BURST], seeds)
             if not quiet:
@@ -115,12 +142,12 @@ def cluster(
         from priomon_lab.orchestrator.validation import expand_seeds
 
         scenarios = scenarios if seeds else expand_seeds(scenarios[0])
-        exit_code = _run(scenarios, kernel, output, details, as_json, quiet, strict)
+        exit_code = _run(scenarios, kernel, pool, output, details, as_json, quiet, strict)
     except PriomonError as error:
         click.echo(label_error(str(error)), err=True)
         context.exit(EXIT_CODES.get(type(error).__name__, EXIT_FAILED))
     except KeyboardInterrupt:
-        click.echo("interrupted; all agents were stopped", err=True)
+        click.echo("interrupted" if hosts else "interrupted; all agents were stopped", err=True)
         context.exit(EXIT_INTERRUPTED)
     context.exit(exit_code)
 
@@ -134,6 +161,20 @@ def _isolate_process() -> None:
     except KernelError as error:
         raise click.ClickException(str(error)) from None
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+
+def _fit_to_agents(
+    pool: AgentPool, path: Path, scenario: Scenario, overrides: Sequence[str], quiet: bool
+) -> list[str]:
+    """Wait for the agents, and add their number and encryption to `overrides` where needed."""
+    from priomon_lab.orchestrator.live import check_live_scenario
+
+    check_live_scenario(scenario, real=pool.real)
+    pairs = parse_overrides(overrides)
+    count = pool.wanted(scenario, pairs)
+    if not quiet:
+        click.echo(f"waiting for {count or 'all'} agents", err=True)
+    return ["=".join(pair) for pair in pool.wait(count, Event()).fit(path, pairs, trusted=True)]
 
 
 def _needs_burst(scenario: Scenario) -> bool:
@@ -172,6 +213,7 @@ def _noting_interrupts() -> Iterator[Event]:
 def _run(
     scenarios: Sequence[Scenario],
     kernel: bool,
+    pool: AgentPool | None,
     output: Path | None,
     details: bool,
     as_json: bool,
@@ -191,27 +233,39 @@ def _run(
     def show_progress(scenario: Scenario, mode: str) -> AbstractContextManager[Progress]:
         return run_progress(scenario, quiet, mode)
 
-    has_agents = scenarios[0].level == "replica"
+    def log(line: str) -> None:
+        if not quiet:
+            click.echo(line, err=True)
+
+    def provide_agents(scenario: Scenario) -> AbstractContextManager[Sequence[Member]]:
+        if pool is not None:
+            return pool.provide(scenario, log, stop)
+        return start_kernel_agents(scenario) if kernel else start_agents(scenario)
+
+    has_agents, real = scenarios[0].level == "replica", pool is not None and pool.real
     if has_agents:
-        check_size(scenarios[0])  # the other scenarios differ only in their seed
-        check_live_scenario(scenarios[0], kernel)
+        if pool is None:
+            check_size(scenarios[0])  # the other scenarios differ only in their seed
+        check_live_scenario(scenarios[0], kernel, real)
     else:
         sockets.check_socket_scenario(scenarios[0], kernel)
     folder = output or Path("results") / scenarios[0].name
     make_folder(folder)
     command = ["python", "-m", "priomon_lab", *sys.argv[1:]]
     if has_agents:
-        agents = start_kernel_agents if kernel else start_agents
         with _noting_interrupts() as stop:
             pairs, comparison = validate(
                 scenarios,
-                agents,
+                provide_agents,
                 folder,
                 show_progress,
                 stop,
                 command,
                 kernel=kernel,
                 strict=strict,
+                real=real,
+                log=log,
+                agent_options=pool.format_options() if pool else (),
             )
     else:
         pairs, comparison = sockets.validate_protocol(scenarios, folder, show_progress, command)

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from priomon_core.errors import PriomonError, SettingError
-from priomon_node.settings.values import HTTP_PORT, is_loopback, parse_address
+from priomon_lab.cli.options import AGENTS_OPTION, ALL_AGENTS_OPTION, parse_agents
+from priomon_node.settings.values import is_loopback, parse_address
 from priomon_sim.cli.options import STRICT_OPTION
 from priomon_sim.shipped import find_scenario_folder, locate_scenario
 
@@ -40,19 +41,14 @@ Examples:
 @click.argument(
     "scenario", type=ScenarioPath(path_type=Path, exists=True, dir_okay=False), required=False
 )
+@AGENTS_OPTION
+@ALL_AGENTS_OPTION
 @click.option(
-    "--agents",
-    multiple=True,
-    metavar="HOST:PORT",
-    help=(
-        "HTTP address of an agent. A host name stands for all of its addresses. May be repeated. "
-        "[default: start local processes]"
-    ),
-)
-@click.option(
-    "--all-agents",
-    is_flag=True,
-    help="Run scenarios on all agents that --agents finds, unless a run sets its number of nodes.",
+    "--network",
+    type=click.Choice(["emulated", "real"]),
+    default="emulated",
+    show_default=True,
+    help="What delays and drops packets: the agents, or the real network between --agents.",
 )
 @click.option(
     "--token-file",
@@ -108,6 +104,7 @@ def orchestrate(
     results: Path,
     all_agents: bool = False,
     strict: bool = False,
+    network: str = "emulated",
 ) -> None:
     """Serve a web UI for runs on real agents.
 
@@ -123,13 +120,9 @@ def orchestrate(
     """
     try:
         http = parse_address(listen_address, DEFAULT_PORT, lowest_port=0)
-        agent_addresses = [parse_address(agent, HTTP_PORT) for agent in agents]
     except SettingError as error:
         raise click.UsageError(str(error)) from None
-    if agent_addresses and token_file is None:
-        raise click.UsageError("--agents requires the agents' command token; set --token-file")
-    if all_agents and not agent_addresses:
-        raise click.UsageError("--all-agents only applies with --agents")
+    agent_addresses = parse_agents(agents, token_file, all_agents, network)
     if no_auth is False and token_file is None and not is_loopback(http.host):
         raise click.UsageError(
             f"--http {listen_address} is reachable from other machines and needs a token; "
@@ -151,7 +144,9 @@ def orchestrate(
     from priomon_node.web.server import Certificate, serve
     from priomon_node.web.streams import EventSource
 
-    pool = AgentPool(agent_addresses, token_file, all_agents) if agents and token_file else None
+    pool = None
+    if agent_addresses and token_file:
+        pool = AgentPool(agent_addresses, token_file, all_agents, network == "real")
 
     def provide_agents(
         scenario: Scenario, log: LogLine, stop: Event

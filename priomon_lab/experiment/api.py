@@ -1,9 +1,12 @@
 """Adds the experiment endpoint to an agent's HTTP API.
 
-    PUT    /v1/experiment   start an experiment, or replace the assignment of the same run
-    POST   /v1/experiment   read the trace from entry ?since=N, and discard earlier entries
-    PATCH  /v1/experiment   change the rest of the experiment; see amendments.py
-    DELETE /v1/experiment   end the experiment
+    GET    /v1/experiment          describe the agent, and read its clocks; see greeting.py
+    POST   /v1/experiment/probes   measure the real network; see probing.py
+    PUT    /v1/experiment          start an experiment, or replace the assignment of the same run
+    POST   /v1/experiment          read the trace from entry ?since=N, and discard earlier entries;
+                                   &start=NS corrects the assignment's `monotonic_start`
+    PATCH  /v1/experiment          change the rest of the experiment; see amendments.py
+    DELETE /v1/experiment          end the experiment
 
 An experiment ends automatically if the orchestrator sends no request within the assignment's
 timeout (`patience`), so a crashed orchestrator cannot leave a node partitioned. Even if requests
@@ -14,6 +17,9 @@ from __future__ import annotations
 
 import asyncio
 import json
+import secrets
+import socket
+import time
 from typing import TYPE_CHECKING, Any
 
 from starlette.exceptions import HTTPException
@@ -25,8 +31,12 @@ from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_lab.experiment.amendments import Amendment, NewSpike
 from priomon_lab.experiment.assignment import Assignment, read_assignment
+from priomon_lab.experiment.greeting import Greeting, identify_code
 from priomon_lab.experiment.json_fields import from_json
 from priomon_lab.experiment.participant import Participant, Sampler, replace_agent
+from priomon_lab.experiment.probing import ProbeRequest, probe_peers
+from priomon_node.network.udp import WILDCARDS
+from priomon_node.runtime.concurrency import now_ns
 from priomon_node.web.server import read_body
 
 if TYPE_CHECKING:
@@ -47,6 +57,8 @@ class ExperimentApi:
         self._program = program
         self._regular_agent = program.agent
         self._once = once
+        self._instance = secrets.token_hex(8)
+        self._code = identify_code()  # now, because the files may be updated while it runs
         self._participant: Participant | None = None
         self._acknowledged = 0  # trace entries that the orchestrator has received
         self._timeout_timer: asyncio.TimerHandle | None = None
@@ -63,20 +75,49 @@ class ExperimentApi:
 
         Polling uses POST rather than GET in order to require a token with command rights.
         """
-        return Route("/v1/experiment", self._handle, methods=["PUT", "POST", "PATCH", "DELETE"])
+        methods = ["GET", "PUT", "POST", "PATCH", "DELETE"]
+        return Route("/v1/experiment", self._handle, methods=methods)
+
+    @property
+    def routes(self) -> list[Route]:
+        """All HTTP routes that an orchestrator uses."""
+        return [self.route, Route("/v1/experiment/probes", self._probe_peers, methods=["POST"])]
 
     async def _handle(self, request: Request) -> Response:
         match request.method:
             case "PUT":
                 return JSONResponse(self.start_experiment(await _read_json(request)), 201)
             case "POST":
-                return JSONResponse(
-                    self.read_trace(_parse_entry_index(request.query_params.get("since", "0")))
-                )
+                since = _parse_number(request, "since", "an entry index")
+                start = _parse_number(request, "start", "a time in ns")
+                if start is not None:
+                    self._require_participant().clock.correct(start)
+                return JSONResponse(self.read_trace(since or 0))
             case "PATCH":
                 return JSONResponse(self.amend_experiment(await _read_json(request)))
-            case _:
+            case "DELETE":
                 return JSONResponse(self.end_experiment())
+            case _:
+                return JSONResponse(self._greet()._asdict())
+
+    def _greet(self) -> Greeting:
+        bound = self._program.own_address.bound
+        is_wildcard = bound.host in WILDCARDS and self._program.settings.advertise is None
+        wildcard = str(bound) if is_wildcard else None
+        host = socket.gethostname()
+        return Greeting(self._instance, host, self._code, wildcard, now_ns(), time.time_ns())
+
+    async def _probe_peers(self, request: Request) -> Response:
+        wanted = from_json("request", await _read_json(request), ProbeRequest)
+        self._refuse_other_experiment(None)
+        paths = await probe_peers(self._regular_agent, wanted)
+        return JSONResponse({"paths": {peer: path._asdict() for peer, path in paths.items()}})
+
+    def _refuse_other_experiment(self, run: str | None) -> None:
+        if self._participant is not None and (running := self._participant.assignment.run) != run:
+            raise HTTPException(
+                409, f"the experiment {running!r} is already running; end it with DELETE, or wait"
+            )
 
     def start_experiment(self, document: object) -> dict[str, Any]:
         """Start an experiment.
@@ -85,14 +126,7 @@ class ExperimentApi:
         """
         program = self._program
         assignment, previous = read_assignment(document, may_import=self._once), self._participant
-        if previous is not None and previous.assignment.run != assignment.run:
-            raise HTTPException(
-                409,
-                (
-                    f"the experiment {previous.assignment.run!r} is already running; "
-                    "end it with DELETE, or wait"
-                ),
-            )
+        self._refuse_other_experiment(assignment.run)
         if assignment.sealed != (program.seal is not None):
             actual, requested, setting = (
                 ("a key", "plain", "true") if program.seal else ("no key", "sealed", "false")
@@ -211,10 +245,13 @@ class ExperimentApi:
         self.end_experiment()
 
 
-def _parse_entry_index(text: str) -> int:
-    """Parse the index of a trace entry."""
+def _parse_number(request: Request, name: str, meaning: str) -> int | None:
+    """Return a query parameter that is a whole number, or None if it is missing."""
+    text = request.query_params.get(name)
+    if text is None:
+        return None
     if not (text.isdecimal() and len(text) < 20):
-        raise HTTPException(400, f"since: expected an entry index, found {text!r}")
+        raise HTTPException(400, f"{name}: expected {meaning}, found {text!r}")
     return int(text)
 
 

@@ -6,7 +6,7 @@ samples, links and faults. The agent therefore draws the same random numbers as 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Any
@@ -65,6 +65,9 @@ class Assignment:
         actions: The fault actions that affect this node.
         underlay: The graph, if its edges differ. It replaces `links`, `lines` and `hops`.
         spikes: The periods in which a metric of this node has a fixed value.
+        monotonic_start: The start on the agent's own clock (see `Greeting`). It replaces `start`.
+        lists_versions: Whether the known versions are listed at each `follow_every`.
+        real_delays: The delay that the real network has to each node, and that is not emulated.
     """
 
     run: str
@@ -95,6 +98,9 @@ class Assignment:
     phase: int | None = field(default=None, metadata={"optional": True})
     averaging: Averaging | None = field(default=None, metadata={"optional": True})
     alarm_every: int = field(default=0, metadata={"optional": True})
+    monotonic_start: int | None = field(default=None, metadata={"optional": True})
+    lists_versions: bool = field(default=True, metadata={"optional": True})
+    real_delays: tuple[int, ...] = field(default=(), metadata={"optional": True})
 
     @property
     def address(self) -> Address:
@@ -162,15 +168,20 @@ def _with_timed_spikes(document: Any) -> Any:
     return document
 
 
-def check_assignment(assignment: Assignment) -> None:
-    """Raise `SettingError` unless the fields of an assignment are in range and consistent."""
-    for host, port in assignment.nodes:
+def check_addresses(name: str, addresses: Iterable[Address]) -> None:
+    """Raise `SettingError` unless datagrams can be sent to the addresses in the field `name`."""
+    for host, port in addresses:
         try:
             ip_address(host)  # host names are not resolved when sending
         except ValueError:
-            reject_value("nodes", host, "an IP address")
+            reject_value(name, host, "an IP address")
         if not 0 < port < 65536:
-            reject_value("nodes", port, "a port from 1 to 65535")
+            reject_value(name, port, "a port from 1 to 65535")
+
+
+def check_assignment(assignment: Assignment) -> None:
+    """Raise `SettingError` unless the fields of an assignment are in range and consistent."""
+    check_addresses("nodes", assignment.nodes)
     count = len(assignment.nodes)
     if len(set(assignment.nodes)) < count or not 0 <= assignment.node < count:
         reject_value("node", assignment.node, f"one of {count} nodes with different addresses")
@@ -181,6 +192,8 @@ def check_assignment(assignment: Assignment) -> None:
         or not all(0 <= hops <= UNREACHABLE for hops in assignment.hops)
     ):
         reject_value("hops", assignment.hops, f"0 to {UNREACHABLE} to each of {count} nodes")
+    if len(assignment.real_delays) not in (0, count):
+        reject_value("real_delays", assignment.real_delays, f"one for each of {count} nodes")
     for name, limit in (("duration", MAX_DURATION_NS), ("patience", MAX_TIMEOUT_NS)):
         if not 0 < (value := getattr(assignment, name)) <= limit:
             reject_value(name, value, f"more than 0 and at most {limit // SECOND} s, in ns")

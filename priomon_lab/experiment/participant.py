@@ -1,7 +1,7 @@
 """Runs one node of an experiment, with injected faults and emulated links, and records a trace.
 
 All agents take a snapshot of their own state (a *probe*) at the same scheduled times, so results do
-not depend on when the orchestrator polls them. This requires synchronised clocks.
+not depend on when the orchestrator polls them. The orchestrator keeps their clocks in step.
 
 A trace is a list of entries. The first element of an entry is its type:
 
@@ -14,8 +14,8 @@ A trace is a list of entries. The first element of an entry is its type:
     ["noticed", ns, kind, {...}]
         The core reported a membership event.
     ["look", ns, {"held": [key, version, ...], ...}]
-        A probe. It has the known versions at each `follow_every`, a full snapshot at each
-        `probe_every`, and null while the node is down.
+        A probe. It is a full snapshot at each `probe_every`, and null while the node is down. At
+        each `follow_every`, it is empty unless the assignment `lists_versions`.
     ["late", ns, delay]
         The probe at this time ran `delay` ns late, and no fault explains it.
     ["skipped", ns, generation]
@@ -56,6 +56,7 @@ from priomon_core.state.identity import Address
 from priomon_lab.experiment.amendments import NewActions, NewSpike
 from priomon_lab.experiment.assignment import Assignment, check_assignment
 from priomon_lab.experiment.processing import ProcessingTimes
+from priomon_lab.experiment.run_clock import RunClock
 from priomon_lab.experiment.traced_agent import Trace, TracedAgent
 from priomon_node.agent import Agent
 from priomon_node.runtime.concurrency import now_ns
@@ -141,7 +142,10 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         self._measure = measure
         self._monotonic = monotonic
         self._sleep = sleep
-        self._start = monotonic() + assignment.start - unix()
+        start = assignment.monotonic_start
+        if start is None:
+            start = monotonic() + assignment.start - unix()
+        self.clock = RunClock(monotonic, start)
         self._assigned_at = self.now()
         self._links = assignment.new_links()
         self._node_indexes = {address: number for number, address in enumerate(assignment.nodes)}
@@ -161,7 +165,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
 
     def now(self) -> int:
         """Return the nanoseconds since the start of the run (negative before it)."""
-        return self._monotonic() - self._start
+        return self.clock.now()
 
     def close(self) -> None:
         """Stop immediately and drop datagrams in flight. The trace is kept."""
@@ -204,11 +208,20 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         now, target = self.now(), self._node_indexes.get(Address(*addr))
         if target is None:
             raise OSError(EHOSTUNREACH, "the address is not part of this run")
-        loop = asyncio.get_running_loop()
+        loop, real_delays = asyncio.get_running_loop(), self.assignment.real_delays
         for arrival in self._links.arrivals(
             self.assignment.node, target, len(data) + UDP_IPV4_HEADERS, now
         ):
-            loop.call_later((arrival - now) / SECOND, self._transmit, data, addr, arrival)
+            due = max(now, arrival - real_delays[target]) if real_delays else arrival
+            wake_at = due - self._processing.timer_lead
+            if wake_at > now:
+                loop.call_later((wake_at - now) / SECOND, self._end_delay, data, addr, due, wake_at)
+            else:
+                self._transmit(data, addr, due)
+
+    def _end_delay(self, data: Any, addr: Any, due: int, wake_at: int) -> None:
+        self._processing.note_timer(self.now() - wake_at)
+        self._transmit(data, addr, due)
 
     def _transmit(self, data: Any, addr: Any, due: int) -> None:
         if not self._closed:
@@ -348,7 +361,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
             elif due % assignment.probe_every == 0:
                 state = agent.snapshot()
             else:
-                state = {"held": agent.known_versions()}
+                state = {"held": agent.known_versions()} if assignment.lists_versions else {}
             self.trace.append(["look", due, state])
         elif due > self._suspended_until:
             generation = self._scheduled_generation(due)

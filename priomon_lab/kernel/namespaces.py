@@ -9,6 +9,7 @@ from __future__ import annotations
 import ctypes
 import os
 import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Iterable, Iterator
@@ -19,6 +20,7 @@ from priomon_core.errors import PriomonError
 
 CLONE_NEWUSER = 0x10000000
 CLONE_NEWNET = 0x40000000
+PR_SET_PDEATHSIG = 1
 CURRENT_NAMESPACE = "/proc/thread-self/ns/net"
 PACKAGES = {"ip": "iproute2", "tc": "iproute2", "nft": "nftables", "setpriv": "util-linux"}
 SYSCTL = Path("/proc/sys")
@@ -82,6 +84,17 @@ def _enter_user_namespace() -> None:
     Path("/proc/self/gid_map").write_text(f"0 {group} 1")
 
 
+def join_namespace(path: str) -> None:
+    """Move this thread into the namespace with this `Namespace.path`. Raises `OSError`."""
+    with Path(path).open("rb") as namespace:
+        _call_libc("setns", namespace.fileno(), CLONE_NEWNET)
+
+
+def die_with_parent() -> None:
+    """Let the kernel kill this process when its parent exits. Raises `OSError`."""
+    _call_libc("prctl", PR_SET_PDEATHSIG, signal.SIGKILL)
+
+
 class Namespace:
     """A new network namespace. Raises `OSError`."""
 
@@ -135,7 +148,7 @@ def _restoring_namespace() -> Iterator[None]:
 
 
 def _call_libc(function: str, *arguments: int) -> None:
-    """Call `unshare` or `setns`, which the module `os` lacks before Python 3.12."""
+    """Call a function that the module `os` lacks, such as `setns` before Python 3.12."""
     if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments):
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number))

@@ -6,14 +6,18 @@ import socket
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from threading import Event
-from typing import NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from priomon_core.errors import PriomonError, SettingError
+from priomon_core.formatting import format_names
 from priomon_core.state.identity import Address
+from priomon_lab.experiment.greeting import Greeting, identify_code
 from priomon_lab.kernel.network import KernelNetwork
-from priomon_node.client.http_client import Client, ReleaseError, UnreachableError
-from priomon_node.settings.values import parse_address
+from priomon_node.client.http_client import Client, ClientError, ReleaseError, UnreachableError
+from priomon_node.network.udp import families, family
+from priomon_node.settings.values import is_loopback, parse_address
 from priomon_sim.runner.experiment import InterruptedRunError
 
 # Containers from a freshly built image take about 20 s to start.
@@ -21,9 +25,11 @@ DISCOVERY_TIMEOUT_SECONDS = 60.0
 RETRY_INTERVAL_SECONDS = 1.0
 REQUEST_TIMEOUT_SECONDS = 2.0
 MAX_PARALLEL_REQUESTS = 32
+MAX_ATTEMPTS = 3
 MIN_AGENTS = 2
 
 LogLine = Callable[[str], None]
+Result = TypeVar("Result")
 
 
 class AgentError(PriomonError):
@@ -38,6 +44,45 @@ class Member(NamedTuple):
     client: Client
     network: KernelNetwork | None = None  # None if the agent emulates its links
     has_key: bool = False
+    greeting: Greeting | None = None  # None for an agent before release 0.8.0
+    is_local: bool = False  # whether this process started it, so that it has the same clock
+
+    @property
+    def code(self) -> str:
+        """The release and the hash of the agent's code."""
+        return "a release before 0.8.0" if self.greeting is None else self.greeting.code
+
+
+def greet(client: Client) -> Greeting:
+    """Ask an agent for its host, its code and the time. Raises `ClientError`."""
+    answer = client.request("GET", "/v1/experiment", "instance")
+    return Greeting(*(answer[name] for name in Greeting._fields))
+
+
+def retry(function: Callable[..., Result], *arguments: Any) -> Result:
+    """Call a function that makes requests, again if packet loss has made one time out."""
+    for _ in range(MAX_ATTEMPTS - 1):
+        with suppress(UnreachableError):
+            return function(*arguments)
+    return function(*arguments)
+
+
+def check_code(members: Sequence[Member], must_match: bool) -> list[str]:
+    """Return a warning if agents run other code, or raise `AgentError` if it `must_match`."""
+    by_code: dict[str, list[str]] = {}
+    for member in members:
+        if member.code != identify_code():
+            by_code.setdefault(member.code, []).append(member.name)
+    if not by_code:
+        return []
+    others = "; ".join(f"{code} on {format_names(names)}" for code, names in by_code.items())
+    problem = f"agents run other code than the simulation's {identify_code()} ({others})"
+    advice = "install the same version everywhere, and restart the agents"
+    if must_match:
+        raise AgentError(f"{problem}, which --network real does not allow; {advice}")
+    if any(member.greeting is None for member in members):
+        problem += ", so neither their clocks nor their network can be measured"
+    return [f"{problem}; {advice}"]
 
 
 def find_agents(
@@ -97,8 +142,11 @@ def _query_hosts(
                 responding[address] = result
             else:
                 errors.append(result)
-    # Several addresses may belong to the same agent.
-    return sorted({agent.gossip: agent for agent in responding.values()}.values()), errors
+    # Several addresses may belong to the same agent. The first one counts.
+    agents: dict[str | Address, Member] = {}
+    for agent in responding.values():
+        agents.setdefault(agent.greeting.instance if agent.greeting else agent.gossip, agent)
+    return sorted(agents.values(), key=lambda agent: (agent.name, agent.gossip)), errors
 
 
 def _resolve(hosts: Sequence[Address]) -> tuple[list[Address], list[str]]:
@@ -123,9 +171,10 @@ def _query_agent(address: Address, token: str) -> Member | str:
     client = Client(f"http://{address}", token)
     try:
         status = client.request("GET", "/v1/status", "name", timeout=REQUEST_TIMEOUT_SECONDS)
-        client.close()  # this agent might not be used in the run
-        gossip = parse_address(status["address"])
-        return Member(str(status["name"]), gossip, client, has_key=bool(status.get("keys")))
+        greeting = _greet_if_possible(client)
+        gossip = _choose_gossip_address(address, parse_address(status["address"]), greeting)
+        has_key = bool(status.get("keys"))
+        return Member(str(status["name"]), gossip, client, has_key=has_key, greeting=greeting)
     except UnreachableError as error:
         return str(error)
     except (ReleaseError, TypeError, SettingError) as error:
@@ -133,3 +182,28 @@ def _query_agent(address: Address, token: str) -> Member | str:
             f"the agent at {address} is incompatible (invalid status: {error}); "
             "run the same version everywhere"
         ) from error
+    finally:
+        client.close()  # this agent might not be used in the run
+
+
+def _greet_if_possible(client: Client) -> Greeting | None:
+    try:
+        return greet(client)
+    except UnreachableError:
+        raise
+    except ClientError:  # it has accepted the token, so it lacks the route
+        return None
+
+
+def _choose_gossip_address(
+    named: Address, announced: Address, greeting: Greeting | None
+) -> Address:
+    """Prefer the host by which the user named an agent, if it listens on all of its addresses.
+
+    The agent itself can only guess, and announces the address of its default route. On a testbed,
+    that is often the control network.
+    """
+    if greeting is None or greeting.wildcard is None or is_loopback(named.host):
+        return announced
+    bound = parse_address(greeting.wildcard)
+    return Address(named.host, bound.port) if family(named) in families(bound.host) else announced

@@ -31,22 +31,31 @@ class ArrivalLog:
 
         Agents take their snapshots slightly late, or skip them. A change that no arrival in the
         interval explains gets the snapshot's time. A generation counts from its first snapshot on.
+        Clocks differ slightly too, so an arrival is moved to the update's publication if needed.
         """
         before, after, now = self._versions, snapshot.versions.astype(np.int64), snapshot.now
         restarts = snapshot.slots != self._slots
         after[restarts] = after[:, restarts] = 0
         node_of = {slot: node for node, slot in enumerate(self._slots.tolist())}
-        due = sorted(
-            (at, node_of[observer], node_of[origin], version)
-            for at, observer, origin, version in self._pending
-            if self._taken_at < at <= now and observer in node_of and origin in node_of
-        )
+        published = snapshot.publications
+        due, later = [], []
+        for at, observer, origin, version in self._pending:
+            if at > now:
+                later.append((at, observer, origin, version))
+            elif at > self._taken_at and observer in node_of and origin in node_of:
+                source = node_of[origin]
+                if version <= published.newest[source]:
+                    earliest = published.times.item(source, version)
+                    due.append((max(at, earliest), node_of[observer], source, version))
+                elif at > self._taken_at + 1:  # it gets one more interval to be published
+                    later.append((now + 1, observer, origin, version))
+        due.sort()
         due += [(now, i, j, after[i, j]) for i, j in np.argwhere(after > before).tolist()]
         rows = []
         for at, node, origin, version in due:
             if before[node, origin] < version <= after[node, origin]:
                 rows.append((at, node, origin, before[node, origin], version))
                 before[node, origin] = version
-        self._pending = [entry for entry in self._pending if entry[0] > now]
+        self._pending = later
         self._slots, self._versions, self._taken_at = snapshot.slots, after, now
         return np.array(rows, np.int64).reshape(-1, 5)

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from statistics import fmean
 
 from priomon_core.alarm_checks import select_checked
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.underlay import Underlay
 from priomon_lab.kernel.layout import Delay, Layout
 from priomon_lab.orchestrator.agents import Member
-from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
-from priomon_sim.network.conditions import IDEAL_LINK, LinkModel
+from priomon_sim.faults.actions import Action, DegradeEdges, DegradeLinks
+from priomon_sim.network.conditions import IDEAL_LINK, LinkChange, LinkModel, Loss
+from priomon_sim.network.latency import CONSTANT
+from priomon_sim.network.rng import delay_quantile
 from priomon_sim.runner.build import ClusterPlan, plan_spikes
 from priomon_sim.scenario.document import Scenario
 
@@ -26,8 +29,13 @@ def create_assignment(
     run: str,
     start: int,
     timeout: int,
+    monotonic_start: int | None = None,
+    real: bool = False,
 ) -> Assignment:
-    """Return the assignment of a node. The keyword arguments go into the `Assignment`."""
+    """Return the assignment of a node. If `real`, the plan describes the agents' real network.
+
+    The other keyword arguments go into the `Assignment`.
+    """
     network = members[node].network
     # Agents before 0.8.0 refuse `alarm_every`, so it is sent only if it has an effect.
     has_checks = bool(select_checked(plan.metrics, plan.sample_every, plan.alarm_every))
@@ -70,7 +78,11 @@ def create_assignment(
             if getattr(action, "node", node) == node
         ),
         spikes=tuple(spike for owner, spike in plan_spikes(plan) if owner == node),
+        monotonic_start=monotonic_start,
+        lists_versions=members[node].greeting is None,  # older agents reject the field
     )
+    if real:
+        return _with_only_faults(assignment, plan)
     return assignment if network is None else _with_only_delay(assignment, network.layout)
 
 
@@ -100,3 +112,36 @@ def _with_only_delay(assignment: Assignment, layout: Layout) -> Assignment:
         hops=tuple(delay.hops for delay in delays),
         actions=tuple((when, each) for when, each in assignment.actions if hasattr(each, "node")),
     )
+
+
+def _with_only_faults(assignment: Assignment, plan: ClusterPlan) -> Assignment:
+    """Return the assignment without the delay and the loss that the real network already has.
+
+    A fault that sets the conditions of a link is reduced to what the real network lacks.
+    """
+    models = [plan.network.model((assignment.node, target)) for target in range(len(plan.names))]
+    delays = [int(delay_quantile(tuple(map(float, model.latency)), 0.5)) for model in models]
+    real_loss = fmean(each.loss.usual for to, each in enumerate(models) if to != assignment.node)
+    return replace(
+        assignment,
+        link=replace(plan.link, loss=Loss()),
+        links={
+            target: replace(plan.link, latency=(CONSTANT, delay), loss=Loss())
+            for target, delay in enumerate(delays)
+        },
+        real_delays=tuple(delays),
+        actions=tuple((at, _discount_loss(each, real_loss)) for at, each in assignment.actions),
+    )
+
+
+def _discount_loss(action: Action, real_loss: float) -> Action:
+    def discount(change: LinkChange) -> LinkChange:
+        loss = change.values.loss
+        added = max(0.0, 1 - (1 - loss.usual) / (1 - real_loss))
+        return replace(change, values=replace(change.values, loss=replace(loss, usual=added)))
+
+    if isinstance(action, DegradeLinks):
+        return replace(action, model=discount(LinkChange.of(action.model)))
+    if isinstance(action, DegradeEdges) and action.conditions is not None:
+        return replace(action, conditions=discount(action.conditions))
+    return action

@@ -12,8 +12,8 @@ import secrets
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Thread
@@ -24,7 +24,8 @@ from priomon_core.state.identity import Address
 from priomon_lab.kernel.layout import Layout
 from priomon_lab.kernel.namespaces import find_program
 from priomon_lab.kernel.network import KernelNetwork, build_network, control_address, gossip_address
-from priomon_lab.orchestrator.agents import Member
+from priomon_lab.orchestrator.agents import Member, greet
+from priomon_lab.orchestrator.forking import CAN_FORK, ForkedProcess, ForkServer, Launch
 from priomon_node.client.http_client import Client
 from priomon_node.network.keys import Key, write_key
 from priomon_node.settings.agent import PREFIX
@@ -32,12 +33,11 @@ from priomon_node.settings.values import parse_address
 from priomon_sim.runner.build import plan_cluster
 from priomon_sim.scenario.document import Scenario
 
-# 30 agents take about 10 s to start on two busy cores.
-START_TIMEOUT_SECONDS = 60.0
+START_TIMEOUT_SECONDS = 60.0  # for the first agent to become ready, and then for each further one
 STOP_TIMEOUT_SECONDS = 5.0
 MAX_LOG_LINES = 20
 ANY_PORT = ("--bind", "127.0.0.1:0", "--http", "127.0.0.1:0")
-MAX_AGENTS = 200  # per machine; each needs about 40 MB
+MAX_AGENTS = 200  # per machine; each needs 20 to 40 MB
 
 
 class StartError(PriomonError):
@@ -45,40 +45,17 @@ class StartError(PriomonError):
 
 
 class AgentProcess:
-    """An agent process that listens on free ports.
+    """The agent that runs in the process `popen`, and listens on free ports.
 
-    A thread reads the log, so the agent never blocks on a full pipe. `launcher` is a command that
-    runs the agent. Raises `StartError`.
+    A thread reads the log, so the agent never blocks on a full pipe.
     """
 
-    def __init__(self, name: str, arguments: Sequence[str], launcher: Sequence[str] = ()) -> None:
+    def __init__(self, name: str, popen: subprocess.Popen[bytes] | ForkedProcess) -> None:
         self.name = name
+        self.popen = popen
         self.log: list[str] = []
         # The gossip and HTTP addresses, keyed by the log message that reported them.
         self._addresses: dict[str, Address] = {}
-        try:
-            self.popen = subprocess.Popen(
-                [
-                    *launcher,
-                    sys.executable,
-                    "-m",
-                    "priomon_lab",
-                    "agent",
-                    "--name",
-                    name,
-                    *arguments,
-                ],
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.PIPE,
-                env={
-                    name: value for name, value in os.environ.items() if not name.startswith(PREFIX)
-                },
-                # Ctrl-C must reach only the parent, which then stops the agents cleanly.
-                start_new_session=True,
-            )
-        except OSError as error:
-            raise StartError(f"cannot start {name} ({error.strerror}); use fewer nodes") from error
         self._reader = Thread(target=self._read_log, daemon=True)
         self._reader.start()
 
@@ -129,6 +106,7 @@ class Fleet:
         self._network = network
         self._size = size
         self._sealed = sealed
+        self._server: ForkServer | None = None
         self.processes: list[AgentProcess] = []
         self.members: list[Member] = []
 
@@ -151,23 +129,40 @@ class Fleet:
             arguments += ["--key-file", str(key)]
         elif self._network is not None:
             arguments.append("--insecure")  # only these agents can reach their namespaces
-        for number in range(self._size):
-            self.processes.append(self._launch(number, arguments))
-        deadline = time.monotonic() + START_TIMEOUT_SECONDS
+        try:
+            self._launch([self._describe(node, arguments) for node in range(self._size)])
+        except OSError as error:
+            raise StartError(
+                f"cannot start agent{len(self.processes)} ({error.strerror}); use fewer nodes"
+            ) from error
         for process in self.processes:
-            gossip, http = process.wait_until_ready(deadline)
+            gossip, http = process.wait_until_ready(time.monotonic() + START_TIMEOUT_SECONDS)
             client = Client(f"http://{http}", secret)
-            self.members.append(Member(process.name, gossip, client, self._network, self._sealed))
+            with closing(client):
+                greeting = greet(client)
+            self.members.append(
+                Member(process.name, gossip, client, self._network, self._sealed, greeting, True)
+            )
 
-    def _launch(self, node: int, arguments: Sequence[str]) -> AgentProcess:
-        name = f"agent{node}"
+    def _describe(self, node: int, common: Sequence[str]) -> Launch:
+        arguments = ["--name", f"agent{node}", *common]
         if self._network is None:
-            return AgentProcess(name, [*ANY_PORT, *arguments])
+            return Launch([*arguments, *ANY_PORT])
         addresses = ["--bind", f"{gossip_address(node)}:0", "--http", f"{control_address(node)}:0"]
-        # An agent that outlived this process would keep its namespace alive.
-        launcher = [find_program("setpriv"), "--pdeathsig", "KILL"]
-        with self._network.hosts[node].entered():
-            return AgentProcess(name, [*addresses, *arguments], launcher)
+        return Launch([*arguments, *addresses], self._network.hosts[node].path)
+
+    def _launch(self, launches: Sequence[Launch]) -> None:
+        environment = {key: text for key, text in os.environ.items() if not key.startswith(PREFIX)}
+        processes: Iterable[subprocess.Popen[bytes] | ForkedProcess]
+        if CAN_FORK:
+            # An agent that outlived this process would keep its namespace alive.
+            launcher = [find_program("setpriv"), "--pdeathsig", "KILL"] if self._network else []
+            self._server = ForkServer(launches, environment, launcher)
+            processes = self._server.processes
+        else:
+            processes = (_start_interpreter(launch, environment) for launch in launches)
+        for node, process in enumerate(processes):
+            self.processes.append(AgentProcess(f"agent{node}", process))
 
     def __exit__(self, *error: object) -> None:
         """Terminate all processes, and kill those that do not exit in time."""
@@ -178,6 +173,20 @@ class Fleet:
         deadline = time.monotonic() + STOP_TIMEOUT_SECONDS
         for process in self.processes:
             process.wait_or_kill(max(0.0, deadline - time.monotonic()))
+        if self._server is not None:
+            self._server.wait()
+
+
+def _start_interpreter(launch: Launch, environment: Mapping[str, str]) -> subprocess.Popen[bytes]:
+    return subprocess.Popen(
+        [sys.executable, "-m", "priomon_lab", "agent", *launch.arguments],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.PIPE,
+        env=environment,
+        # Ctrl-C must reach only the parent, which then stops the agents cleanly.
+        start_new_session=True,
+    )
 
 
 def check_size(scenario: Scenario) -> None:

@@ -13,13 +13,16 @@ from numpy.typing import NDArray
 
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError, SettingError
+from priomon_core.formatting import escape_terminal, format_names
 from priomon_core.strategy import needs_streams
 from priomon_lab.experiment.assignment import MAX_DURATION_NS, MAX_TIMEOUT_NS, Assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_lab.experiment.processing import estimate_update_delay
 from priomon_lab.kernel.schedule import Schedule
-from priomon_lab.orchestrator.agents import Member
+from priomon_lab.orchestrator.agents import LogLine, Member, retry
 from priomon_lab.orchestrator.assignments import create_assignment
+from priomon_lab.orchestrator.clocks import AgentClock
+from priomon_lab.orchestrator.contact import Contact
 from priomon_lab.orchestrator.controls import Controls, reserve_generations
 from priomon_lab.orchestrator.detection import RevisableDispatcher, describe_stops
 from priomon_lab.orchestrator.history import History
@@ -29,6 +32,7 @@ from priomon_lab.orchestrator.view import ClusterView
 from priomon_node.client.http_client import ClientError
 from priomon_node.runtime.types import Json
 from priomon_results.measure.observer import ClusterSnapshot, Observer
+from priomon_results.measure.overload import describe_lateness, is_overloaded
 from priomon_results.measure.priorities import summarise_priorities
 from priomon_results.measure.summary import Summary, summarise
 from priomon_results.measure.truth import summarise_truth
@@ -53,8 +57,7 @@ from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.levels import LEVEL_NAMES
 
 POLL_INTERVAL_SECONDS = 1.0
-AGENT_TIMEOUT_SECONDS = 3.0  # after this long without a response, the run stops waiting for a node
-MIN_MISSED_POLLS = 3  # as well, because the time also passes while this process is stalled
+AGENT_TIMEOUT_SECONDS = 3.0  # after this long without a response, an agent counts as silent
 # Agents leave the experiment after this long without a request, in case this process has died.
 ORCHESTRATOR_TIMEOUT_SECONDS = 30.0
 # The time from the first assignment to the start of the run. It grows on a busy machine.
@@ -62,6 +65,7 @@ LEAD_SECONDS = 1.0
 LEAD_PER_NODE_SECONDS = 0.02
 MAX_LEAD_SECONDS = 60.0
 END_TIMEOUT_SECONDS = 10.0  # how long to wait for the agents' final snapshots
+MIN_OVERLOAD_NS = 3 * SECOND  # before this time, a few late timers would seem to be a large share
 OTHER_WAYS_TO_RUN = {
     "lean": "run it on real sockets with `python -m priomon_lab cluster`",
     "array": "simulate it with `python -m priomon_sim`",
@@ -72,8 +76,8 @@ class LiveError(PriomonError):
     """The agents cannot run the scenario, or have stopped responding."""
 
 
-def check_live_scenario(scenario: Scenario, kernel: bool = False) -> None:
-    """Raise `SettingError` if agents cannot run the scenario, on a `kernel` network or without."""
+def check_live_scenario(scenario: Scenario, kernel: bool = False, real: bool = False) -> None:
+    """Raise `SettingError` if agents cannot run the scenario on their kind of network."""
     if scenario.level != "replica":
         raise SettingError(
             f"gossip.strategy: found {LEVEL_NAMES[scenario.level]}, which agents cannot run; "
@@ -102,6 +106,11 @@ def check_live_scenario(scenario: Scenario, kernel: bool = False) -> None:
             f"older: found {scenario.older}, but real agents run the installed release; "
             "remove this setting"
         )
+    if real and _has_physical_topology(scenario):
+        raise SettingError(
+            "topology: found the lines of a physical network, but --network real measures those; "
+            "remove this section, or use an overlay without conditions"
+        )
     if scenario.network.routers:
         raise SettingError(
             "network.routers: real agents cannot emulate routers; remove this setting"
@@ -122,6 +131,11 @@ def check_live_scenario(scenario: Scenario, kernel: bool = False) -> None:
             "topology: real agents cannot emulate lines with their own conditions; "
             "use `cluster --network kernel`, or set topology.role to overlay"
         )
+
+
+def _has_physical_topology(scenario: Scenario) -> bool:
+    graph = create_plan(scenario).graph
+    return scenario.topology.role == "underlay" or bool(graph.conditions or graph.line_rates)
 
 
 class _LatestProbe(Observer):
@@ -146,7 +160,8 @@ class _LatestProbe(Observer):
 class LiveRun:
     """One run of `scenario` on real agents, in which the agent `members[i]` acts as node i.
 
-    `progress` is called periodically with the run time in nanoseconds.
+    `progress` is called periodically with the run time in nanoseconds, and `log` with warnings. If
+    `real`, the scenario's network is that of the agents, which then emulate only faults.
     """
 
     def __init__(
@@ -156,6 +171,8 @@ class LiveRun:
         members: Sequence[Member],
         writer: RunWriter,
         progress: Callable[[int], None],
+        log: LogLine = lambda line: None,
+        real: bool = False,
     ) -> None:
         if len(members) != scenario.nodes:
             raise LiveError(
@@ -167,6 +184,8 @@ class LiveRun:
         self._link_summary = plan.network.summarise()
         self._members = members
         self._progress = progress
+        self._log = log
+        self._is_real = real
         self._writer = writer
         self._network = members[0].network
         degraded = [fault.conditions for fault in scenario.faults if fault.kind == "degrade"]
@@ -207,7 +226,7 @@ class LiveRun:
         faults = fault_rows(plan.timeline.actions, generations.names)
         end = scenario.duration / SECOND
         self._pauses = [
-            (begin, until or end, name)
+            (begin, until or end, generations.names.index(name))
             for _, begin, until, kind, name in faults
             if kind in ("pause", "starve")
         ]
@@ -222,8 +241,11 @@ class LiveRun:
         self._id = f"{scenario.name[:32]} {scenario.seed} {time.time_ns()}"
         self._start = 0  # Unix time in ns
         self._entries_read = [0] * scenario.nodes  # per agent
-        self._last_response = [0.0] * scenario.nodes  # per agent, in monotonic seconds
-        self._missed_polls = [0] * scenario.nodes  # per agent, since its last response
+        self._monotonic_start = 0  # in ns
+        self._clocks: dict[int, AgentClock] = {}  # by node, unless it shares this machine's
+        self._contact = Contact(members, AGENT_TIMEOUT_SECONDS, self._timeout)
+        self._awaited: set[int] = set()  # the silent nodes that have not been given up
+        self._has_reported_overload = False
 
     @property
     def now(self) -> int:
@@ -241,6 +263,7 @@ class LiveRun:
         """
         with ThreadPoolExecutor(len(self._members)) as threads:
             try:
+                self._read_clocks(threads)
                 start = self._assign(threads)
                 if self._network is not None:
                     interval, duration = self._scenario.measure.every, self._scenario.duration
@@ -276,7 +299,7 @@ class LiveRun:
             # For each node, the number of nodes that it has a value from, including itself.
             "known": np.count_nonzero(snapshot.versions, axis=1).tolist(),
             "bytes_sent": traffic.bytes_sent,
-            "unheard_seconds": [now - responded_at for responded_at in self._last_response],
+            "unheard_seconds": [now - then for then in self._contact.last_response],
         }
         nodes = [
             dict(zip(columns, values, strict=True))
@@ -315,7 +338,7 @@ class LiveRun:
             "examination": self.traces.check_invariants().to_dict(),
         }
         details |= {
-            "timers": self.traces.timers(),
+            "timers": self._describe_timers(),
             "bandwidths": line_bandwidths(self._scenario, self._plan),
             "narrowest_line": narrowest_line(self._plan),
             "overhead": self._plan.overhead,
@@ -332,8 +355,33 @@ class LiveRun:
             "stops": self._describe_stops(),
             "killed": [self._generations.names[node] for node in sorted(self.script.lost)],
             "processing_seconds": estimate_update_delay(hop_delays, len(self._members)),
+            "agents": [self._describe_agent(node) for node in range(len(self._members))],
         }
+        if self._is_real:
+            return summary | {"network": "real"}
         return summary if self._network is None else summary | {"network": "kernel"}
+
+    def _describe_timers(self) -> Json:
+        """Return the timers' statistics, and the slow agents unless all are on this machine."""
+        slow = [
+            member.name
+            for node, member in enumerate(self._members)
+            if not member.is_local and is_overloaded(self.traces.timers(node))
+        ]
+        return {**self.traces.timers(), "slow_agents": slow}
+
+    def _describe_agent(self, node: int) -> Json:
+        member, clock = self._members[node], self._clocks.get(node)
+        return {
+            "node": self._generations.names[node],
+            "name": member.name,
+            "host": member.greeting and member.greeting.host,
+            "address": str(member.gossip),
+            "code": member.code,
+            "clock_offset_seconds": clock and clock.system_offset / SECOND,
+            "clock_uncertainty_seconds": clock and clock.uncertainty / SECOND,
+            "late_share": self.traces.timers(node)["late_share"],
+        }
 
     def write_final_tables(self) -> None:
         """Store the tables and the recording that are only complete at the end."""
@@ -358,6 +406,14 @@ class LiveRun:
             )
         )
 
+    def _read_clocks(self, threads: ThreadPoolExecutor) -> None:
+        clocks = {
+            node: threads.submit(retry, AgentClock, member.client)
+            for node, member in enumerate(self._members)
+            if member.greeting is not None and not member.is_local
+        }
+        self._clocks = {node: clock.result() for node, clock in clocks.items()}
+
     def _assign(self, threads: ThreadPoolExecutor) -> float:
         """Send each agent its assignment (configuration). Return the start in monotonic seconds.
 
@@ -367,17 +423,18 @@ class LiveRun:
         lead = LEAD_SECONDS + LEAD_PER_NODE_SECONDS * len(self._members)
         while True:
             began_at, self._start = time.monotonic(), time.time_ns() + round(lead * SECOND)
+            self._monotonic_start = round((began_at + lead) * SECOND)
             documents = [to_json(self._assignment(node)) for node in range(len(self._members))]
             clients = [member.client for member in self._members]
             requests = [
-                threads.submit(client.request, "PUT", "/v1/experiment", "run", document)
+                threads.submit(retry, client.request, "PUT", "/v1/experiment", "run", document)
                 for client, document in zip(clients, documents, strict=True)
             ]
             for request in requests:
                 request.result()
             elapsed = time.monotonic() - began_at
             if elapsed <= lead:
-                self._last_response = [time.monotonic()] * len(self._members)
+                self._contact.last_response = [time.monotonic()] * len(self._members)
                 return began_at + lead
             if (lead := 4 * elapsed) > MAX_LEAD_SECONDS:
                 raise LiveError(
@@ -385,6 +442,7 @@ class LiveRun:
                 )
 
     def _assignment(self, node: int) -> Assignment:
+        clock = self._clocks.get(node)
         return create_assignment(
             self._scenario,
             self._plan,
@@ -394,53 +452,41 @@ class LiveRun:
             run=self._id,
             start=self._start,
             timeout=round(self._timeout * SECOND),
+            monotonic_start=clock.convert(self._monotonic_start) if clock else None,
+            real=self._is_real,
         )
 
     def _collect_traces(self, threads: ThreadPoolExecutor, start: float, stop: Event) -> None:
-        """Poll and merge the traces until every agent has finished or timed out."""
+        """Poll and merge the traces until every agent has finished or has been given up."""
         pending: dict[Future[Json], int] = {}
-        deadline = start + self._scenario.duration / SECOND + END_TIMEOUT_SECONDS
-        while not stop.is_set() and not all(
-            self._is_finished(node, deadline) for node in range(len(self._members))
-        ):
+        nodes, end = set(range(len(self._members))), start + self._scenario.duration / SECOND
+        while not stop.is_set() and not all(self._is_finished(node, end) for node in nodes):
             next_poll = time.monotonic() + POLL_INTERVAL_SECONDS
-            for node in (
-                set(range(len(self._members))) - set(pending.values()) - self.traces.endings.keys()
-            ):
-                path = f"/v1/experiment?since={self._entries_read[node]}"
-                pending[
-                    threads.submit(self._members[node].client.request, "POST", path, "entries")
-                ] = node
+            for node in nodes - set(pending.values()) - self.traces.endings.keys():
+                pending[threads.submit(self._poll, node)] = node
             done, _ = wait(pending, max(0.0, next_poll - time.monotonic()))
             self._finish_poll({pending.pop(response): response for response in done})
-            unresponsive = self._unresponsive_nodes()
-            if (
-                len(unresponsive) == len(self._members)
-                and not self.traces.endings
-                and not self._paused_names()
-            ):
-                raise LiveError(
-                    f"{self._scenario.name}: no agent has responded for "
-                    f"{AGENT_TIMEOUT_SECONDS:g} s; check that they are still running"
-                )
-            self._merge_traces(unresponsive)
+            self._merge_traces()
+            self._report_overload()
             self._progress(self.now)
             stop.wait(max(0.0, next_poll - time.monotonic()))
         if not stop.is_set():
-            self._merge_traces(self._unresponsive_nodes())
             # Merge the remaining probes without waiting for any node.
-            self.traces.feed_observer(self.observer, range(len(self._members)))
+            self.traces.feed_observer(self.observer, nodes)
             self._progress(self.now)
 
-    def _merge_traces(self, unresponsive: Sequence[int]) -> None:
-        """Measure the new entries. A silent agent counts as crashed until it responds again."""
-        paused = self._paused_names()
-        lost = {
-            node: self.traces.reported_until(node)
-            for node in unresponsive
-            if node not in self.traces.endings
-            and (node in self.script.lost or self._plan.names[node] not in paused)
-        }
+    def _poll(self, node: int) -> Json:
+        """Correct an agent's clock, and fetch its new entries. Raises `ClientError`."""
+        path = f"/v1/experiment?since={self._entries_read[node]}"
+        if clock := self._clocks.get(node):
+            clock.update()  # in a request of its own, because a long response would bias it
+            path += f"&start={clock.convert(self._monotonic_start)}"
+        return self._members[node].client.request("POST", path, "entries", is_verbatim=True)
+
+    def _merge_traces(self) -> None:
+        """Measure the new entries. An agent that is given up counts as crashed until it is back."""
+        absent = self._find_absent()
+        lost = {node: self.traces.reported_until(node) for node in self._contact.lost}
         with self._script_lock:
             self.script.set_lost(lost)
             actions = list(self.script.actions)
@@ -449,24 +495,64 @@ class LiveRun:
         self.observer.detection = self._dispatcher.verdicts
         if faults:
             self.observer.windows.note_fault(min(faults))
-        self.traces.feed_observer(self.observer, unresponsive)
+        self.traces.feed_observer(self.observer, absent)
+
+    def _find_absent(self) -> set[int]:
+        """Return the nodes that the measurements do not wait for. Raises `LiveError` if all are."""
+        contact, now, paused = self._contact, time.monotonic(), self._find_paused()
+        silent = contact.find_silent(now) - self.traces.endings.keys()
+        witnesses = set(range(len(self._members))) - silent
+        contact.give_up(silent - paused.keys(), witnesses, self._view.is_declared_dead, now)
+        if len(contact.lost) == len(self._members):
+            raise LiveError(
+                f"{self._scenario.name}: no agent has responded for "
+                f"{now - max(contact.last_response):.0f} s; "
+                "check that they are still running, and that this machine can reach them"
+            )
+        awaited = silent - contact.lost - paused.keys()
+        if new := [self._members[node].name for node in sorted(awaited - self._awaited)]:
+            self._log(f"no response from {format_names(new)}; waiting up to {self._timeout:g} s")
+        self._awaited = awaited
+        # A paused agent may still have entries from an outage before its pause.
+        return contact.lost | {
+            node
+            for node in silent & paused.keys()
+            if self.traces.reported_until(node) / SECOND >= paused[node] - AGENT_TIMEOUT_SECONDS
+        }
+
+    def _report_overload(self) -> None:
+        if self._has_reported_overload or self.now < MIN_OVERLOAD_NS:
+            return
+        timers = self._describe_timers()
+        if is_overloaded(timers) or timers["slow_agents"]:
+            self._has_reported_overload = True
+            self._log(f"warning: {describe_lateness([timers], f'by {self.now / SECOND:.0f} s')}")
 
     def _finish_poll(self, responses: dict[int, Future[Json]]) -> None:
-        self._missed_polls = [count + 1 for count in self._missed_polls]
+        self._contact.count_poll()
         for node, response in responses.items():
             self._handle_response(node, response)
 
     def _handle_response(self, node: int, response: Future[Json]) -> None:
-        with suppress(ClientError):  # unreachable, or restarted and no longer in this run
+        try:
             trace = response.result()
-            self._last_response[node], self._missed_polls[node] = time.monotonic(), 0
-            entries = trace["entries"][self._entries_read[node] - trace["first"] :]
-            self._check_actions(node, entries)
-            self.traces.add_entries(node, entries)
-            self._view.add_entries(node, entries)
-            self._entries_read[node] = max(
-                self._entries_read[node], trace["first"] + len(trace["entries"])
+        except ClientError as error:
+            self._contact.note_error(node, error)
+            return
+        if node in self._contact.lost:
+            self._writer.add_note(
+                f"{self._plan.names[node]} was out of contact and given up, so the measures "
+                f"leave it out from {self.traces.reported_until(node) / SECOND:g} s "
+                f"to {self.now / SECOND:g} s."
             )
+        self._contact.note_response(node, time.monotonic())
+        entries = trace["entries"][self._entries_read[node] - trace["first"] :]
+        self._check_actions(node, entries)
+        self.traces.add_entries(node, entries)
+        self._view.add_entries(node, entries)
+        self._entries_read[node] = max(
+            self._entries_read[node], trace["first"] + len(trace["entries"])
+        )
 
     def _check_actions(self, node: int, entries: Sequence[Sequence[object]]) -> None:
         """Raise `LiveError` if an agent's trace says that it could not carry out an action."""
@@ -475,33 +561,24 @@ class LiveRun:
                 case ["failed", int(when), reason]:
                     raise LiveError(
                         f"{self._plan.names[node]} could not carry out its action at "
-                        f"{when / SECOND:g} s ({reason}), so the run would not follow its scenario"
+                        f"{when / SECOND:g} s ({escape_terminal(str(reason))}), "
+                        "so the run would not follow its scenario"
                     )
 
-    def _unresponsive_nodes(self) -> list[int]:
-        now = time.monotonic()
-        return [
-            node
-            for node, responded_at in enumerate(self._last_response)
-            if now - responded_at > AGENT_TIMEOUT_SECONDS
-            and self._missed_polls[node] >= MIN_MISSED_POLLS
-        ]
-
-    def _paused_names(self) -> set[str]:
-        """Return the nodes whose missing responses a pause fault explains."""
-        now = min(self._clock(), self._scenario.duration) / SECOND
+    def _find_paused(self) -> dict[int, float]:
+        """Return the nodes whose silence a pause fault explains, with its start in seconds."""
+        now = self._clock() / SECOND
         return {
-            name for begin, end, name in self._pauses if begin <= now <= end + AGENT_TIMEOUT_SECONDS
+            node: begin
+            for begin, end, node in self._pauses
+            if begin <= now <= end + AGENT_TIMEOUT_SECONDS
         }
 
-    def _is_finished(self, node: int, deadline: float) -> bool:
+    def _is_finished(self, node: int, end: float) -> bool:
         return (
             node in self.traces.endings
-            or (
-                time.monotonic() > deadline - END_TIMEOUT_SECONDS
-                and node in self._unresponsive_nodes()
-            )
-            or time.monotonic() > deadline
+            or (node in self._contact.lost and time.monotonic() > end)
+            or self._contact.last_response[node] > end + END_TIMEOUT_SECONDS
         )
 
     @staticmethod

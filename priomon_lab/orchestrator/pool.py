@@ -25,7 +25,7 @@ class Capacity:
 
     agents: Sequence[Member] | None = None
 
-    def fit(self, path: Path, overrides: Overrides = ()) -> Overrides:
+    def fit(self, path: Path, overrides: Overrides = (), trusted: bool = False) -> Overrides:
         """Return `overrides` with the agents' number and encryption, unless they set these.
 
         A scenario keeps its own size if its topology or its faults do not allow the agents' number.
@@ -39,7 +39,7 @@ class Capacity:
             return fitted
         resized = [*fitted, ("nodes", str(len(self.agents)))]
         try:
-            load(path, resized, trusted=False)
+            load(path, resized, trusted)
         except ScenarioError:
             return fitted
         return resized
@@ -60,11 +60,21 @@ class Capacity:
 
 @dataclass(frozen=True, slots=True)
 class AgentPool:
-    """The running agents at `hosts`. With `uses_all`, their number is the default size of a run."""
+    """The running agents at `hosts`. With `uses_all`, their number is the default size of a run.
+
+    With `real`, runs use the agents' real network instead of emulating the scenario's.
+    """
 
     hosts: Sequence[Address]
     token_file: Path
     uses_all: bool = False
+    real: bool = False
+
+    def format_options(self) -> list[str]:
+        """Return the command-line options that select these agents and their network."""
+        options = [word for host in self.hosts for word in ("--agents", str(host))]
+        options += ["--token-file", str(self.token_file)]
+        return [*options, "--network", "real"] if self.real else options
 
     def survey(self) -> Capacity:
         """Return the agents that respond now. Raises `PriomonError` if one rejects the request."""

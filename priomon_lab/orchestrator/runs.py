@@ -22,7 +22,7 @@ from priomon_lab.orchestrator.live import LiveRun, check_live_scenario
 from priomon_lab.orchestrator.pool import AgentPool, Overrides
 from priomon_lab.orchestrator.progress import Phase, Progress
 from priomon_lab.orchestrator.records import describe_latest
-from priomon_lab.orchestrator.validation import expand_seeds, validate
+from priomon_lab.orchestrator.validation import expand_seeds, format_command, validate
 from priomon_results.files import OutputError
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario, load
@@ -54,6 +54,7 @@ class RunManager:
         self.url = ""
         """The URL of the web UI, once the server has started."""
         self.pool = pool
+        self._is_real = pool is not None and pool.real
         self._strict = strict
         self._request: tuple[Path, Overrides] | None = None  # of the latest run
         self._results = results
@@ -83,7 +84,7 @@ class RunManager:
                     "or wait for it to finish"
                 )
             scenario = load(path, overrides, trusted=False)
-            check_live_scenario(scenario)
+            check_live_scenario(scenario, real=self._is_real)
             check_writable(self._results / scenario.name)
             self._stop = Event()
             self._request = path, overrides
@@ -134,8 +135,8 @@ class RunManager:
                 capacity.check(scenario)
             scenarios = [scenario] if "seed" in dict(overrides) else expand_seeds(scenario)
             settings = [word for setting in overrides for word in ("--set", "=".join(setting))]
-            command = ["python", "-m", "priomon_lab", "cluster", str(path), *settings]
-            command += ["--strict"] if self._strict else []
+            agent_options = self.pool.format_options() if self.pool else []
+            command = format_command(path, [*settings, *agent_options], self._strict)
             pairs, comparison = validate(
                 scenarios,
                 self._provide_agents,
@@ -145,6 +146,9 @@ class RunManager:
                 command,
                 self._on_live_start,
                 strict=self._strict,
+                real=self._is_real,
+                log=self._log,
+                agent_options=agent_options,
             )
             result = describe_latest(folder)
         except InterruptedRunError as error:

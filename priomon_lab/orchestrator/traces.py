@@ -11,6 +11,8 @@ Nodes take their probes a few milliseconds late, and not simultaneously. The ori
 defines what it had published. If another node took its probe later and holds a newer version, that
 version is capped at the one that the origin reported.
 
+Only full snapshots list the versions that a node has. In between, these follow from its arrivals.
+
 The observer sees the latest generation of each node. Counters are summed over all generations.
 """
 
@@ -18,6 +20,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
@@ -58,10 +61,20 @@ EMPTY_SNAPSHOT: dict[str, Any] = {
 }
 
 
+@dataclass(slots=True)
+class _TimerCounts:
+    """The probes that a node has taken, taken late and skipped, and their longest delay in ns."""
+
+    taken: int = 0
+    late: int = 0
+    skipped: int = 0
+    longest_delay: int = 0
+
+
 class TraceMerger:
     """Merges the traces of all agents into a time-ordered series of cluster snapshots.
 
-    Agents report their known versions every `follow_every` ns and their full state every
+    Agents report that they are running every `follow_every` ns, and their full state every
     `probe_every` ns. Membership events go to `dispatcher`, snapshots to `history`, and known
     versions to `recorder`. `workload` gets the times of the agents' samples.
     """
@@ -96,8 +109,12 @@ class TraceMerger:
         self._probed_slots = np.array(self._trace_slots)  # as of the last merged probe
         self._followed_slots = list(self._trace_slots)  # as the observer last saw them
         self._arrivals = ArrivalLog(self._trace_slots)
-        # For each node, time -> (slot, state).
-        self._pending_probes: list[dict[int, tuple[int, Any]]] = [{} for _ in range(nodes)]
+        # The versions that each node has of each generation, as of the last entry.
+        self._traced_versions: NDArray[np.int64] = np.zeros((nodes, origins), np.int64)
+        # For each node, time -> (slot, state, versions).
+        self._pending_probes: list[dict[int, tuple[int, Any, NDArray[np.int64]]]] = [
+            {} for _ in range(nodes)
+        ]
         # For each node, time -> slot.
         self._pending_skips: list[dict[int, int]] = [{} for _ in range(nodes)]
         self._reported_until = [0] * nodes
@@ -114,10 +131,7 @@ class TraceMerger:
         self.endings: dict[int, tuple[int, dict[str, Any] | None]] = {}
         self._ended_at = 0
         self.merged_until = 0
-        self._probe_count = 0
-        self._late_probe_count = 0
-        self._skipped_probe_count = 0
-        self._longest_delay = 0  # ns
+        self._timers = [_TimerCounts() for _ in range(nodes)]
         # Final snapshots only count once all earlier probes have been merged.
         self._is_drained = False
         self._events: list[MembershipEvent] = []
@@ -126,12 +140,14 @@ class TraceMerger:
 
     def add_entries(self, node: int, entries: Sequence[Sequence[Any]]) -> None:
         """Parse newly received entries of a node's trace, and queue its snapshots for merging."""
-        slot = self._trace_slots[node]
+        slot, timers = self._trace_slots[node], self._timers[node]
+        versions = self._traced_versions[node]
         for kind, *content in entries:
             match kind:
                 case "born":
                     generation, now = content
                     slot = self._trace_slots[node] = self._generations.slots[node][generation - 1]
+                    versions[:] = 0
                     self._skip_samples(node, now // self._sample_every)
                     if self._workload is not None:
                         self._workload.note_restart(node, now)
@@ -141,7 +157,10 @@ class TraceMerger:
                         slot, version, [(metric, level) for metric, level in changes], now
                     )
                 case "arrived":
-                    self._add_arrivals(slot, content[0], content[1])
+                    for key, version in content[1]:
+                        if (origin := self._slot.get(key)) is not None:
+                            versions[origin] = version
+                            self._arrivals.add(content[0], slot, origin, version)
                 case "noticed":
                     now, event, values = content
                     self._events.append((now, slot, from_json(event, values, EVENT_TYPES[event])))
@@ -161,31 +180,34 @@ class TraceMerger:
                     self.endings[node] = slot, content[1]
                     self._ended_at = content[0]
                 case "late":
-                    self._late_probe_count += 1
-                    self._longest_delay = max(self._longest_delay, content[1])
+                    timers.late += 1
+                    timers.longest_delay = max(timers.longest_delay, content[1])
                 case "skipped":
-                    self._skipped_probe_count += 1
+                    timers.skipped += 1
                     instant, generation = content
                     self._reported_until[node] = instant
                     if instant > self.merged_until:
                         slots = self._generations.slots[node]
                         self._pending_skips[node][instant] = slots[generation - 1]
                 case "look":
-                    self._probe_count += 1
+                    timers.taken += 1
                     instant, state = content
                     self._reported_until[node] = instant
+                    if state and "held" in state:
+                        self._read_versions(state["held"], versions)
                     # An unresponsive node may deliver probes whose time has already been merged.
                     if instant > self.merged_until:
-                        self._pending_probes[node][instant] = slot, state
+                        self._pending_probes[node][instant] = slot, state, versions.copy()
 
     def reported_until(self, node: int) -> int:
         """Return the time (ns) of the latest probe that a node has reported."""
         return self._reported_until[node]
 
-    def _add_arrivals(self, slot: int, now: int, versions: Sequence[Sequence[int]]) -> None:
-        for key, version in versions:
+    def _read_versions(self, held: Sequence[int], row: NDArray[np.int64]) -> None:
+        row[:] = 0
+        for key, version in zip(held[::2], held[1::2], strict=True):
             if key in self._slot:
-                self._arrivals.add(now, slot, self._slot[key], version)
+                row[self._slot[key]] = version
 
     def _skip_samples(self, node: int, count: int) -> None:
         """Pad a node's samples to `count` rows with NaN, for the samples skipped while down."""
@@ -243,7 +265,9 @@ class TraceMerger:
         """
         probed = np.zeros(len(self._pending_probes), np.bool_)
         for node, probes in enumerate(self._pending_probes):
-            slot, state = probes.pop(instant, (0, None))
+            if instant not in probes:
+                continue
+            slot, state, versions = probes.pop(instant)
             if state is None:
                 continue
             probed[node] = True
@@ -252,11 +276,7 @@ class TraceMerger:
                 self._snapshots[slot] = state
                 self._truth[node] = [np.nan if value is None else value for value in state["truth"]]
                 self._record_live_count(node, state["believed"])
-            row = self._versions[slot]
-            row[:] = 0
-            for key, version in zip(state["held"][::2], state["held"][1::2], strict=True):
-                if key in self._slot:
-                    row[self._slot[key]] = version
+            self._versions[slot] = versions
         for slot, (ended, snapshot) in self._last_snapshots.items():
             if ended <= instant:
                 self._snapshots[slot] = snapshot
@@ -341,18 +361,19 @@ class TraceMerger:
             lost.get("queue", 0),
         )
 
-    def timers(self) -> dict[str, float]:
-        """Return statistics on how late the agents took their scheduled snapshots.
+    def timers(self, node: int | None = None) -> dict[str, float]:
+        """Return statistics on how late one agent or all of them took their scheduled snapshots.
 
         A very late snapshot is skipped, so there can be more late snapshots than recorded ones.
         `skipped_snapshots` counts those of nodes that were running.
         """
-        probes = max(1, self._probe_count, self._late_probe_count)
+        counts = self._timers if node is None else [self._timers[node]]
+        taken, late = sum(each.taken for each in counts), sum(each.late for each in counts)
         return {
             "late_after_seconds": LATE_NS / 1e9,
-            "late_share": self._late_probe_count / probes,
-            "longest_delay_seconds": self._longest_delay / 1e9,
-            "skipped_snapshots": self._skipped_probe_count,
+            "late_share": late / max(1, taken, late),
+            "longest_delay_seconds": max(each.longest_delay for each in counts) / 1e9,
+            "skipped_snapshots": sum(each.skipped for each in counts),
         }
 
     def check_invariants(self) -> CheckResult:

@@ -5,18 +5,21 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
+from dataclasses import dataclass
 from pathlib import Path
 from threading import Event
 from typing import Any
 
 from priomon_core.config import SECOND
-from priomon_lab.orchestrator.agents import Member
+from priomon_lab.orchestrator.agents import LogLine, Member, check_code
 from priomon_lab.orchestrator.live import LiveRun, check_live_scenario
 from priomon_lab.orchestrator.records import create_record_folder, write_record
+from priomon_lab.orchestrator.survey import BRIEF_SECONDS, FULL_SECONDS, Survey
 from priomon_lab.seeds import with_fixed_faults, with_following_seeds
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.live_runs import STRICT, compared_runs
 from priomon_results.comparison.runs import Comparison
+from priomon_results.measure.overload import describe_lateness, is_overloaded
 from priomon_results.measure.summary import Summary
 from priomon_results.schema import Run, Status
 from priomon_results.store import Store
@@ -50,6 +53,14 @@ AgentProvider = Callable[[Scenario], AbstractContextManager[Sequence[Member]]]
 ProgressReporter = Callable[[Scenario, str], AbstractContextManager[Progress]]
 
 
+@dataclass(frozen=True, slots=True)
+class _Testbed:
+    """The findings on the agents before a run. `network` is set if they use their real network."""
+
+    notes: Sequence[str] = ()
+    network: Survey | None = None
+
+
 def expand_seeds(scenario: Scenario) -> list[Scenario]:
     """Return one scenario per seed if its sweep varies only the seed, else `[scenario]`."""
     if scenario.sweep is None or scenario.sweep.paths():
@@ -70,33 +81,59 @@ def validate(
     on_start: Callable[[LiveRun], None] = lambda run: None,
     kernel: bool = False,
     strict: bool = False,
+    real: bool = False,
+    log: LogLine = lambda line: None,
+    agent_options: Sequence[str] = (),
 ) -> tuple[list[tuple[Summary, Summary]], Comparison]:
     """Run each scenario live and simulated. Return the pairs of summaries and the comparison.
 
     All runs go into one store in `folder`. The report of the last live run and the comparison
     plots are written there at the end. `on_start` is called with each live run before it starts.
-    `kernel` says whether `agents` provides them on a kernel network. `strict` adds reaction time,
-    accuracy and detection time to the verdict. A copy of the report is kept; see records.py.
+    A copy of the report is kept; see records.py.
+
+    - `kernel`: whether `agents` provides them on a kernel network.
+    - `strict`: adds reaction time, accuracy and detection time to the verdict.
+    - `real`: replaces the scenarios' network with the one that the agents measure.
+    - `log`: gets warnings as soon as they arise.
+    - `agent_options`: the options of `cluster` that select the same agents and network again.
 
     Raises `PriomonError`, or `InterruptedRunError` on Ctrl-C or when `stop` is set.
     """
     for scenario in scenarios:
-        check_live_scenario(scenario, kernel)
+        check_live_scenario(scenario, kernel, real)
         plan_cluster(scenario)  # report a missing workload file before starting agents
-    needs_range = len(scenarios) == 1 and (kernel or _depends_on_timing(scenarios[0]))
+    needs_range = len(scenarios) == 1 and (kernel or real or _depends_on_timing(scenarios[0]))
     if needs_range:
         scenarios = [with_fixed_faults(scenarios[0])]
     database = folder / f"{scenarios[0].name}.db"
     pairs, live_runs, as_played = [], [], scenarios[0]
+    has_new_faults = False
+    testbed: _Testbed | None = None
     with Store(database) as store:
         write_scenario(scenarios[0], folder / "scenario.yaml")
         for scenario in scenarios:
-            with agents(scenario) as members, report_progress(scenario, "live") as progress:
-                live_id, live, series, played = _play(
-                    scenario, members, store, progress, stop, on_start, len(scenarios) > 1, strict
-                )
+            with agents(scenario) as members:
+                # All seeds need the same network, or they could not be compared together.
+                testbed = testbed or _inspect_testbed(scenario, members, real, log)
+                if testbed.network is not None:
+                    scenario = as_played = testbed.network.apply(scenario, folder)
+                    write_scenario(scenario, folder / "scenario.yaml")
+                with report_progress(scenario, "live") as progress:
+                    live_id, live, series, played = _play(
+                        scenario,
+                        members,
+                        store,
+                        progress,
+                        stop,
+                        on_start,
+                        len(scenarios) > 1,
+                        strict,
+                        testbed,
+                        log,
+                    )
             if len(scenarios) == 1 and played is not scenario:
                 scenario = as_played = played
+                has_new_faults = True
                 write_scenario(played, folder / "scenario.yaml")
             with report_progress(scenario, "simulated") as progress:
                 simulated = _with_same_warmup(played, live)
@@ -109,24 +146,46 @@ def validate(
                     known_as=scenario,
                     for_live_run=True,
                 )
-                if needs_range:
+                if needs_range and is_overloaded(live.get("timers")):
+                    log("no further seeds are simulated, because the run is inconclusive")
+                elif needs_range:
                     _simulate_more_seeds(scenario, live_id, simulated_id, series, store, progress)
             pairs.append((live, simulated_summary))
             live_runs.append(store.run(live_id))
         kept = create_record_folder(folder)
         write_scenario(as_played, kept / "scenario.yaml")
-        if as_played is not scenarios[0]:
-            command = _command_to_repeat(kept / "scenario.yaml", kernel, strict)
+        if has_new_faults:
+            options = ["--network", "kernel"] if kernel else agent_options
+            command = format_command(kept / "scenario.yaml", options, strict)
         shown, compared = [simulated_id, live_id], compared_runs(store, live_id)
         comparison = write_compared_outputs(store, shown, compared, folder, command)
         write_record(folder, kept, live_runs, comparison)
         return pairs, comparison
 
 
-def _command_to_repeat(path: Path, kernel: bool, strict: bool) -> list[str]:
-    options = ["--network", "kernel"] if kernel else []
-    options += ["--strict"] if strict else []
-    return ["python", "-m", "priomon_lab", "cluster", str(path), *options]
+def format_command(path: Path, options: Sequence[str], strict: bool) -> list[str]:
+    """Return the words of the command that runs a scenario file on agents."""
+    verdict = ["--strict"] if strict else []
+    return ["python", "-m", "priomon_lab", "cluster", str(path), *options, *verdict]
+
+
+def _inspect_testbed(
+    scenario: Scenario, members: Sequence[Member], real: bool, log: LogLine
+) -> _Testbed:
+    """Check the agents' code, and measure their network. Raises `PriomonError`."""
+    warnings = check_code(members, must_match=real)
+    names = scenario.node_names()
+    if real:
+        log(f"measuring the network for {FULL_SECONDS} s")
+        network = Survey(members, names, FULL_SECONDS)
+        network.check_connected()
+        log(f"the network has {network.describe()}")
+        return _Testbed(list(network.list_notes()), network)
+    if members and all(member.greeting and not member.is_local for member in members):
+        warnings += Survey(members, names, BRIEF_SECONDS).list_warnings(scenario)
+    for warning in warnings:
+        log(f"warning: {warning}")
+    return _Testbed(warnings)
 
 
 def _depends_on_timing(scenario: Scenario) -> bool:
@@ -186,7 +245,8 @@ def execute_live(
     Returns the ID of the stored run, its summary, and the nodes' samples if there is no
     workload.
     """
-    return _play(scenario, members, store, progress, stop, on_start, is_one_of_several=False)[:3]
+    arguments = scenario, members, store, progress, stop, on_start
+    return _play(*arguments, False, False, _Testbed(), lambda line: None)[:3]
 
 
 def _play(
@@ -197,7 +257,9 @@ def _play(
     stop: Event,
     on_start: Callable[[LiveRun], None],
     is_one_of_several: bool,
-    strict: bool = False,
+    strict: bool,
+    testbed: _Testbed,
+    log: LogLine,
 ) -> tuple[int, Summary, Series | None, Scenario]:
     """Do the work of `execute_live`, and also return the scenario with the faults that happened.
 
@@ -205,9 +267,11 @@ def _play(
     """
     started_at = time.monotonic()
     plan = plan_cluster(scenario)
-    notes = [*plan.notes, KERNEL_NOTE] if any(each.network for each in members) else plan.notes
+    notes = [*plan.notes, *testbed.notes]
+    if any(each.network for each in members):
+        notes.append(KERNEL_NOTE)
     with store.begin(run_header(scenario, "live", notes)) as writer:
-        run = LiveRun(scenario, plan, members, writer, progress)
+        run = LiveRun(scenario, plan, members, writer, progress, log, testbed.network is not None)
         on_start(run)
         try:
             run.run(stop)
@@ -220,8 +284,13 @@ def _play(
             writer.add_note(CHANGED_NOTE)
         run.write_final_tables()
         summary = run.summary() | {STRICT: strict}
+        if testbed.network is not None:
+            summary["measured_network"] = testbed.network.summarise()
         if summary["killed"]:
             writer.add_note(KILLED_NOTE)
+        timers = summary["timers"]
+        if timers["slow_agents"] and not is_overloaded(timers):  # or else the verdict names them
+            writer.add_note(describe_lateness([timers], "at times"))
         seconds = summary["wall_seconds"] = time.monotonic() - started_at
         writer.finish(
             status,

@@ -6,7 +6,7 @@ The view uses each entry as it comes. Unlike the measurements, it does not wait 
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -68,6 +68,8 @@ class ClusterView:
                     self._current_keys[node] = self._keys[node][generation - 1]
                     self._started_at[node] = at
                     self._snapshots.pop(node, None)
+                case ["over", *_]:
+                    self._snapshots.pop(node, None)
                 case ["look", _, {"truth": _}]:
                     self._snapshots[node] = entry[2]
                 case ["published", version, at, changes]:
@@ -94,13 +96,26 @@ class ClusterView:
             if self._started_at[node] <= alarm.at:
                 alarm.note_arrival(node, key, arrival)
 
+    def is_declared_dead(self, node: int, witnesses: Iterable[int]) -> bool:
+        """Return whether those `witnesses` that know a node all consider it dead or gone."""
+        states = {self._find_states(each).get(self._current_keys[node]) for each in witnesses}
+        return bool(states - {None}) and states <= {None, State.DEAD, State.LEFT}
+
+    def _find_states(self, node: int) -> dict[int, int]:
+        """Return the state that a running node last saw each other one in, by key."""
+        snapshot = self._snapshots.get(node)
+        if snapshot is None:
+            return {}
+        states: dict[int, int] = dict.fromkeys(snapshot["held"][::2], State.ALIVE)
+        states.update(zip(snapshot["beliefs"][::2], snapshot["beliefs"][1::2], strict=True))
+        return states
+
     def describe_node(self, node: int, is_running: bool) -> Json:
         """Return a node's latest sample, its links in the tree, and its view of each node."""
         snapshot = self._snapshots.get(node)
         if snapshot is None or not is_running:
             return {"values": [None] * len(self._metrics), "links": [], "membership": []}
-        states = dict.fromkeys(snapshot["held"][::2], State.ALIVE)
-        states.update(zip(snapshot["beliefs"][::2], snapshot["beliefs"][1::2], strict=True))
+        states = self._find_states(node)
         membership = []
         for keys in self._keys:
             known = [states[key] for key in keys if key in states]

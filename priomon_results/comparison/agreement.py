@@ -82,6 +82,13 @@ class ComparisonRow:
             return f"unsure: needs {format_seeds(self.seeds_needed)}"
         return {None: "", True: "inside", False: "OUTSIDE"}[self.inside]
 
+    def is_blurred_by(self, seconds: float) -> bool:
+        """Return whether an error of this size exceeds the tolerance of a measure of time."""
+        tolerance, value = self.measure.tolerance, self.a.median
+        if tolerance is None or self.measure.unit != "s":
+            return False
+        return not tolerance.accepts(value, value + seconds)
+
     def cells(self) -> list[str]:
         """Return the row as table cells."""
         difference = PLACEHOLDER
@@ -141,8 +148,8 @@ def compare_groups(a: Group, b: Group, strict: bool = False) -> list[ComparisonR
     measures = compared_measures([*first, *second], strict)
     uses_range = is_judged_by_range(a, b)
     if "live" in (a[0].mode, b[0].mode):
-        delay = processing_delay([*first, *second]) if strict else None
-        measures = [with_live_tolerance(measure, uses_range, delay) for measure in measures]
+        delay = processing_delay([*first, *second])
+        measures = [with_live_tolerance(each, uses_range, delay, strict) for each in measures]
     rows = [_compare_measure(measure, first, second) for measure in measures]
     return [_judge_by_range(row, first) for row in rows] if uses_range else rows
 

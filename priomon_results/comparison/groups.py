@@ -13,7 +13,7 @@ from typing import Any
 from priomon_core.errors import PriomonError
 from priomon_results.comparison.changes import differing_paths, flatten_settings
 from priomon_results.comparison.tolerances import (
-    used_kernel_network,
+    INDEPENDENT_NETWORKS,
 )
 from priomon_results.comparison.trade import Trade, weigh_change
 from priomon_results.measure.catalog import spreads_metrics
@@ -163,7 +163,8 @@ def _identifying_properties(run: Run) -> tuple[str, ...]:
 
 
 def _mode_label(run: Run) -> str:
-    return MODE_LABELS[run.mode] + (" (kernel)" if used_kernel_network(run.summary) else "")
+    network = INDEPENDENT_NETWORKS.get(run.summary.get("network", ""))
+    return MODE_LABELS[run.mode] + (f" ({network})" if network else "")
 
 
 def _label_settings(a: Run, b: Run) -> tuple[str, str]:

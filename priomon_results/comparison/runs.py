@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from priomon_core.formatting import format_names
 from priomon_results.comparison.agreement import (
     ComparisonRow,
     compare_groups,
@@ -25,6 +26,7 @@ from priomon_results.comparison.groups import (
     select_groups,
 )
 from priomon_results.comparison.tolerances import (
+    clock_uncertainty,
     processing_delay,
 )
 from priomon_results.formatting import (
@@ -182,8 +184,15 @@ class Comparison:
         notes = [RANGE_NOTE] if self.uses_range else []
         if self._advisory_rows():
             notes.append("A verdict in brackets counts only with --strict.")
-        if self.strict and (delay := processing_delay(self._summaries())):
+        if delay := processing_delay(self._summaries()):
             notes.append(f"The agents' own processing may add {delay * 1000:.0f} ms to an update.")
+        uncertainty = clock_uncertainty(self._summaries())
+        if blurred := [row.measure.label for row in self.judged if row.is_blurred_by(uncertainty)]:
+            notes.append(
+                f"The agents' clocks may have differed by up to {uncertainty * 1000:.0f} ms, "
+                f"which is too uncertain for {format_names(blurred)}, unless the orchestrator's "
+                "requests took as long as their responses."
+            )
         return " ".join(notes)
 
     def _summaries(self) -> list[Summary]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -31,7 +32,8 @@ TOLERANCES = {
     "latency p50": Tolerance(0.15),
     "critical latency p50": PRIORITY_LATENCY,
 }
-# A kernel network does not share the simulation's random numbers.
+# A kernel network or a real one does not share the simulation's random numbers.
+INDEPENDENT_NETWORKS = {"kernel": "kernel", "real": "real network"}  # with their labels
 KERNEL_TOLERANCES = {
     "bytes per node": Tolerance(0.10),
     "lag p50": None,
@@ -49,16 +51,11 @@ STRICT_TOLERANCES = {
 }
 
 
-def used_kernel_network(summary: Summary) -> bool:
-    """Return whether real agents ran on a network that the kernel shaped."""
-    return summary.get("network") == "kernel"
-
-
 def compared_measures(summaries: Sequence[Summary], strict: bool = False) -> list[Measure]:
     """Return the measures that all of the runs have, each with its tolerance, if any."""
     measures = measures_in(common_entries(summaries))
-    is_kernel = any(map(used_kernel_network, summaries))
-    tolerances = dict(KERNEL_TOLERANCES if is_kernel else TOLERANCES)
+    is_independent = any(summary.get("network") in INDEPENDENT_NETWORKS for summary in summaries)
+    tolerances = dict(KERNEL_TOLERANCES if is_independent else TOLERANCES)
     if any(summary.get("network") == "sockets" for summary in summaries):
         tolerances |= dict.fromkeys(main_custom_measures(summaries), CUSTOM_MEASURE)
     for priority in PRIORITIES:
@@ -93,18 +90,30 @@ def processing_delay(summaries: Sequence[Summary]) -> float | None:
     return max(filter(None, (each.get("processing_seconds") for each in summaries)), default=None)
 
 
+def clock_uncertainty(summaries: Sequence[Summary]) -> float:
+    """Return the seconds by which the clocks of two agents may have differed in a live run."""
+    largest = 0.0
+    for summary in summaries:
+        errors = [agent["clock_uncertainty_seconds"] or 0 for agent in summary.get("agents", ())]
+        largest = max(largest, sum(sorted(errors)[-2:]))
+    return largest
+
+
 def with_live_tolerance(
-    measure: Measure, uses_range: bool = False, delay: float | None = None
+    measure: Measure, uses_range: bool = False, delay: float | None = None, strict: bool = True
 ) -> Measure:
     """Return the measure with its tolerance for live runs, around a median or a range.
 
-    A measured `delay` replaces the fixed allowance for the agents' processing.
+    Every measure of time allows for the measured `delay` of the agents' processing. If `strict`,
+    that replaces the fixed allowance, and otherwise it counts towards it.
     """
     tolerance = measure.tolerance
     if tolerance == PRIORITY_LATENCY:
         tolerance = PRIORITY_LATENCY_BEYOND_RANGE if uses_range else LIVE_PRIORITY_LATENCY
-    if tolerance and tolerance.late_seconds and delay is not None:
-        tolerance = replace(tolerance, late_seconds=0.0, delay_seconds=round(delay, 3))
+    if tolerance and measure.unit == "s" and delay is not None:
+        delay = math.ceil(delay * 1000) / 1000
+        rest = 0.0 if strict else max(0.0, round(tolerance.late_seconds - delay, 3))
+        tolerance = replace(tolerance, late_seconds=rest, delay_seconds=delay)
     return replace(measure, tolerance=tolerance)
 
 

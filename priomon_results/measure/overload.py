@@ -7,9 +7,10 @@ suspicions that the simulation does not have.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from priomon_core.formatting import format_names
 from priomon_results.formatting import format_percent, format_seconds
 
 MAX_LATE_SHARE = 0.05
@@ -34,12 +35,26 @@ def overload_reason(summaries: Iterable[Mapping[str, Any]]) -> str | None:
     if not overloaded:
         return None
     seeds = ", ".join(str(summary["seed"]) for summary in overloaded)
-    share = max(summary["timers"]["late_share"] for summary in overloaded)
-    longest = max(summary["timers"]["longest_delay_seconds"] for summary in overloaded)
-    threshold = overloaded[0]["timers"]["late_after_seconds"]
+    timers = [summary["timers"] for summary in overloaded]
+    lateness = describe_lateness(timers, f"during the live run (seed {seeds})")
+    machines = (
+        "idle machines" if any(each.get("slow_agents") for each in timers) else "an idle machine"
+    )
+    return f"{lateness}. Repeat the run on {machines}, or with fewer nodes"
+
+
+def describe_lateness(timers: Sequence[Mapping[str, Any]], when: str) -> str:
+    """Say which hosts were overloaded at the time `when`, and how late the timers were."""
+    slow = list(dict.fromkeys(name for each in timers for name in each.get("slow_agents", ())))
+    hosts = "the host was"
+    if slow:
+        hosts = f"the host of {slow[0]} was"
+    if len(slow) > 1:
+        hosts = f"the hosts of {format_names(slow)} were"
+    share = max(each["late_share"] for each in timers)
+    longest = max(each["longest_delay_seconds"] for each in timers)
+    threshold = timers[0]["late_after_seconds"]
     return (
-        f"the host was overloaded during the live run (seed {seeds}): "
-        f"{format_percent(share)} of the agents' timers fired more than"
-        f" {threshold * 1000:g} ms late, the worst by {format_seconds(longest)}. "
-        "Repeat the run on an idle machine, or with fewer nodes"
+        f"{hosts} overloaded {when}: {format_percent(share)} of the agents' timers fired more than "
+        f"{threshold * 1000:g} ms late, the worst by {format_seconds(longest)}"
     )

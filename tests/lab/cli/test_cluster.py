@@ -16,6 +16,7 @@ import pytest
 from click.testing import CliRunner
 
 from priomon_lab.cli.main import main
+from priomon_lab.orchestrator.forking import CAN_FORK
 from priomon_lab.orchestrator.traces import TraceMerger
 from priomon_results.store import Store, StoreError
 from priomon_sim.invariants.check import CheckResult, Violation
@@ -75,8 +76,8 @@ def running_cluster(
         try:
             until(lambda: command_process.poll() is not None or has_live_rows(output / "brief.db"))
             assert command_process.poll() is None, command_process.communicate()[1]
-            agents += psutil.Process(command_process.pid).children()
-            assert len(agents) == 3
+            agents += psutil.Process(command_process.pid).children(recursive=True)
+            assert len(agents) == 3 + CAN_FORK  # with the fork server
             yield command_process, agents
         finally:
             for process in (command_process, *agents):
@@ -188,6 +189,20 @@ def test_unsupported_scenario_is_rejected_in_one_line(
     )
     assert (result.exit_code, result.stderr, result.stdout) == (2, message, "")
     assert not (tmp_path / "out").exists()
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ("--network real", "set --agents"),
+        ("--agents 127.0.0.1:1", "set --token-file"),
+        ("--agents 127.0.0.1:1 --token-file token --network kernel", "remove --agents"),
+    ],
+)
+def test_conflicting_options_are_rejected(scenario, options, message):
+    result = CliRunner().invoke(main, ["cluster", str(scenario), *options.split()])
+    assert result.exit_code == 2
+    assert message in result.stderr
 
 
 def test_missing_workload_file_is_reported_before_agents_start(

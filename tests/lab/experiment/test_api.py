@@ -17,6 +17,7 @@ from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric
 from priomon_core.state.identity import Address, Identity
 from priomon_lab.experiment.api import IDLE_TIMEOUT_SECONDS, ExperimentApi
 from priomon_lab.experiment.assignment import Assignment
+from priomon_lab.experiment.greeting import identify_code
 from priomon_lab.experiment.json_fields import to_json
 from priomon_lab.experiment.participant import Participant
 from priomon_node.agent import Agent
@@ -143,7 +144,7 @@ class Node:
         self.app = fake_app(
             self.program,
             tokens,
-            extra_routes=[ExperimentApi(self.program, once).route],
+            extra_routes=ExperimentApi(self.program, once).routes,
         )
 
     @property
@@ -158,7 +159,7 @@ class Node:
         self.run(asyncio.sleep(seconds))
 
     def request(
-        self, method: str, query: str = "", body: Any = None, token: str = TOKEN
+        self, method: str, query: str = "", body: Any = None, token: str = TOKEN, path: str = PATH
     ) -> tuple[int, Any]:
         """Send a request to the endpoint, and return the status and the JSON body."""
         sent: list[MutableMapping[str, Any]] = []
@@ -174,7 +175,7 @@ class Node:
         scope = {
             "type": "http",
             "method": method,
-            "path": PATH,
+            "path": path,
             "query_string": query.encode(),
             "headers": headers,
         }
@@ -420,3 +421,47 @@ def test_agent_in_once_mode_exits_after_one_experiment_or_when_idle(
         assert not agent.program.stop.is_set()
         agent.wait(2)
     assert agent.program.stop.is_set()
+
+
+@pytest.mark.parametrize(
+    ("host", "advertise", "wildcard"),
+    [("0.0.0.0", None, "0.0.0.0:7946"), ("0.0.0.0", OWN, None), ("127.0.0.1", None, None)],
+)
+def test_greeting_has_the_code_and_a_wildcard_that_is_free_to_choose(
+    node, host, advertise, wildcard
+):
+    agent = node()
+    agent.program.own_address = SimpleNamespace(bound=Address(host, 7946))
+    agent.program.settings = SimpleNamespace(advertise=advertise)
+    _, greeting = agent.request("GET")
+    assert (greeting["code"], greeting["wildcard"]) == (identify_code(), wildcard)
+
+
+def test_start_is_on_the_agents_own_clock_and_can_be_corrected(node):
+    agent = node()
+    agent.request("PUT", body=document(duration=20, start=99 * SECOND, monotonic_start=SECOND))
+    agent.wait(2)
+    assert agent.request("POST", "start=soon")[0] == 400
+    assert agent.request("POST", f"start={SECOND + PERIOD}")[1]["entries"][0] == ["born", 1, 0]
+    agent.wait(8.05)
+    looks = [entry[1] for entry in agent.request("POST")[1]["entries"] if entry[0] == "look"]
+    assert looks == [number * PERIOD for number in range(1, 90)]
+
+
+def test_probes_time_the_responses_and_end(node):
+    agent, path = node(), f"{PATH}/probes"
+
+    def answer(data, address):
+        if data.startswith(b"\xe3") and address == OTHER:
+            agent.loop.call_later(0.08, agent.regular.datagram_received, data + b"peer", OTHER)
+
+    agent.socket.sendto = answer
+    request = {"peers": [list(OTHER), ["127.0.0.1", 9]], "duration": 2 * SECOND}
+    assert agent.request("POST", body=request, path=path, token="reader")[0] == 403
+    [(peer, probes)] = agent.request("POST", body=request, path=path)[1]["paths"].items()
+    assert (peer, set(probes["round_trips_ms"]), probes["lost"]) == (str(OTHER), {80}, 0)
+    assert agent.regular.tracers == ()
+    for invalid in ({"duration": 31 * SECOND}, {"peers": [["name", 1]]}):
+        assert agent.request("POST", body=request | invalid, path=path)[0] == 400
+    agent.request("PUT", body=document())
+    assert agent.request("POST", body=request, path=path)[0] == 409

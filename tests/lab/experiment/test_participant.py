@@ -652,3 +652,12 @@ def test_measurement_delayed_by_a_stall_is_recorded_as_late(virtual_loop, stall,
     delays = [delay / SECOND for _, delay in entries(participant, "late")]
     assert bool(delays) is is_late
     assert max(delays, default=0.0) == pytest.approx(stall, abs=0.1)
+
+
+def test_emulated_delay_makes_up_for_timers_that_fire_late(virtual_loop):
+    exact = virtual_loop.call_later
+    virtual_loop.call_later = lambda delay, *call: exact(delay + 0.001, *call)
+    cluster = Cluster(virtual_loop, assignments(2, LinkModel(constant(5_000_000)))).run()
+    for participant in cluster.participants:
+        [(_, ending)] = entries(participant, "ending")
+        assert ending["hop_delay"] < 0.0001  # only the first datagram was late

@@ -14,6 +14,8 @@ from priomon_lab.experiment.api import ExperimentApi
 from priomon_lab.orchestrator import controls, live
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.controls import ActionError
+from priomon_node.client.http_client import UnreachableError
+from priomon_results.measure.overload import overload_reason
 from priomon_results.store import Store
 from priomon_sim.engine.generations import node_identities
 from priomon_sim.runner.build import build_simulation, plan_cluster
@@ -36,15 +38,20 @@ measure: {every: 1 s, spread_every: 1 s}
 class VirtualRun:
     """A `LiveRun` whose actions take `delay` seconds, and that cannot poll the `silent` nodes."""
 
-    def __init__(self, loop, scenario, writer):
+    def __init__(self, loop, scenario, store, writer):
+        self.store, self.writer = store, writer
         self.loop, self.delay, self.silent = loop, 0.0, set()
+        self.log = []
         self.apis = [ExperimentApi(SimpleNamespace(agent=None)) for _ in range(4)]
         members = [
             Member(node.name, node.address, self._create_client(api))
             for node, api in zip(node_identities(4), self.apis, strict=True)
         ]
-        self.run = live.LiveRun(scenario, plan_cluster(scenario), members, writer, print)
+        self.run = live.LiveRun(
+            scenario, plan_cluster(scenario), members, writer, print, self.log.append
+        )
         self.run._start = START
+        self.run._contact.last_response = [loop.time()] * 4
         self.cluster = Cluster(loop, [self.run._assignment(node) for node in range(4)]).run(1.01)
         for api, participant in zip(self.apis, self.cluster.participants, strict=True):
             api._participant = participant
@@ -66,13 +73,21 @@ class VirtualRun:
             for node, response in responses.items():
                 response.set_result({"first": 0, "entries": self.cluster.participants[node].trace})
             self.run._finish_poll(responses)
-            self.run._merge_traces(self.run._unresponsive_nodes())
+            self.run._merge_traces()
+            self.run._report_overload()
 
     def nodes(self, key):
         return [node[key] for node in self.run.latest_probe()[2]]
 
     def stops(self):
         return [stop["text"] for stop in self.run.latest_findings()["stops"]]
+
+    def notes(self):
+        return list(self.store.runs()[0].notes)
+
+    def live_counts(self):
+        self.writer.flush()
+        return self.store.rows(self.writer.run, "sample")["live"].tolist()
 
     def faults(self):
         faults = self.run.script.to_scenario().faults
@@ -91,7 +106,7 @@ def lab(virtual_loop, tmp_path, monkeypatch):
         Store(tmp_path / "four.db") as store,
         store.begin(run_header(scenario, "live", [])) as writer,
     ):
-        yield VirtualRun(virtual_loop, scenario, writer)
+        yield VirtualRun(virtual_loop, scenario, store, writer)
 
 
 def test_alarm_spreads_along_the_tree_and_is_simulated_at_the_same_time(lab):
@@ -161,12 +176,52 @@ def test_killed_agent_counts_as_crashed_from_its_last_sign_of_life(lab):
 
 def test_agent_that_responds_again_has_not_crashed(lab):
     lab.silent = {NODE2}
-    lab.advance(5)
+    lab.advance(33)
     assert lab.stops() == ["node2 stopped; 0 of 3 peers noticed"]
     lab.silent = set()
     lab.advance(1)
     assert lab.faults() == lab.stops() == []
     assert lab.run.summary()["detection"]["crashes"] == 0
+    [note] = lab.notes()
+    assert note.startswith("node2 was out of contact") and note.endswith("from 4 s to 37 s.")
+
+
+@pytest.mark.parametrize("silent", [{NODE2}, {0, 1, 2, 3}], ids=["one agent", "all"])
+def test_outage_of_the_orchestrators_link_loses_nothing(lab, silent):
+    lab.silent = silent
+    lab.advance(25)
+    assert lab.run.now == 4 * SECOND
+    lab.silent = set()
+    lab.advance(1)
+    assert (lab.run.now, lab.faults(), lab.notes()) == (30 * SECOND, [], [])
+    assert lab.live_counts() == [4] * 30
+    [line] = lab.log
+    assert line.startswith("no response from ") and line.endswith("; waiting up to 30 s")
+
+
+def test_run_fails_once_all_agents_must_have_left(lab):
+    lab.silent = {0, 1, 2, 3}
+    lab.advance(29)
+    with pytest.raises(live.LiveError, match=r"no agent has responded for 3[01] s"):
+        lab.advance(2)
+
+
+@pytest.mark.parametrize(("silent", "lost"), [({NODE2}, 1), ({0, 1, 2, 3}, 0)])
+def test_refused_connection_proves_an_exit_only_if_other_agents_respond(lab, silent, lost):
+    lab.silent, error = silent, UnreachableError("refused")
+    error.__cause__ = ConnectionRefusedError()
+    for node in silent:
+        lab.run._contact.note_error(node, error)
+    lab.advance(4)
+    assert len(lab.faults()) == lost
+
+
+def test_slow_host_is_named_at_once(lab):
+    lab.cluster.participants[NODE2].trace.append(["late", 4 * SECOND, SECOND])
+    lab.advance(2)
+    [line] = lab.log
+    assert line.startswith("warning: the host of node2 was overloaded by 5 s: ")
+    assert overload_reason([lab.run.summary()]).startswith("the host of node2 was overloaded ")
 
 
 def test_stalled_orchestrator_does_not_count_its_agents_as_crashed(lab):

@@ -13,8 +13,9 @@ from typing import Any
 import pytest
 
 from priomon_core.state.identity import Address
+from priomon_lab.experiment.greeting import Greeting, identify_code
 from priomon_lab.orchestrator import agents as module
-from priomon_lab.orchestrator.agents import AgentError, find_agents
+from priomon_lab.orchestrator.agents import AgentError, Member, check_code, find_agents
 from priomon_node.client.http_client import ClientError
 from priomon_sim.runner.experiment import InterruptedRunError
 from tests.support.ports import free_port
@@ -25,18 +26,19 @@ Serve = Callable[..., Address]
 
 
 @contextmanager
-def serving(status: dict[str, Any]) -> Iterator[Address]:
-    """Serve a fake /v1/status that requires the token, and yield its address."""
+def serving(status: dict[str, Any], greeting: Greeting | None = None) -> Iterator[Address]:
+    """Serve a fake agent that requires the token, and yield its address."""
+    answers = {"/v1/status": status} | ({"/v1/experiment": greeting._asdict()} if greeting else {})
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
-            authorised = (
-                self.headers["Authorization"] == f"Bearer {TOKEN}" and self.path == "/v1/status"
-            )
-            body = json.dumps(
-                status if authorised else {"error": "this is not the agent's token"}
-            ).encode()
-            self.send_response(200 if authorised else 401)
+            code, answer = 200, answers.get(self.path)
+            if self.headers["Authorization"] != f"Bearer {TOKEN}":
+                code, answer = 401, {"error": "this is not the agent's token"}
+            elif answer is None:
+                code, answer = 405, {"error": "Method Not Allowed"}
+            body = json.dumps(answer).encode()
+            self.send_response(code)
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
             self.wfile.write(body)
@@ -162,3 +164,45 @@ def test_discovery_can_be_stopped() -> None:
         match=r"stopped while waiting for agents \(0 of 2 found\); nothing was run",
     ):
         find_agents([unused_address()], TOKEN, 2, print, stop)
+
+
+def greeting(instance="1", code=None, wildcard=None):
+    return Greeting(instance, "pi", code or identify_code(), wildcard, 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("wildcard", "is_tunnel", "expected"),
+    [
+        ("0.0.0.0:7950", False, "127.0.0.1:7950"),
+        ("[::]:7950", False, "127.0.0.1:7950"),
+        ("0.0.0.0:7950", True, "10.88.0.1:7946"),
+        (None, False, "10.88.0.1:7946"),
+    ],
+)
+def test_wildcard_agent_gossips_at_the_address_by_which_it_was_named(
+    monkeypatch, wildcard, is_tunnel, expected
+):
+    monkeypatch.setattr(module, "is_loopback", lambda host: is_tunnel)
+    with serving({"name": "a", "address": "10.88.0.1:7946"}, greeting(wildcard=wildcard)) as host:
+        [member] = find_agents([host], TOKEN, 1, print, Event())
+    assert str(member.gossip) == expected
+
+
+def test_agents_are_told_apart_by_their_process_and_not_by_what_they_announce():
+    status = {"name": "a", "address": "127.0.0.1:7946"}
+    with ExitStack() as servers:
+        hosts = [servers.enter_context(serving(status, greeting(each))) for each in "121"]
+        members = module.survey_agents(hosts, TOKEN)
+    assert [member.client.url for member in members] == [f"http://{each}" for each in hosts[:2]]
+
+
+def test_other_code_is_reported_or_refused():
+    same, edited, old = (
+        Member(name, Address("127.0.0.1", 1), None, greeting=each)
+        for name, each in (("a", greeting()), ("b", greeting(code="9+edited")), ("c", None))
+    )
+    assert check_code([same], must_match=True) == []
+    [warning] = check_code([same, edited, old], must_match=False)
+    assert "(9+edited on b; a release before 0.8.0 on c), so neither their clocks" in warning
+    with pytest.raises(AgentError, match=r"\(9\+edited on b\), which --network real does not"):
+        check_code([same, edited], must_match=True)

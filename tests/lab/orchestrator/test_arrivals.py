@@ -8,9 +8,13 @@ import pytest
 from priomon_lab.orchestrator.arrivals import ArrivalLog
 
 
-def snapshot(now, version, slots=(0, 1)):
+def snapshot(now, version, slots=(0, 1), published=(0,) * 7):
     versions = np.array([[0, version], [0, 0]])
-    return SimpleNamespace(now=now, versions=versions, slots=np.array(slots))
+    times = np.array([published, published])
+    publications = SimpleNamespace(newest=(times <= now).sum(axis=1) - 1, times=times)
+    return SimpleNamespace(
+        now=now, versions=versions, slots=np.array(slots), publications=publications
+    )
 
 
 @pytest.mark.parametrize(
@@ -38,3 +42,11 @@ def test_versions_of_a_restarted_origin_start_again():
     assert log.take(snapshot(100, 1)).tolist() == [[50, 0, 1, 0, 1]]
     assert log.take(snapshot(200, 1, (0, 2))).tolist() == []
     assert log.take(snapshot(300, 2, (0, 2))).tolist() == [[250, 0, 1, 0, 2]]
+
+
+def test_update_never_arrives_before_it_is_published_whatever_the_clocks_say():
+    log, published = ArrivalLog([0, 1]), (0, 52, 101)
+    log.add(50, 0, 1, 1)
+    log.add(99, 0, 1, 2)
+    assert log.take(snapshot(100, 1, published=published)).tolist() == [[52, 0, 1, 0, 1]]
+    assert log.take(snapshot(200, 2, published=published)).tolist() == [[101, 0, 1, 1, 2]]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import sys
 import tempfile
@@ -18,6 +19,12 @@ from priomon_lab.orchestrator.fleet import AgentProcess, Fleet, StartError
 from tests.support.waiting import WAIT_SECONDS
 
 
+@pytest.fixture(autouse=True, params={False, fleet_module.CAN_FORK}, ids="forks={}".format)
+def forks(request, monkeypatch):
+    monkeypatch.setattr(fleet_module, "CAN_FORK", request.param)
+    return request.param
+
+
 def fake_interpreter(monkeypatch: pytest.MonkeyPatch, folder: Path, program: str) -> None:
     """Replace the Python interpreter of new processes with a shell script."""
     script = folder / "python"
@@ -28,7 +35,7 @@ def fake_interpreter(monkeypatch: pytest.MonkeyPatch, folder: Path, program: str
 
 @pytest.mark.verify
 def test_fleet_starts_all_agents_and_stops_them(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, forks: bool
 ) -> None:
     original = AgentProcess.wait_or_kill
 
@@ -44,11 +51,15 @@ def test_fleet_starts_all_agents_and_stops_them(
         assert [status["address"] for status in statuses] == [
             str(member.gossip) for member in fleet.members
         ]
+        assert len({member.greeting.instance for member in fleet.members}) == 3  # random numbers
         processes = [psutil.Process(process.popen.pid) for process in fleet.processes]
+        parents = {process.ppid() for process in processes}
+        assert len(parents) == 1 and (parents == {os.getpid()}) != forks
         assert not any("no key" in line for process in fleet.processes for line in process.log)
         processes[1].send_signal(signal.SIGSTOP)  # a stopped process ignores SIGTERM
         processes[2].kill()
     assert not any(process.is_running() for process in processes)
+    assert not forks or not psutil.pid_exists(*parents)
     assert [process.popen.returncode for process in fleet.processes] == [
         0,
         -signal.SIGKILL,
@@ -77,12 +88,8 @@ def test_startup_failure_includes_the_last_log_line(
     fleet, later = Fleet(2, sealed=False), count(0.0, fleet_module.START_TIMEOUT_SECONDS)
 
     def monotonic() -> float:
-        """Jump past the deadline once the hanging agents have written their output."""
-        return (
-            next(later)
-            if all('{"message": 5}' in process.log for process in fleet.processes)
-            else 0.0
-        )
+        """Jump past the deadline once the hanging agent has written its output."""
+        return next(later) if '{"message": 5}' in fleet.processes[0].log else 0.0
 
     monkeypatch.setattr(
         fleet_module, "time", SimpleNamespace(monotonic=monotonic, sleep=time.sleep)
@@ -120,3 +127,19 @@ def test_interrupt_during_startup_stops_all_agents(
     with pytest.raises(KeyboardInterrupt), fleet:
         pass
     assert [process.popen.returncode for process in fleet.processes] == [-signal.SIGTERM] * 3
+
+
+@pytest.mark.verify
+def test_deadline_grows_while_agents_become_ready(monkeypatch):
+    original, deadlines, clock = AgentProcess.wait_until_ready, [], SimpleNamespace(now=0)
+
+    def take_50_seconds(process, deadline):
+        deadlines.append(deadline)
+        clock.now += 50
+        return original(process, deadline)
+
+    slow_time = SimpleNamespace(monotonic=lambda: clock.now, sleep=time.sleep)
+    monkeypatch.setattr(fleet_module, "time", slow_time)
+    monkeypatch.setattr(AgentProcess, "wait_until_ready", take_50_seconds)
+    with Fleet(2, sealed=False):
+        assert deadlines == [60, 110]

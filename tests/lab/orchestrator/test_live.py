@@ -286,7 +286,7 @@ def test_run_fails_when_all_agents_are_gone(
             for process in fleet.processes:
                 process.popen.kill()
 
-        with pytest.raises(LiveError, match=r"brief: no agent has responded for 0.5 s"):
+        with pytest.raises(LiveError, match=r"brief: no agent has responded for \d+ s"):
             run_live(config, fleet, store, kill_all)
         assert [run.status for run in store.runs()] == ["failed"]
 

@@ -106,7 +106,7 @@ def test_run_is_executed_simulated_and_compared(scenario: Path, tmp_path: Path) 
 def test_scenario_with_seeds_runs_each_seed_and_logs_a_link(tmp_path, monkeypatch, settings, seeds):
     validated, lines = [], []
 
-    def validate(scenarios, *arguments, strict):
+    def validate(scenarios, *arguments, **options):
         validated.extend(scenarios)
         return [], SimpleNamespace(
             inside=True, inconclusive="the host was overloaded", verdict="inconclusive"
@@ -136,7 +136,7 @@ def test_invariant_violation_is_shown_in_the_run_progress(
     monkeypatch.setattr(
         runs_module,
         "validate",
-        lambda *arguments, strict: ([({"examination": examination}, {})], comparison),
+        lambda *arguments, **options: ([({"examination": examination}, {})], comparison),
     )
     with run_manager(no_agents, tmp_path) as runs:
         runs.start(scenario)

@@ -173,7 +173,7 @@ def started(site, monkeypatch):
     """Return a function that waits for the run, and returns the scenario that it would validate."""
     validated = []
 
-    def validate(scenarios, *arguments, strict):
+    def validate(scenarios, *arguments, **options):
         validated.extend(scenarios)
         raise InterruptedRunError("stopped")
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from concurrent.futures import Future
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -19,6 +20,7 @@ from priomon_sim.runner.build import plan_cluster
 from priomon_sim.runner.experiment import run_header
 from priomon_sim.scenario.document import load
 from tests.lab.experiment.test_participant import START, Cluster
+from tests.support.virtual_cluster import VirtualLoop
 
 TRACE = Path(__file__).parents[3] / "scenarios/traces/workstation.csv.gz"
 SCENARIO = f"""
@@ -30,7 +32,7 @@ measure: {{every: 200 ms, spread_every: 100 ms}}
 
 
 def run_with_stall(
-    loop: Any, folder: Path, stall: float, duration: float, faults: str = "[]"
+    loop: Any, folder: Path, stall: float, duration: float, faults: str = "[]", **changes: Any
 ) -> tuple[Summary, dict[float, int]]:
     """Stall all agents for `stall` seconds, starting 1.55 s into the run.
 
@@ -49,7 +51,9 @@ def run_with_stall(
     with Store(folder / "stall.db") as store:
         with store.begin(run_header(scenario, "live", plan.notes)) as writer:
             run = LiveRun(scenario, plan, members, writer, lambda now: None)
-            assignments = [replace(run._assignment(node), start=START) for node in range(3)]
+            assignments = [
+                replace(run._assignment(node), start=START, **changes) for node in range(3)
+            ]
             cluster = Cluster(loop, assignments, sleep=advance_clock)
             cluster.run(2 + duration + stall, meanwhile=advance_clock)
             for node, participant in enumerate(cluster.participants):
@@ -115,3 +119,16 @@ def test_run_fails_if_an_agent_cannot_carry_out_a_fault(virtual_loop, tmp_path, 
     faults = "[{kind: partition, at: 1 s, nodes: node1}]"
     with pytest.raises(LiveError, match=r"node0 could not .* at 1 s \(CutLinks: ZeroDivision"):
         run_with_stall(virtual_loop, tmp_path, stall=0, duration=2, faults=faults)
+
+
+def test_versions_between_full_snapshots_follow_from_the_arrivals(tmp_path):
+    faults = "[{kind: crash, at: 0.52 s, nodes: node1, back_after: 0.53 s}]"
+    results = []
+    for lists_versions in (True, False):
+        with closing(VirtualLoop()) as loop:
+            results.append(
+                run_with_stall(loop, tmp_path, 0, 2, faults, lists_versions=lists_versions)
+            )
+    listed, derived = results
+    assert listed == derived
+    assert listed[0]["delivery"]["count"] > 10

@@ -99,14 +99,19 @@ def test_every_live_run_keeps_its_row_and_its_report(tmp_path, monkeypatch):
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize(("latency", "seeds", "inside"), [("1 ms", 3, True), ("400 ms", 5, False)])
-def test_more_seeds_are_simulated_only_for_a_run_outside_the_range(
-    tmp_path, monkeypatch, latency, seeds, inside
+@pytest.mark.parametrize(
+    ("latency", "late_share", "seeds", "inside"),
+    [("1 ms", 0, 3, True), ("400 ms", 0, 5, False), ("400 ms", 0.5, 1, False)],
+)
+def test_more_seeds_are_simulated_only_for_a_punctual_run_outside_the_range(
+    tmp_path, monkeypatch, latency, late_share, seeds, inside
 ):
     def play(scenario, members, store, *more):
         header = run_header(scenario, "live", ())
         real = load(path, [("network.latency", latency)])
-        return (*execute(real, store, lambda now: None, describe=lambda *_: header), None, scenario)
+        number, summary = execute(real, store, lambda now: None, describe=lambda *_: header)
+        timers = {"late_share": late_share, "longest_delay_seconds": 0}
+        return number, summary | {"timers": timers}, None, scenario
 
     monkeypatch.setattr(validation, "_play", play)
     monkeypatch.setattr(validation, "RANGE_SEEDS", 3)

@@ -1,0 +1,46 @@
+"""Defines the options with which `cluster` and `orchestrate` use agents that run elsewhere."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import click
+
+from priomon_core.errors import SettingError
+from priomon_core.state.identity import Address
+from priomon_node.settings.values import HTTP_PORT, parse_address
+
+AGENTS_OPTION = click.option(
+    "--agents",
+    multiple=True,
+    metavar="HOST:PORT",
+    help=(
+        "HTTP address of an agent. A host name stands for all of its addresses. May be repeated. "
+        "[default: start local processes]"
+    ),
+)
+ALL_AGENTS_OPTION = click.option(
+    "--all-agents",
+    is_flag=True,
+    help="Run scenarios on all agents that --agents finds, unless a run sets its number of nodes.",
+)
+
+
+def parse_agents(
+    agents: Sequence[str], token_file: Path | None, all_agents: bool, network: str
+) -> list[Address]:
+    """Return the addresses in --agents. Raises `click.UsageError` if the options conflict."""
+    try:
+        addresses = [parse_address(agent, HTTP_PORT) for agent in agents]
+    except SettingError as error:
+        raise click.UsageError(str(error)) from None
+    if addresses and token_file is None:
+        raise click.UsageError("--agents requires the agents' command token; set --token-file")
+    if all_agents and not addresses:
+        raise click.UsageError("--all-agents only applies with --agents")
+    if network == "real" and not addresses:
+        raise click.UsageError("--network real measures the network between agents; set --agents")
+    if network == "kernel" and addresses:
+        raise click.UsageError("--network kernel starts its own agents; remove --agents")
+    return addresses

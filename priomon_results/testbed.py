@@ -1,0 +1,51 @@
+"""Describes the agents of a live run and their real network, as tables for its report."""
+
+from __future__ import annotations
+
+from priomon_core.formatting import format_names
+from priomon_results.formatting import PLACEHOLDER, Section, format_number, format_percent
+from priomon_results.measure.entry import Summary
+
+
+def describe_testbed(summary: Summary) -> list[Section]:
+    """Return the tables for which a run has data. Runs before release 0.8.0 have none."""
+    sections = [_network_section(summary)] if summary.get("measured_network") else []
+    return [*sections, _agents_section(summary)] if summary.get("agents") else sections
+
+
+def _network_section(summary: Summary) -> Section:
+    network = summary["measured_network"]
+    rows = []
+    for path in network["paths"]:
+        a, b = path["sites"]
+        place = f"Within {a}" if a == b else f"Between {a} and {b}"
+        loss = format_percent(round(path["loss"], 3))
+        rows.append([place, _format_milliseconds(path["round_trip_seconds"]), loss])
+    sites = (f"{name} has {format_names(nodes, 12)}" for name, nodes in network["sites"].items())
+    note = (
+        f"Measured with {network['probes']:,} probes in the {network['seconds']} s before the run. "
+        f"Delays varied by {format_percent(round(network['jitter'], 2))}. "
+        f"Nodes with short round trips form a site: {'; '.join(sites)}."
+    )
+    return Section("Real network", ["Path", "Round trip", "Packet loss, one way"], rows, note)
+
+
+def _agents_section(summary: Summary) -> Section:
+    rows, note = [], ""
+    for agent in summary["agents"]:
+        clock = PLACEHOLDER
+        if agent["clock_offset_seconds"] is not None:
+            uncertainty = _format_milliseconds(agent["clock_uncertainty_seconds"])
+            clock = f"{agent['clock_offset_seconds']:+,.3f} s ± {uncertainty}"
+            note = (
+                "The run corrected each clock's offset from the orchestrator's, and its drift. "
+                "The uncertainty is the largest error that may have remained."
+            )
+        names = (agent[key] or PLACEHOLDER for key in ("node", "name", "host", "address", "code"))
+        rows.append([*names, clock, format_percent(agent["late_share"])])
+    headings = ["Node", "Agent", "Host", "Gossip address", "Code", "Clock", "Late timers"]
+    return Section("Agents", headings, sorted(rows), note)
+
+
+def _format_milliseconds(seconds: float) -> str:
+    return f"{format_number(1000 * seconds)} ms"
