@@ -42,10 +42,10 @@ COPY --from=libraries /build .
 # A short run checks that nothing is missing, and fills matplotlib's font cache.
 RUN python -m priomon_sim scenarios/quick.yaml --output /tmp/quick --quiet \
  && rm -r /tmp/quick && chmod -R a+rwX /var/cache/priomon
-# Keep the bytecode of the agent and the health check. Without it, each start takes four times as
-# long and 2 MB more.
+# Keep the bytecode of the health check, and of all that an agent loads, also for experiments.
+# Without it, each start takes several times as long and 2 MB more.
 RUN export PYTHONDONTWRITEBYTECODE= && ! priomon healthcheck 2>/dev/null \
- && python -c "import priomon_node.cli.up, priomon_monitor.history.service, priomon_node.network.seal, priomon_node.web.api"
+ && python -c "import priomon_lab.__main__, priomon_lab.cli.fork_server as server; server.load_agent_code()"
 
 USER 10001
 EXPOSE 7946/udp 7947

@@ -7,7 +7,7 @@
 # make test-plain     test the core as plain Python
 # make test-journeys  follow the README and the tutorials; needs root, iproute2, nftables, curl, chromium and chromedriver
 # make test-browser   test the web pages; needs chromium, chromedriver and npm
-# make test-containers   test docker-compose.yml and container alerts; needs a Docker engine and port 4000
+# make test-containers   test Compose, Swarm and container alerts; needs a Docker engine and port 4000
 # make release-check  verify, test other compilers, Pythons and systems, and compare with the last release; see CONTRIBUTING.md
 # make docs           build the documentation as a searchable site in build/site
 # make figures        regenerate the published tables and pictures, or only PARTS=...; PARTS=--help lists them
@@ -32,7 +32,7 @@ PYTEST = $(BIN)/python -m pytest --quiet
 ON_ALL_CORES = --numprocesses logical --dist worksteal
 CORES = $$($(BIN)/python -c 'from priomon_sim.runner.host import usable_cores; print(usable_cores())')
 COMPILE = PRIOMON_PURE=1 $(BIN)/python -m priomon_sim compile
-RELEASE_CHECKS := test-answers test-sanitizer test-clang test-debian test-newest test-without-linux test-windows test-arm
+RELEASE_CHECKS := test-answers test-sanitizer test-clang test-debian test-newest test-without-linux test-kubernetes test-windows test-arm
 
 # Make uv use the system's CA certificates, as pip does.
 export UV_SYSTEM_CERTS = true
@@ -115,6 +115,10 @@ test-newest:
 		"$$prefix/bin/python" --version && \
 		$(MAKE) -C .venv/$@ demo test PYTHON="$$prefix/bin/python" && \
 		rm -r "$$prefix"
+
+test-kubernetes: .venv/test.stamp
+	micromamba create --yes --quiet --prefix "$(CURDIR)/.venv/$@" --channel conda-forge kubernetes-server kubernetes-client etcd
+	PATH="$(CURDIR)/.venv/$@/bin:$$PATH" $(PYTEST) -m kubernetes tests/deploy
 
 # Runs the quick tests and the README's uses while the features that macOS lacks are hidden.
 WITHOUT_LINUX = PYTHONPATH="$(CURDIR)/tests/support/without_linux"

@@ -71,6 +71,7 @@ nav:
           - guides/filters.md
           - guides/tuning.md
           - guides/live-validation.md
+          - guides/testbed.md
   - Reference:
       - Agent:
           - Agent commands: reference/agent-commands.md

@@ -24,10 +24,12 @@ from priomon_lab.cli.main import main as lab_cli
 from priomon_monitor.checks.prometheus import check_families
 from priomon_node.cli import main as node_cli
 from priomon_node.measure.samples import this_machine
+from priomon_node.network.keys import Key, write_key
 from priomon_node.settings.agent import OTHER_VARIABLES, PREFIX, READERS, load
 from priomon_node.settings.default_paths import DEFAULT_URL, local_agent_url
 from priomon_node.settings.values import GOSSIP_PORT, HTTP_PORT
 from priomon_node.web import prometheus
+from tests.support.orchestrator_process import read_until
 from tests.support.sample_status import publish_status, sample_check
 from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 
@@ -113,6 +115,12 @@ def command_lines() -> list[tuple[str, str, list[str]]]:
         ("Dockerfile: health", *split(json.loads(health))),
         ("Dockerfile", *json.loads(program), json.loads(subcommand)),
     ]
+    for title, service in services("deploy/swarm/experiment.yml").items():
+        found.append((f"swarm: {title}", *split(service["entrypoint"] + service["command"])))
+    for name in ("deployment", "job"):
+        pod = read_yaml(f"deploy/kubernetes/experiment/{name}.yaml")["spec"]["template"]["spec"]
+        (container,) = pod["containers"]
+        found.append((f"kubernetes: {name}", *split(container["command"] + container["args"])))
     script = services("docker-compose.yml")["key"]["command"][0]
     found += [
         ("docker-compose.yml: key", *split(words.split()))
@@ -128,7 +136,7 @@ def split(words: list[str]) -> tuple[str, list[str]]:
 
 
 @pytest.mark.verify
-def test_image_precompiles_the_modules_of_the_health_check(tmp_path: Path) -> None:
+def test_image_precompiles_the_modules_of_the_health_check_and_the_agents(tmp_path: Path) -> None:
     command = re.search(
         r"^RUN (export PYTHONDONTWRITEBYTECODE= (?:.*\\\n)*.*)",
         (ROOT / "Dockerfile").read_text("utf-8"),
@@ -154,6 +162,18 @@ def test_image_precompiles_the_modules_of_the_health_check(tmp_path: Path) -> No
             env=environment | {"PYTHONDONTWRITEBYTECODE": ""},
             capture_output=True,
         ).returncode
+    write_key(key := tmp_path / "key", Key.generate())
+    options = ["--bind=127.0.0.1:0", "--http=127.0.0.1:0", f"--http-command-token-file={key}"]
+    options += [f"--key-file={key}", f"--state-dir={tmp_path}/state", "--disable-health=all"]
+    for program in (["priomon", "run"], ["python", "-m", "priomon_lab", "agent"]):
+        with subprocess.Popen(
+            [*program, *options],
+            env=environment | {"PYTHONDONTWRITEBYTECODE": ""},
+            stderr=subprocess.PIPE,
+            text=True,
+        ) as agent:
+            read_until(agent, "serving HTTP")
+            agent.kill()
     assert {*tmp_path.rglob("*.pyc")} == kept != set()
 
 
@@ -228,6 +248,7 @@ def test_command_lines_are_found() -> None:
         "run",
         "up",
         "agent",
+        "cluster",
         "orchestrate",
         "healthcheck",
         "keygen",

@@ -16,7 +16,7 @@ from pathlib import Path
 from tests.mutants.faults import Fault
 
 PYTEST_OPTIONS = ("--exitfirst", "--quiet", "--tb=line", "-p", "no:cacheprovider")
-SLOW_TESTS_TOO = "not (browser or containers or packages or windows or arm)"
+SLOW_TESTS_TOO = "not (browser or containers or packages or kubernetes or windows or arm)"
 
 
 class BrokenTestsError(Exception):

@@ -27,7 +27,7 @@ class Machine:
     """A machine with its own network namespace, configuration and state directory."""
 
     def __init__(self, folder: Path, space: str, name: str) -> None:
-        self._space, self._programs, self.name = space, list[subprocess.Popen[str]](), name
+        self.namespace, self._programs, self.name = space, list[subprocess.Popen[str]](), name
         program = folder / "bin/priomon"
         if not program.exists():
             program.parent.mkdir()
@@ -51,7 +51,7 @@ class Machine:
 
     def start(self, line: str) -> subprocess.Popen[str]:
         """Start a shell command on the machine."""
-        words = ["ip", "netns", "exec", self._space, "sh", "-c", f"exec {line}"]
+        words = ["ip", "netns", "exec", self.namespace, "sh", "-c", f"exec {line}"]
         self._programs.append(
             subprocess.Popen(
                 words,
@@ -65,7 +65,7 @@ class Machine:
 
     def ip(self, line: str) -> None:
         """Run an `ip` command in the machine's namespace."""
-        run_as_root("ip", "-n", self._space, *line.split())
+        run_as_root("ip", "-n", self.namespace, *line.split())
 
     def run(self, line: str) -> str:
         """Run a shell command, assert that it succeeds, and return its output."""

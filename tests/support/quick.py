@@ -24,7 +24,16 @@ STATISTICAL_TESTS = "tests/truth/"
 QUICK_EXAMPLES = 10
 # Each of these markers has a target in the Makefile, and `make verify` leaves their tests alone.
 # The target collects only the files that contain the text "mark.NAME".
-TARGETS = ("journeys", "answers", "browser", "containers", "packages", "windows", "arm")
+TARGETS = (
+    "journeys",
+    "answers",
+    "browser",
+    "containers",
+    "packages",
+    "kubernetes",
+    "windows",
+    "arm",
+)
 MODULE_MARKER = re.compile(rf"(?m)^pytestmark = .*mark\.(verify|{'|'.join(TARGETS)})\b")
 
 
