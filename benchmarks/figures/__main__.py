@@ -90,6 +90,7 @@ GROUPS: dict[str, dict[str, Part]] = {
     "kernel": {
         "live-priorities": live.priorities,
         "live-sites": live.sites,
+        "real-network": table_from("real_network"),
         "kernel-tcp": table_from("kernel_tcp"),
     },
     "costs": {
