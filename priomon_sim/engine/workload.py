@@ -128,7 +128,10 @@ def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:
         gaps=workload.gaps,
         needs_times=workload.every in (None, AS_RECORDED),
     )
-    return trace if trace.times else replace(trace, interval=(workload.every or 0) / SECOND)
+    if trace.has_times:
+        return trace
+    interval = (workload.every or 0) / SECOND
+    return replace(trace, interval=interval, times=[rows * interval for rows in trace.times])
 
 
 @lru_cache(maxsize=CACHED_TRACES)

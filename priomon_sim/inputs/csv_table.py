@@ -193,7 +193,8 @@ def _find_header_above_numbers(sample: Sequence[str], separator: str) -> _Header
                 # A separator that splits only some of the rows is a decimal mark.
                 if any(len(later) != len(cells) for _, later in records[index:]):
                     break
-                names = [f"column{number}" for number in range(1, len(cells) + 1)]
+                columns = zip(*(later for _, later in records[index:]), strict=True)
+                names = [f"column{n}" if any(each) else "" for n, each in enumerate(columns, 1)]
                 return header if header.names else header._replace(names=names)
             header = _Header(line, separator, cells)
     return _Header(0, separator, [])
@@ -290,7 +291,7 @@ class CsvTable:
     def rows(self) -> Iterator[tuple[int, list[str]]]:
         """Yield the line number and the cells of each data row, padded to the header's width."""
         width = len(self.names)
-        is_first = True
+        is_first = self.header_line > 0
         for line, cells in self._file.records(self._separator):
             is_comment = cells[0].startswith("#") and (len(cells) != width or not any(cells[1:]))
             is_unit_row = is_first and not any(map(str.isdigit, "".join(cells)))

@@ -105,8 +105,8 @@ class Trace:
     seconds and one column per metric, which is NaN if the machine lacks that metric. `filled`
     counts the values that were inserted to fill gaps, and `notes` explain how the file was read.
 
-    `times` has the recorded time of each row, unless the recording has none or has been aligned.
-    `aligned` has the indexes of the machines that are on one clock; see trace_clock.py.
+    Until the machines are aligned, `times` has the time of each row, or without `has_times`, its
+    number. `aligned` has the indexes of the machines that are on one clock; see trace_clock.py.
     """
 
     nodes: list[str]
@@ -115,6 +115,7 @@ class Trace:
     filled: int = 0
     notes: Sequence[str] = ()
     times: Sequence[NDArray[np.float64]] = ()
+    has_times: bool = True
     aligned: Set[int] = frozenset()
 
 
@@ -191,9 +192,15 @@ def read_trace(
             f"rows less than half an interval before the next one were skipped: {skipped:,} "
             f"({NAME_THE_MACHINES})"
         )
-    series = [each.values for each in slots]
-    times = [each.times for each in slots] if True in reading.has_times else []
-    return Trace(list(machines), series, interval, sum(each.filled for each in slots), notes, times)
+    return Trace(
+        list(machines),
+        [each.values for each in slots],
+        interval,
+        sum(each.filled for each in slots),
+        notes,
+        times=[each.times for each in slots],
+        has_times=True in reading.has_times,
+    )
 
 
 def _read_folder(folder: Path, max_lines: int | None, reading: _Reading) -> dict[str, MachineRows]:
@@ -344,10 +351,11 @@ def _read_table(file: CsvFile, default_machine: str, reading: _Reading) -> dict[
     # The formulas of each machine in a row, by the name of its column if a row has several.
     layout = {"": list(formulas.values())}
     sources: Mapping[str, object] = formulas
-    if missing and not table.header_line and len(table.names) > 1:
+    width = sum(map(bool, table.names))
+    if missing and not table.header_line and width > 1:
         raise table.error(
             0,
-            f"found {len(table.names)} columns of numbers and no header; add one, or name the "
+            f"found {width} columns of numbers and no header; add one, or name the "
             f"columns in workload.columns, such as {missing[0]}: column1",
         )
     if missing and len(metrics) == 1:
@@ -357,7 +365,7 @@ def _read_table(file: CsvFile, default_machine: str, reading: _Reading) -> dict[
             notes.append(
                 f"each of the {len(layout):,} columns was read as the {missing[0]} of one machine"
             )
-    elif len(missing) == len(metrics) and len(table.names) == 1:
+    elif len(missing) == len(metrics) and width == 1:
         others = ", ".join(f"{metric}: {{enabled: false}}" for metric in missing[1:])
         raise table.error(
             0,

@@ -34,6 +34,7 @@ def write(folder, files):
         ("\ufeff7\r\n9.5\r\n\r\n", [7, 9.5]),
         ("# a comment\n7%\nNaN\n8 %\n", [7, 7, 8]),
         ("7,5\n9\n", [7.5, 9]),
+        ("7,\n9,\n", [7, 9]),
         ("cpu\n7\n9\n", [7, 9]),
         ("My server\nvalue\n7\n9\n", [7, 9]),
         ("My server\n,cpu,disk\n0,7,1\n1,9,1\n", [7, 9]),
@@ -84,6 +85,13 @@ def test_refusal_names_the_cause(tmp_path, files, settings, message):
     trace = {"kind": "trace", "path": write(tmp_path, files), "every": "1 s"} | settings
     with pytest.raises(TraceError, match=message):
         plan_cluster(sim.load(nodes=2, duration=2, metrics=ONLY_CPU, workload=trace))
+
+
+def test_rows_without_times_stay_together_after_a_missing_first_value(tmp_path):
+    write(tmp_path, {"a": "1\n2\n3\n4", "b": "NaN\n2\n3\n4"})
+    trace = {"kind": "trace", "path": tmp_path, "every": "5 min"}
+    plan = plan_cluster(sim.load(nodes=2, duration=2, metrics=ONLY_CPU, workload=trace))
+    assert [rows[:, 0].tolist() for rows in plan.series] == [[2, 3]] * 2
 
 
 def test_sweep_hashes_and_saves_folders(tmp_path, monkeypatch, capsys):
