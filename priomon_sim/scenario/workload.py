@@ -118,7 +118,7 @@ class Trace(Settings):
     random_window: bool = False
     """Whether each seed draws the machines and the period to replay, so that the confidence
     intervals of a sweep cover the whole recording. Otherwise, every seed replays the first
-    machines from their first row.
+    machines from the start.
 
     Default: false.
     """
@@ -130,7 +130,8 @@ class Trace(Settings):
     """
     whole_file: bool = False
     """Whether to read all of a recording above 50 MB (10 MB if gzipped), which takes minutes per
-    GB. Otherwise, only its first 100,000 lines are used, with a note.
+    GB. Otherwise, only its first 100,000 lines are used, with a note. A folder's files share
+    those, but get at least 300 each.
 
     Default: false.
     """
