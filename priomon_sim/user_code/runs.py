@@ -40,6 +40,7 @@ class UserCode:
         self, classes: Classes, seed: int, *, restore: bool = True, is_fork: bool = False
     ) -> Iterator[list[str]]:
         """Seed the generators for a run, and then restore the variables. Yields notes for later."""
+        latest: Snapshot
 
         def prepare(state: Snapshot) -> None:
             for name, generator in state.generators.items():
