@@ -31,19 +31,20 @@ def _network_section(summary: Summary) -> Section:
 
 
 def _agents_section(summary: Summary) -> Section:
-    rows, note = [], ""
+    rows, clock_note = [], ""
     for agent in summary["agents"]:
         clock = PLACEHOLDER
         if agent["clock_offset_seconds"] is not None:
             uncertainty = _format_milliseconds(agent["clock_uncertainty_seconds"])
             clock = f"{agent['clock_offset_seconds']:+,.3f} s ± {uncertainty}"
-            note = (
-                "The run corrected each clock's offset from the orchestrator's, and its drift. "
+            clock_note = (
+                " The run corrected each clock's offset from the orchestrator's, and its drift. "
                 "The uncertainty is the largest error that may have remained."
             )
         names = (agent[key] or PLACEHOLDER for key in ("node", "name", "host", "address", "code"))
         rows.append([*names, clock, format_percent(agent["late_share"])])
     headings = ["Node", "Agent", "Host", "Gossip address", "Code", "Clock", "Late timers"]
+    note = f"The hash of an agent's code is not that of the simulator's.{clock_note}"
     return Section("Agents", headings, sorted(rows), note)
 
 

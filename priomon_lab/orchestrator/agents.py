@@ -76,7 +76,7 @@ def check_code(members: Sequence[Member], must_match: bool) -> list[str]:
     if not by_code:
         return []
     others = "; ".join(f"{code} on {format_names(names)}" for code, names in by_code.items())
-    problem = f"agents run other code than the simulation's {identify_code()} ({others})"
+    problem = f"agents run other code than this machine's {identify_code()} ({others})"
     advice = "install the same version everywhere, and restart the agents"
     if must_match:
         raise AgentError(f"{problem}, which --network real does not allow; {advice}")

@@ -7,10 +7,11 @@ there is evidence that it is gone, and at the latest when it must have left the 
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection, Sequence
 
 from priomon_lab.orchestrator.agents import Member
-from priomon_node.client.http_client import ClientError, UnreachableError
+from priomon_node.client.http_client import REQUEST_TIMEOUT_SECONDS, ClientError, UnreachableError
 
 MIN_MISSED_POLLS = 3  # besides a time, because that also passes while this process is stalled
 
@@ -28,6 +29,7 @@ class Contact:
         self.last_response = [0.0] * len(members)
         self._missed_polls = [0] * len(members)
         self._errors: dict[int, ClientError] = {}
+        self._link_down_at = -math.inf  # when all agents were last silent
         self.lost: set[int] = set()
         """The nodes whose agents have been given up."""
 
@@ -61,12 +63,16 @@ class Contact:
         now: float,
     ) -> None:
         """Add the `candidates` that are gone to `lost`. `witnesses` are still in contact."""
+        if not witnesses:
+            self._link_down_at = now
+        # After an outage, the agents come back one by one, as their open requests time out.
+        is_link_up = now - self._link_down_at > REQUEST_TIMEOUT_SECONDS + self._timeout
         self.lost.update(
             node
             for node in candidates
             if now - self.last_response[node] > self._patience
-            or self._has_exited(node, bool(witnesses))
-            or is_declared_dead(node, witnesses)
+            or self._has_exited(node, is_link_up)
+            or (is_link_up and is_declared_dead(node, witnesses))
         )
 
     def _has_exited(self, node: int, is_link_up: bool) -> bool:

@@ -98,28 +98,24 @@ class ClusterView:
 
     def is_declared_dead(self, node: int, witnesses: Iterable[int]) -> bool:
         """Return whether those `witnesses` that know a node all consider it dead or gone."""
-        states = {self._find_states(each).get(self._current_keys[node]) for each in witnesses}
-        return bool(states - {None}) and states <= {None, State.DEAD, State.LEFT}
+        states = {self._find_membership(each)[node] for each in witnesses} - {None}
+        return bool(states) and states <= {State.DEAD, State.LEFT}
 
-    def _find_states(self, node: int) -> dict[int, int]:
-        """Return the state that a running node last saw each other one in, by key."""
-        snapshot = self._snapshots.get(node)
-        if snapshot is None:
-            return {}
-        states: dict[int, int] = dict.fromkeys(snapshot["held"][::2], State.ALIVE)
+    def _find_membership(self, node: int) -> list[State | None]:
+        """Return the state in which a running node last saw each node, or None if unknown."""
+        snapshot = self._snapshots.get(node, {"held": [], "beliefs": []})
+        states = dict.fromkeys(snapshot["held"][::2], State.ALIVE)
         states.update(zip(snapshot["beliefs"][::2], snapshot["beliefs"][1::2], strict=True))
-        return states
+        known = ([states[key] for key in keys if key in states] for keys in self._keys)
+        return [State(generations[-1]) if generations else None for generations in known]
 
     def describe_node(self, node: int, is_running: bool) -> Json:
         """Return a node's latest sample, its links in the tree, and its view of each node."""
         snapshot = self._snapshots.get(node)
         if snapshot is None or not is_running:
             return {"values": [None] * len(self._metrics), "links": [], "membership": []}
-        states = self._find_states(node)
-        membership = []
-        for keys in self._keys:
-            known = [states[key] for key in keys if key in states]
-            membership.append(State(known[-1]).name.lower() if known else "unknown")
+        states = self._find_membership(node)
+        membership = ["unknown" if state is None else state.name.lower() for state in states]
         return {
             "values": snapshot["truth"],
             "links": snapshot.get("links", []),

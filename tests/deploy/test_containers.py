@@ -175,9 +175,10 @@ def check_the_first_run(project: Project) -> None:
         "log"
     ]
     with Store(results / "live-alarms.db", readonly=True) as store:
-        assert [(run.mode, run.nodes, run.status) for run in store.runs()[: 1 + RANGE_SEEDS]] == [
+        seeds = 1 if first["inconclusive"] else RANGE_SEEDS
+        assert [(run.mode, run.nodes, run.status) for run in store.runs()[: 1 + seeds]] == [
             ("live", 4, "complete"),
-            *[("sim", 4, "complete")] * RANGE_SEEDS,
+            *[("sim", 4, "complete")] * seeds,
         ]
         assert [run.summary["coverage_final"] for run in store.runs()[:2]] == [1, 1]
     assert "by others" not in project.compose("logs", "--no-color")
@@ -287,5 +288,5 @@ def kill_the_orchestrator(project: Project) -> None:
     with Store(results / "live-alarms.db") as store:  # the next writer finds what was abandoned
         *earlier, last = (run.status for run in store.runs())
         assert (set(earlier), last) == ({"complete"}, "interrupted")
-        assert len(earlier) >= 2 * (1 + RANGE_SEEDS)
+        assert [run.mode for run in store.runs()].count("live") == 3
         assert store.rows(store.runs()[-1].id, "sample")["coverage"].max() == 1

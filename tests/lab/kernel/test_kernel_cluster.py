@@ -75,7 +75,7 @@ def test_run_needs_no_privileges_and_leaves_nothing_behind(command, tmp_path, st
     ) as process:
         try:
             until(lambda: process.poll() is not None or has_live_rows(tmp_path / "brief.db"))
-            children = psutil.Process(process.pid).children()
+            children = psutil.Process(process.pid).children(recursive=True)
             assert len(children) >= 3
             assert namespace_of(process.pid) != namespace_of("self")
             process.send_signal(stop)

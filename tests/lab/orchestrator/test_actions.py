@@ -199,6 +199,17 @@ def test_outage_of_the_orchestrators_link_loses_nothing(lab, silent):
     assert line.startswith("no response from ") and line.endswith("; waiting up to 30 s")
 
 
+def test_stopped_nodes_agent_may_be_the_last_to_return_from_an_outage(lab):
+    lab.run.act("crash", "node2")
+    lab.silent = {0, 1, 2, 3}
+    lab.advance(15)
+    lab.silent = {NODE2}
+    lab.advance(5)
+    assert (lab.run.script.lost, lab.run.now) == ({}, 4 * SECOND)
+    lab.advance(5)
+    assert lab.run.script.lost.keys() == {NODE2}
+
+
 def test_run_fails_once_all_agents_must_have_left(lab):
     lab.silent = {0, 1, 2, 3}
     lab.advance(29)

@@ -193,8 +193,8 @@ def test_dead_agent_and_lost_connection_are_shown(
         fill_in(visitor, LONG_RUN)
         visitor.press("Start")
         visitor.until("#coverage", "100%")
-        agents = psutil.Process(process.pid).children()
-        agents[0].kill()
+        agents = psutil.Process(process.pid).children(recursive=True)
+        agents[-1].kill()  # the first process may be the fork server
         visitor.until("#answering", "3 of 4")
         assert "stopped" in visitor.read("#nodes tr.dead")
         visitor.until("#coverage", "100%")  # among the remaining nodes

@@ -30,6 +30,7 @@ def test_live_run_stays_in_front_of_its_extra_seeds(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(validation, "RANGE_SEEDS", 5)
     monkeypatch.setattr(validation, "MAX_EXTRA_SEEDS", 0)
+    monkeypatch.setattr(validation, "is_overloaded", lambda timers: False)
     (tmp_path / "three.yaml").write_text(SCENARIO)
     output = CliRunner().invoke(lab, "cluster three.yaml -o .").output  # any verdict will do
     assert "accepted" in output

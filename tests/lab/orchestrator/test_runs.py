@@ -93,9 +93,10 @@ def test_run_is_executed_simulated_and_compared(scenario: Path, tmp_path: Path) 
     assert any(line.startswith("checkers: ok: ") for line in lines)
     folder = tmp_path / "results" / "three"
     with Store(folder / "three.db", readonly=True) as store:
-        assert [(run.mode, run.status) for run in store.runs()[: 1 + RANGE_SEEDS]] == [
+        seeds = 1 if progress.inconclusive else RANGE_SEEDS
+        assert [(run.mode, run.status) for run in store.runs()[: 1 + seeds]] == [
             ("live", "complete"),
-            *[("sim", "complete")] * RANGE_SEEDS,
+            *[("sim", "complete")] * seeds,
         ]
         assert 0 < store.run(1).summary["processing_seconds"] < 1
     assert "cluster" in (folder / "report.html").read_text("utf-8")
