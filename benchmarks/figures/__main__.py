@@ -59,6 +59,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "filters": filters.workstation,
         "filters-nezha": filters.nezha,
         "priorities": simulations.priorities,
+        "period": simulations.period,
         "convergence": table_from("convergence"),
         "critical": table_from("critical_under_loss"),
         "tournament": simulations.tournament,

@@ -50,6 +50,14 @@ def priorities(folder: Path) -> str:
     return format_table(("Priority", "Median latency", in_time), rows)
 
 
+def period(folder: Path) -> str:
+    """Draw what the gossip period saves and delays, and return the link to the picture."""
+    publish_picture(sweep("period", folder) / "plots/sweep-period.svg", "period")
+    return (
+        "![Traffic, reaction and detection times against the period](../pictures/period.svg)"
+    )
+
+
 def filter_saving(folder: Path) -> str:
     """Return the traffic and the accuracy of each workload, with and without the filter."""
     points = read_sweep(sweep("filter-saving", folder)).points()

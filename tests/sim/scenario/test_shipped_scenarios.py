@@ -102,3 +102,11 @@ def test_shipped_scenario_does_not_replace_a_missing_one_of_the_user(tmp_path, m
     Path("scenarios").mkdir()
     with pytest.raises(ScenarioError, match="cannot be read"):
         sim.load("scenarios/quick.yaml")
+
+
+@pytest.mark.parametrize("file", sorted(SHIPPED.glob("*.yaml")), ids=lambda file: file.stem)
+def test_shipped_workload_is_sampled_as_by_agents_at_any_period(file) -> None:
+    scenario = load(file)
+    if scenario.workload is not None and scenario.level == "replica" and not scenario.classes:
+        for name in ("cpu", "network"):
+            assert scenario.metrics[name].average or not scenario.metrics[name].enabled
