@@ -96,6 +96,7 @@ def format_verdicts(model: str, outside: list[list[str]]) -> list[str]:
 
 
 def format_range(values: list[float], factor: float) -> str:
+    """Return the smallest and the largest value, times `factor`."""
     return " to ".join(format_number(factor * end(values)) for end in (min, max))
 
 

@@ -65,7 +65,7 @@ LEAD_SECONDS = 1.0
 LEAD_PER_NODE_SECONDS = 0.02
 MAX_LEAD_SECONDS = 60.0
 END_TIMEOUT_SECONDS = 10.0  # how long to wait for the agents' final snapshots
-MIN_OVERLOAD_NS = 3 * SECOND  # before this time, a few late timers would seem to be a large share
+MIN_OVERLOAD_NS = 5 * SECOND  # before this time, a few late timers would seem to be a large share
 OTHER_WAYS_TO_RUN = {
     "lean": "run it on real sockets with `python -m priomon_lab cluster`",
     "array": "simulate it with `python -m priomon_sim`",

@@ -164,7 +164,8 @@ def cache_bytecode() -> None:
     monitor = [import_module(MONITOR)] if installed_features() else []
     for package in (priomon_core, priomon_node, *monitor):
         for module in walk_packages(package.__path__, f"{package.__name__}."):
-            if not module.name.endswith(".__main__"):  # an entry point may need the monitor
+            # An entry point may need the monitor, and `_cython` exists only for compiled code.
+            if "._" not in module.name:
                 import_module(module.name)
 
 

@@ -131,6 +131,7 @@ def test_interrupt_during_startup_stops_all_agents(
 
 @pytest.mark.verify
 def test_deadline_grows_while_agents_become_ready(monkeypatch):
+    monkeypatch.setenv("PRIOMON_PURE", "1")  # the server must then leave compiled modules alone
     original, deadlines, clock = AgentProcess.wait_until_ready, [], SimpleNamespace(now=0)
 
     def take_50_seconds(process, deadline):
