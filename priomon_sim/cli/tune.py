@@ -133,8 +133,9 @@ def tune(
     from priomon_results.sweep.store import find_sweep
     from priomon_sim.cli.tables import print_findings
     from priomon_sim.runner.progress import sweep_progress
+    from priomon_sim.sweeps.recheck import LeakCheck
     from priomon_sim.sweeps.resume import print_restart_note
-    from priomon_sim.sweeps.run import make_pool, retire_if_outdated
+    from priomon_sim.sweeps.run import make_pool, retire_if_outdated, warn_of_leaks
     from priomon_sim.tune.price import measure_price
     from priomon_sim.tune.report import TuningResult
     from priomon_sim.tune.samplers import propose_candidates
@@ -156,7 +157,8 @@ def tune(
             closing(make_pool(problem.plan.base, on, count_workers(on, jobs))) as pool,
             sweep_progress(original.name, quiet) as progress,
         ):
-            retire_if_outdated(problem.plan, store, pool, progress)
+            leaks = LeakCheck()
+            retire_if_outdated(problem.plan, store, pool, progress, leaks)
             ranked, runs = search(
                 problem,
                 lambda scores: propose_candidates(
@@ -166,7 +168,9 @@ def tune(
                 pool,
                 progress,
                 has_time=lambda: time.monotonic() < deadline,
+                leaks=leaks,
             )
+            warn_of_leaks(leaks, store, pool, progress)
         notes = read_notes(store, find_sweep(store).id)
     result = TuningResult(problem, ranked, current_command())
     if result.best.feasible and (as_json or not quiet):

@@ -10,6 +10,7 @@ import json
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import cache
 from typing import Any, NamedTuple
 
@@ -40,6 +41,24 @@ class Sample(NamedTuple):
             "class were checked, because the sweep was interrupted or they have one seed; if a "
             "file or value that your code reads has changed, use a new folder"
         )
+
+
+@dataclass(slots=True)
+class LeakCheck:
+    """The first runs of a sweep whose process was shared with other runs of the user's code.
+
+    `first` saw no earlier run, so it is the one to repeat. It may itself have repeated a stored
+    run. `first_stored` is a new result, which gets the note if state has leaked.
+    """
+
+    first: tuple[Point, Outcome] | None = None
+    first_stored: Outcome | None = None
+
+    def observe(self, point: Point, outcome: Outcome, is_stored: bool) -> None:
+        """Take note of a finished run."""
+        if outcome.may_leak and not outcome.error:
+            self.first = self.first or (point, outcome)
+            self.first_stored = self.first_stored or (outcome if is_stored else None)
 
 
 def choose_runs(
@@ -113,7 +132,8 @@ def find_change(
         if "trace_hash" in changed:
             return "a stored run takes another course when it is repeated"
         if changed - erratic and not (control := run_again(outcome.point)).error:
-            erratic |= _compare(outcome.summary, control.summary) - {"trace_hash"}
+            others = summary, outcome.summary
+            erratic |= changed.intersection(*(_compare(each, control.summary) for each in others))
         if changed := changed - erratic:
             return f"a stored run gives another value of {min(changed)!r} when it is repeated"
     return None

@@ -44,7 +44,7 @@ from priomon_sim.scenario.units import to_plain_value
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.isolation import IsolatedRunner
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point
-from priomon_sim.sweeps.recheck import choose_runs, describe_leak, find_change, mark_leak
+from priomon_sim.sweeps.recheck import LeakCheck, choose_runs, describe_leak, find_change, mark_leak
 from priomon_sim.sweeps.resume import (
     describe_plan,
     describe_restart,
@@ -84,11 +84,14 @@ def run_plan(
     ):
         # This is prepared first, because a run with `shared_state` can change what is hashed.
         description, points = _describe_plan(plan)
+        leaks = LeakCheck()
         if not only_failed:
-            retire_if_outdated(plan, store, pool, progress, points)
+            retire_if_outdated(plan, store, pool, progress, leaks, points)
         sweep = begin_sweep(store, description, points)
         reused = len(planned_points(store, sweep, ["complete"]))
-        return sweep, replace(run_sweep(sweep, store, pool, progress, statuses), reused=reused)
+        counts = run_sweep(sweep, store, pool, progress, statuses, leaks)
+        warn_of_leaks(leaks, store, pool, progress)
+        return sweep, replace(counts, reused=reused)
 
 
 def retire_if_outdated(
@@ -96,6 +99,7 @@ def retire_if_outdated(
     store: Store,
     pool: SweepPool,
     progress: ProgressCallback,
+    leaks: LeakCheck,
     planned: Sequence[stored.Point] | None = None,
 ) -> None:
     """Keep a plan from reusing stored runs if one of them gives other results now.
@@ -112,7 +116,9 @@ def retire_if_outdated(
         for outcomes in _compute(sample.runs, pool):
             counts.done += len(outcomes)
             progress(counts)
-            yield from outcomes
+            for outcome in outcomes:
+                leaks.observe(runs[outcome.point], outcome, is_stored=False)
+                yield outcome
 
     with closing(repeat_sample()) as repeated:
         change = find_change(store, repeated, lambda run: _compute_one(runs[run], pool))
@@ -121,6 +127,18 @@ def retire_if_outdated(
         pool.print_note(describe_restart(change, store, sweep))
     elif sample.unchecked:
         pool.print_note(sample.describe_gap())
+
+
+def warn_of_leaks(
+    leaks: LeakCheck, store: Store, pool: SweepPool, progress: ProgressCallback
+) -> None:
+    """Repeat the first run if new ones shared its process, and warn if its result differs."""
+    if leaks.first and leaks.first_stored:
+        point, outcome = leaks.first
+        progress(RunCounts(1, doing="repeating the first run"))
+        if warning := describe_leak(outcome, _compute_one(point, pool)):
+            record_outcomes(store, [mark_leak(leaks.first_stored)])
+            print(f"warning: {warning}", file=sys.stderr)
 
 
 def make_pool(base: BaseScenario, on: str, jobs: int) -> SweepPool:
@@ -166,19 +184,17 @@ def run_sweep(
     pool: SweepPool,
     progress: ProgressCallback,
     statuses: Sequence[PointStatus] = ("pending", "failed"),
-    check: bool = True,
+    leaks: LeakCheck | None = None,
 ) -> RunCounts:
     """Compute the stored runs of a sweep that have one of `statuses`.
-
-    With `check`, the first run whose process had other runs of the user's code is repeated at the
-    end, and a warning says if its result differs.
 
     Raises `StoreError` (for example on a full disk), `ClusterError`, `CodeMismatchError`, and
     `InterruptedRunError` on Ctrl-C. Results that were stored by then remain valid.
     """
     points = planned_points(store, sweep, statuses)
     counts = RunCounts(len(points))
-    first: Outcome | None = None
+    leaks = leaks or LeakCheck()
+    by_id = {point.id: point for point in points}
     try:
         progress(counts)
         for outcomes in _compute(points, pool):
@@ -186,14 +202,8 @@ def run_sweep(
             counts.done += len(outcomes)
             counts.failed += sum(outcome.status == "failed" for outcome in outcomes)
             progress(counts)
-            leaky = (outcome for outcome in outcomes if outcome.may_leak and not outcome.error)
-            first = first or next(leaky, None)
-        if first and check:
-            progress(replace(counts, doing="repeating the first run"))
-            [point] = (point for point in points if point.id == first.point)
-            if warning := describe_leak(first, _compute_one(point, pool)):
-                record_outcomes(store, [mark_leak(first)])
-                print(f"warning: {warning}", file=sys.stderr)
+            for outcome in outcomes:
+                leaks.observe(by_id[outcome.point], outcome, is_stored=True)
     except KeyboardInterrupt:
         raise InterruptedRunError(
             f"interrupted; finished runs are saved in {store.path}, so repeat the command to resume"

@@ -173,6 +173,14 @@ def test_sweep_in_the_callers_process_warns_of_state_that_leaked(user_folder, ca
     assert LEAK_NOTE in repr(result)
 
 
+def test_warning_returns_if_checking_stored_runs_has_left_the_state(user_folder, capsys):
+    user_folder.write_protocol("n", HIDDEN["queue"][0], "n = int(Q.empty()); Q.put(0)")
+    for _ in range(2):
+        user_folder.forget()
+        sim.sweep("study.yaml", seeds=2, folder="out", quiet=True)
+        assert "repeated at the end" in capsys.readouterr().err
+
+
 def test_sweep_without_leaks_gets_no_warning(user_folder, capsys):
     user_folder.write_protocol("n", *VARIABLES["global"])
     sweep(grid={"nodes": [2, 3]})
