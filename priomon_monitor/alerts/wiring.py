@@ -77,6 +77,8 @@ def start_incident_log(
     """Keep the incidents that have ended in the history."""
     from priomon_monitor.history.incidents import IncidentLog
 
-    incidents = IncidentLog(evaluator.ledger, history, evaluator.read_episode)
+    incidents = IncidentLog(
+        evaluator.ledger, history, evaluator.read_episode, evaluator.find_own_end
+    )
     program.lifecycle.tasks["past incidents"] = incidents.run
     return incidents

@@ -2,8 +2,12 @@
 
 The cluster remembers only the latest episode of each incident. Every agent therefore copies an
 episode into its history when that episode ends. All agents make the same row of it, so a backfill
-adds no duplicates. If both sides of a partition have opened an episode, the later one survives, and
-the earlier one is recorded as lasting until then.
+adds no duplicates. A partition causes two exceptions:
+
+- If both sides have opened an episode, the later one survives. The earlier one is recorded as
+  lasting until then.
+- The other side may end an episode whose alert has returned meanwhile. So while an agent misses a
+  peer, it records every end of an alert about its own machine. The latest end counts.
 
 The row is an event without a node, at the time of the end. Timelines and earlier releases ignore
 such events.
@@ -38,7 +42,7 @@ KIND_PREFIX = "incident "
 CONTEXT_PREFIX = "context "
 MAINTENANCE, UNPLANNED = "maintenance", "unplanned"
 INTERVAL_SECONDS = 2.0
-SAME_START_SECONDS = 30  # agents that open one episode at once disagree on its start by less
+TOLERANCE_SECONDS = 30  # agents that open one episode at once disagree on its start by less
 MAX_INCIDENTS_PER_ANSWER = 1000
 
 
@@ -46,16 +50,23 @@ class IncidentLog:
     """The open incidents of `ledger`, and the past ones in `history`.
 
     `read_episode` returns an incident's episode with its times on this agent's clock.
+    `find_own_end` returns the Unix time at which a resolved alert about this machine ended, or 0.
     """
 
     def __init__(
-        self, ledger: Ledger, history: History, read_episode: Callable[[str], Episode]
+        self,
+        ledger: Ledger,
+        history: History,
+        read_episode: Callable[[str], Episode],
+        find_own_end: Callable[[str], float] = lambda incident: 0,
     ) -> None:
+        self._find_own_end = find_own_end
         self._read_episode = read_episode
         self._ledger = ledger
         self._history = history
         self._changed_keys = ledger.store.watch()
         self._open: dict[str, Episode] = {}  # as last seen, by incident
+        self._own_ends: dict[str, int] = {}  # the latest that was saved, by open incident
         self._clock_jumps = 0
 
     async def run(self) -> None:
@@ -72,18 +83,36 @@ class IncidentLog:
             self._clock_jumps, self._open = self._history.clock_jumps, {}
         incidents = (key.removeprefix(EPISODE) for key in keys)
         episodes = {incident: self._read_episode(incident) for incident in incidents}
-        events = [
-            event
-            for incident, episode in episodes.items()
-            for ended in _find_ended(self._open.get(incident), episode)
-            for event in (encode_episode(incident, ended), *encode_context(incident, ended))
-        ]
+        own_ends = self._find_own_ends()
+        ended = list(own_ends.items())
+        for incident, episode in episodes.items():
+            ended += [(incident, each) for each in self._find_ended(incident, episode)]
+        events = [row for each in ended for row in (encode_episode(*each), *encode_context(*each))]
         if events and await self._history.add([], events) is None:
             self._changed_keys.update(keys)
-        elif episodes:
-            self._open = {
-                key: each for key, each in (self._open | episodes).items() if each.is_firing
-            }
+        elif episodes or own_ends:
+            self._open = {key: it for key, it in (self._open | episodes).items() if it.is_firing}
+            self._own_ends |= {incident: each.ended for incident, each in own_ends.items()}
+            self._own_ends = {key: end for key, end in self._own_ends.items() if key in self._open}
+
+    def _find_ended(self, incident: str, current: Episode) -> Iterator[Episode]:
+        """Yield the episodes that have ended, now that an incident's episode is `current`."""
+        previous = self._open.get(incident)
+        # With a higher phase, the writer knew of the previous episode, and has recorded its end.
+        is_rival = previous is not None and current.phase <= previous.phase + 1
+        if previous and is_rival and current.since > previous.since + TOLERANCE_SECONDS:
+            yield previous._replace(ended=current.since, reason="recovered")
+        if current.ended and not current.is_firing:
+            yield current
+
+    def _find_own_ends(self) -> dict[str, Episode]:
+        """Return the open episodes whose alerts about this machine have ended unseen by a peer."""
+        ends = {}
+        for incident, episode in self._open.items() if self._history.gaps.by_node else ():
+            end = int(self._find_own_end(incident))
+            if end > self._own_ends.get(incident, episode.since) + 1:  # rounding can add a second
+                ends[incident] = episode._replace(ended=end, reason="recovered")
+        return ends
 
     async def query(self, since: float, until: float, about: str | None = None) -> Json:
         """Return the incidents that overlap a period (Unix seconds), the latest start first.
@@ -110,19 +139,6 @@ class IncidentLog:
             "omitted": max(len(incidents) - MAX_INCIDENTS_PER_ANSWER, 0),
             "oldest_unix_seconds": self._history.status()["oldest_unix_seconds"],
         }
-
-
-def _find_ended(previous: Episode | None, current: Episode) -> Iterator[Episode]:
-    """Yield the episodes that have ended when an incident's open episode becomes `current`."""
-    # With a higher phase, the writer knew of the previous episode, and has recorded its end.
-    if (
-        previous
-        and current.phase <= previous.phase + 1
-        and current.since > previous.since + SAME_START_SECONDS
-    ):
-        yield previous._replace(ended=current.since, reason="recovered")
-    if current.ended and not current.is_firing:
-        yield current
 
 
 def encode_episode(incident: str, episode: Episode) -> HistoryEvent:

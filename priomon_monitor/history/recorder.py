@@ -19,6 +19,7 @@ from priomon_core.config import SECOND
 from priomon_core.filter import Change
 from priomon_core.metrics import ABSENT, Metric
 from priomon_core.state.identity import Identity
+from priomon_core.state.messages import State
 from priomon_monitor.history.attribution import Attribution
 from priomon_monitor.history.blocks import (
     EXACT,
@@ -76,6 +77,7 @@ class Recorder:
 
     def unsaved_blocks(self, only: str | None = None) -> list[Block]:
         """Return the unsaved blocks of all nodes or one. Open ones end at the current time."""
+        self.rotate()
         now = self._current_tick()
         return [block for block in self.finished if only in (None, block.node)] + [
             self._block(node, track, track.snapshot(now))
@@ -147,6 +149,7 @@ class Recorder:
 
     def close(self) -> None:
         """Mark all values as unknown from now on, and move the open blocks to `self.finished`."""
+        self.rotate()
         self._attribution.release(force=True)
         for node in self._tracks:
             self._end_track(self._agent.now_ns(), node)
@@ -191,7 +194,11 @@ class Recorder:
         `slot` is the node's index in the agent's table of nodes.
         """
         self.rotate()
-        identity = self._agent.replica.latest.identity(slot)
+        identity, detection = self._agent.replica.latest.identity(slot), self._agent.node.detection
+        if detection is not None and detection.membership.state(identity.key) >= State.DEAD:
+            return  # a peer has passed on its last values, and no death would follow to end them
+        # A value from before this agent's start may be outdated, so that time is left to peers.
+        sampled_at = max(sampled_at, self._agent.started_ns)
         self._attribution.submit(identity, partial(self._write, identity, changes, sampled_at))
 
     def _write(

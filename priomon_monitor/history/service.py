@@ -304,10 +304,14 @@ class History:
 
         Return whether there is room for earlier ones, or None if the disk fails.
         """
+        # Stored values take precedence, so this agent's own must get to the file first.
+        keys = set() if replace else {(each.tier, each.start, each.node) for each in blocks}
+        unsaved = self._recorder.unsaved_blocks() if keys else []
+        own = [each for each in unsaved if (each.tier, each.start, each.node) in keys]
 
         def save() -> bool:
             archive = self._archive
-            archive.save(blocks, events, self.now(), replace)
+            archive.save([*own, *blocks], events, self.now(), replace)
             # A full file makes room by deleting what is older still.
             return archive.has_room or all(each.start > (archive.oldest or 0) for each in blocks)
 
@@ -435,6 +439,12 @@ class History:
             return
         if kind in ("node died", "node left", "node restarted", "node joined"):
             self._open_gap_of(fields["name"], kind)
+        if (
+            kind == "node refuted"
+            and fields["was_dead"]
+            and fields["name"] == self._agent.identity.name
+        ):
+            self._open_all_gaps()
         if kind in ("node died", "node left"):
             self._recorder.end(fields["name"])
         style = style_for(kind, fields)
@@ -462,6 +472,18 @@ class History:
             # It may have started on the other side of a partition.
             since = min(max(identity.generation / 1000, self.started_at()), now)
         self.gaps.add(Gap(name, since, is_shown=event == "node died"))
+
+    def _open_all_gaps(self) -> None:
+        """Note that this agent, which its peers took for dead, may have missed any machine.
+
+        An agent that is cut off doubts itself, and is slow to declare the others dead.
+        """
+        agent, latest = self._agent, self._agent.replica.latest
+        for peer in latest.identities():
+            slot = latest.find(peer.key)
+            if slot is not None and agent.registry.is_present(peer.name):
+                silence = max(agent.now_ns() - latest.published[slot], 0) / SECOND
+                self.gaps.add(Gap(peer.name, self.now() - silence, is_shown=False))
 
     def _was_already_running(self, node: str) -> bool:
         """Return whether a newly discovered node was already running when this agent started.

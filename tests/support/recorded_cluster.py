@@ -9,6 +9,7 @@ import sys
 import time
 from bisect import bisect_left
 from collections import Counter, defaultdict
+from itertools import product
 from random import Random
 
 from priomon_node.measure.system import Memory
@@ -21,8 +22,9 @@ BOUND, THRESHOLD, WAIT_SECONDS = 5, 80, 5
 RULES = {"busy": {"metric": "cpu", "above": THRESHOLD, "for": f"{WAIT_SECONDS}s"}}
 SETTLE_SECONDS = 120  # after the last fault
 SHIFT_SECONDS = 2  # by which a recorded value may be early or late
+# While the tree is repaired, a change waits, and can take the time of the update that overtakes it.
+LATE_SECONDS = 4
 UNSAVED_SECONDS = 45  # before a crash: the time to notice a partition, and one write interval
-RECURRENCE_SECONDS = 60  # an alert that returns this soon continues its incident
 CERTAIN_SECONDS = 25  # of high samples in a row, which must raise an incident
 
 
@@ -55,6 +57,11 @@ class RecordedCluster(Cluster):
     @property
     def now(self):
         return self.start_time + self.loop.now
+
+    def sampled(self, name, start, end):
+        samples = self.samples[name]
+        first, last = (bisect_left(samples, (each,)) for each in (start, end))
+        return [value for _, value in samples[first:last]]
 
     def chart(self, observer, name):
         """Return an agent's history of a machine since the cluster's start, second by second."""
@@ -108,34 +115,32 @@ def play(seed):
 
 
 def judge_values(cluster, crashes):
-    """Yield the agents that lack a sample of a machine, or show a value that it never had."""
-    for name, samples in cluster.samples.items():
-        times = [at for at, _ in samples]
-        for observer in cluster.agents:
-            chart = cluster.chart(observer, name)
-            if chart["gaps"]:
-                yield "open gap", f"{observer}: {chart['gaps']}"
-            means = dict(zip(chart["times"], chart["metrics"]["cpu"]["mean"], strict=True))
-            wrong = defaultdict(list)
-            for second, mean in means.items():
-                start, end = second - SHIFT_SECONDS, second + 1 + SHIFT_SECONDS
-                near = [
-                    it for _, it in samples[bisect_left(times, start) : bisect_left(times, end)]
-                ]
-                was_off = len(near) < end - start or any(
-                    start <= at <= end for at in cluster.starts[name]
-                )
-                if was_off or any(0 < at - second < UNSAVED_SECONDS for at in crashes[name]):
-                    continue
-                if mean is None:
-                    wrong["gap"].append(second - cluster.start_time)
-                elif not min(near) - BOUND <= mean <= max(near) + BOUND:
-                    wrong["wrong value"].append(second - cluster.start_time)
-            for kind, seconds in wrong.items():
-                yield (
-                    kind,
-                    f"{observer}'s {name}: {len(seconds)} s from {seconds[0]} to {seconds[-1]}",
-                )
+    """Yield the agents that lack a sample of a machine, or show a value that it did not have."""
+    for observer, name in product(cluster.agents, cluster.samples):
+        chart = cluster.chart(observer, name)
+        if chart["gaps"]:
+            yield "open gap", f"{observer}: {chart['gaps']}"
+        wrong = defaultdict(list)
+        for second, mean in zip(chart["times"], chart["metrics"]["cpu"]["mean"], strict=True):
+            if not is_certain(cluster, name, second, crashes[name]):
+                continue
+            near = cluster.sampled(name, second - LATE_SECONDS, second + 1 + SHIFT_SECONDS)
+            if mean is None:
+                wrong["gap"].append(second - cluster.start_time)
+            elif not min(near) - BOUND <= mean <= max(near) + BOUND:
+                wrong["wrong value"].append(second - cluster.start_time)
+        for kind, seconds in wrong.items():
+            yield kind, f"{observer}'s {name}: {len(seconds)} s from {seconds[0]} to {seconds[-1]}"
+
+
+def is_certain(cluster, name, second, crashes):
+    """Return whether a machine's agent ran around a second, and had time to save its samples."""
+    start, end = second - SHIFT_SECONDS, second + 1 + SHIFT_SECONDS
+    return (
+        len(cluster.sampled(name, start, end)) >= end - start
+        and not any(start <= at <= end for at in cluster.starts[name])
+        and not any(0 < at - second < UNSAVED_SECONDS for at in crashes)
+    )
 
 
 def judge_incidents(cluster):
@@ -147,10 +152,7 @@ def judge_incidents(cluster):
         for name, samples in cluster.samples.items():
             periods = [(start, end) for (key, start), end in own.items() if key == f"busy {name}"]
             for at in find_certain_alerts(samples):
-                if not any(
-                    start <= at <= end + CERTAIN_SECONDS + RECURRENCE_SECONDS
-                    for start, end in periods
-                ):
+                if not any(start <= at <= end for start, end in periods):
                     yield (
                         "missing incident",
                         f"{observer}: {name} at {at - cluster.start_time:.0f} s",

@@ -20,7 +20,7 @@ from priomon_core.alerting.freshness import Freshness, Standing
 from priomon_core.alerting.incidents import DOWN, Incident, Subject, rule_of
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.alerting.recorder import Observations
-from priomon_core.config import NEVER
+from priomon_core.config import NEVER, SECOND
 from priomon_core.formatting import format_names
 from priomon_core.state.identity import origin_key
 from priomon_monitor.alerts.dependencies import Dependencies
@@ -310,6 +310,13 @@ class AlertEvaluator:
         self.ledger.refresh(now)
         episode, stamp = self.ledger.episode(key), self.ledger.episode_stamp(key)
         return redate_episode(episode, stamp, now, int(self._agent.store_time()))
+
+    def find_own_end(self, key: str) -> float:
+        """Return the Unix time at which a resolved alert about this machine ended, or 0."""
+        agent, alert = self._agent, self.alerts.get(key)
+        if alert is None or alert.state != "resolved" or alert.node != agent.identity.name:
+            return 0
+        return agent.store_time() - (agent.now_ns() - alert.ended_at) / SECOND
 
     def permanent_machines(self) -> list[Machine]:
         """Return the members that count towards the majority."""

@@ -123,7 +123,15 @@ def test_clean_restart_is_not_shown_as_a_gap():
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize("seed", [1, 2, 15])  # in 15, two sides disagree on an incident's end
+@pytest.mark.parametrize(
+    "seed",
+    [
+        26,  # two sides disagree on an incident's end, and an agent starts with outdated values
+        109,  # a dead machine's values arrive through a peer
+        141,  # an agent is cut off too briefly to declare all others dead
+        168,  # an agent stops just after a block has begun
+    ],
+)
 def test_random_history_agrees_with_the_samples_on_every_agent(seed):
     assert play(seed) == []
 
