@@ -167,7 +167,7 @@ def _fit_to_agents(
     pool: AgentPool, path: Path, scenario: Scenario, overrides: Sequence[str], quiet: bool
 ) -> list[str]:
     """Wait for the agents, and add their number and encryption to `overrides` where needed."""
-    from priomon_lab.orchestrator.live import check_live_scenario
+    from priomon_lab.orchestrator.supported import check_live_scenario
 
     check_live_scenario(scenario, real=pool.real)
     pairs = parse_overrides(overrides)
@@ -222,7 +222,7 @@ def _run(
 ) -> int:
     """Run the scenarios live and simulated, print how they compare, and return the exit code."""
     from priomon_lab.orchestrator.fleet import check_size, start_agents, start_kernel_agents
-    from priomon_lab.orchestrator.live import check_live_scenario
+    from priomon_lab.orchestrator.supported import check_live_scenario
     from priomon_lab.orchestrator.validation import validate
     from priomon_lab.sockets import validation as sockets
     from priomon_results.store import Store

@@ -19,13 +19,13 @@ MIN_MISSED_POLLS = 3  # besides a time, because that also passes while this proc
 class Contact:
     """The outcome of the latest polls of all `members`. Times are monotonic seconds.
 
-    An agent is *silent* after `timeout`, and leaves the experiment after `patience`.
+    An agent is *silent* after `silent_after`, and leaves the experiment after `timeout`.
     """
 
-    def __init__(self, members: Sequence[Member], timeout: float, patience: float) -> None:
+    def __init__(self, members: Sequence[Member], silent_after: float, timeout: float) -> None:
         self._members = members
+        self._silent_after = silent_after
         self._timeout = timeout
-        self._patience = patience
         self.last_response = [0.0] * len(members)
         self._missed_polls = [0] * len(members)
         self._errors: dict[int, ClientError] = {}
@@ -52,7 +52,8 @@ class Contact:
         return {
             node
             for node, responded_at in enumerate(self.last_response)
-            if now - responded_at > self._timeout and self._missed_polls[node] >= MIN_MISSED_POLLS
+            if now - responded_at > self._silent_after
+            and self._missed_polls[node] >= MIN_MISSED_POLLS
         }
 
     def give_up(
@@ -66,11 +67,11 @@ class Contact:
         if not witnesses:
             self._link_down_at = now
         # After an outage, the agents come back one by one, as their open requests time out.
-        is_link_up = now - self._link_down_at > REQUEST_TIMEOUT_SECONDS + self._timeout
+        is_link_up = now - self._link_down_at > REQUEST_TIMEOUT_SECONDS + self._silent_after
         self.lost.update(
             node
             for node in candidates
-            if now - self.last_response[node] > self._patience
+            if now - self.last_response[node] > self._timeout
             or self._has_exited(node, is_link_up)
             or (is_link_up and is_declared_dead(node, witnesses))
         )

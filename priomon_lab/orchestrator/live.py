@@ -12,10 +12,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.config import SECOND
-from priomon_core.errors import PriomonError, SettingError
+from priomon_core.errors import PriomonError
 from priomon_core.formatting import escape_terminal, format_names
-from priomon_core.strategy import needs_streams
-from priomon_lab.experiment.assignment import MAX_DURATION_NS, MAX_TIMEOUT_NS, Assignment
+from priomon_lab.experiment.assignment import MAX_TIMEOUT_NS, Assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_lab.experiment.processing import estimate_update_delay
 from priomon_lab.kernel.schedule import Schedule
@@ -42,7 +41,6 @@ from priomon_results.store import RunWriter
 from priomon_sim.engine.generations import Generations
 from priomon_sim.invariants.check import cluster_info
 from priomon_sim.network import topology
-from priomon_sim.planning.plan import create_plan
 from priomon_sim.runner.build import ClusterPlan
 from priomon_sim.runner.events import fault_rows, max_suspicion_time
 from priomon_sim.runner.experiment import code_version
@@ -54,7 +52,6 @@ from priomon_sim.runner.probes import (
 )
 from priomon_sim.runner.replay import create_recorder, replay_header
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.scenario.levels import LEVEL_NAMES
 
 POLL_INTERVAL_SECONDS = 1.0
 AGENT_TIMEOUT_SECONDS = 3.0  # after this long without a response, an agent counts as silent
@@ -66,76 +63,10 @@ LEAD_PER_NODE_SECONDS = 0.02
 MAX_LEAD_SECONDS = 60.0
 END_TIMEOUT_SECONDS = 10.0  # how long to wait for the agents' final snapshots
 MIN_OVERLOAD_NS = 5 * SECOND  # before this time, a few late timers would seem to be a large share
-OTHER_WAYS_TO_RUN = {
-    "lean": "run it on real sockets with `python -m priomon_lab cluster`",
-    "array": "simulate it with `python -m priomon_sim`",
-}
 
 
 class LiveError(PriomonError):
     """The agents cannot run the scenario, or have stopped responding."""
-
-
-def check_live_scenario(scenario: Scenario, kernel: bool = False, real: bool = False) -> None:
-    """Raise `SettingError` if agents cannot run the scenario on their kind of network."""
-    if scenario.level != "replica":
-        raise SettingError(
-            f"gossip.strategy: found {LEVEL_NAMES[scenario.level]}, which agents cannot run; "
-            + OTHER_WAYS_TO_RUN[scenario.level]
-        )
-    if needs_streams(scenario.gossip.settings().strategy):
-        raise SettingError(
-            f"gossip.strategy: found {scenario.gossip.strategy}, which agents do not support; "
-            "expected another, such as tree"
-        )
-    if scenario.gossip.parameters:
-        raise SettingError(
-            "gossip.parameters: real agents use the defaults of the class; "
-            "set the values in a subclass instead"
-        )
-    if scenario.start != "cold":
-        raise SettingError(
-            f"start: found {scenario.start}, but real agents start with no state; set it to cold"
-        )
-    if scenario.together:
-        raise SettingError(
-            "together: found true, but real agents do not synchronise their rounds; set it to false"
-        )
-    if scenario.older is not None:
-        raise SettingError(
-            f"older: found {scenario.older}, but real agents run the installed release; "
-            "remove this setting"
-        )
-    if real and _has_physical_topology(scenario):
-        raise SettingError(
-            "topology: found the lines of a physical network, but --network real measures those; "
-            "remove this section, or use an overlay without conditions"
-        )
-    if scenario.network.routers:
-        raise SettingError(
-            "network.routers: real agents cannot emulate routers; remove this setting"
-        )
-    is_emulated_underlay = scenario.topology.role == "underlay" and not kernel
-    if is_emulated_underlay and scenario.network.bandwidth is not None:
-        raise SettingError(
-            "network.bandwidth: real agents cannot emulate shared underlay links; "
-            "use `cluster --network kernel`, or set topology.role to overlay"
-        )
-    if scenario.duration > MAX_DURATION_NS:
-        raise SettingError(
-            f"duration: found {scenario.duration / SECOND:g} s, "
-            f"expected at most {MAX_DURATION_NS // SECOND} s with real agents"
-        )
-    if is_emulated_underlay and create_plan(scenario).graph.conditions:
-        raise SettingError(
-            "topology: real agents cannot emulate lines with their own conditions; "
-            "use `cluster --network kernel`, or set topology.role to overlay"
-        )
-
-
-def _has_physical_topology(scenario: Scenario) -> bool:
-    graph = create_plan(scenario).graph
-    return scenario.topology.role == "underlay" or bool(graph.conditions or graph.line_rates)
 
 
 class _LatestProbe(Observer):

@@ -18,10 +18,11 @@ from urllib.parse import quote
 
 from priomon_core.errors import PriomonError
 from priomon_lab.orchestrator.agents import LogLine, Member
-from priomon_lab.orchestrator.live import LiveRun, check_live_scenario
+from priomon_lab.orchestrator.live import LiveRun
 from priomon_lab.orchestrator.pool import AgentPool, Overrides
 from priomon_lab.orchestrator.progress import Phase, Progress
 from priomon_lab.orchestrator.records import describe_latest
+from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.validation import expand_seeds, format_command, validate
 from priomon_results.files import OutputError
 from priomon_sim.runner.experiment import InterruptedRunError

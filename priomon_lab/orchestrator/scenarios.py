@@ -8,8 +8,8 @@ from typing import Any
 
 from priomon_core.errors import PriomonError
 from priomon_lab.orchestrator.archive import NotFoundError
-from priomon_lab.orchestrator.live import check_live_scenario
 from priomon_lab.orchestrator.pool import Capacity
+from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.validation import expand_seeds
 from priomon_sim.scenario.document import load
 

@@ -12,8 +12,9 @@ from typing import Any
 
 from priomon_core.config import SECOND
 from priomon_lab.orchestrator.agents import LogLine, Member, check_code
-from priomon_lab.orchestrator.live import LiveRun, check_live_scenario
+from priomon_lab.orchestrator.live import LiveRun
 from priomon_lab.orchestrator.records import create_record_folder, write_record
+from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.survey import BRIEF_SECONDS, FULL_SECONDS, Survey
 from priomon_lab.seeds import with_fixed_faults, with_following_seeds
 from priomon_results.comparison.agreement import compare_groups

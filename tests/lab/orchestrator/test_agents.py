@@ -188,7 +188,7 @@ def test_wildcard_agent_gossips_at_the_address_by_which_it_was_named(
     assert str(member.gossip) == expected
 
 
-def test_agents_are_told_apart_by_their_process_and_not_by_what_they_announce():
+def test_agents_are_identified_by_their_process_and_not_by_what_they_announce():
     status = {"name": "a", "address": "127.0.0.1:7946"}
     with ExitStack() as servers:
         hosts = [servers.enter_context(serving(status, greeting(each))) for each in "121"]

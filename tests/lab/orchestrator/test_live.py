@@ -18,7 +18,8 @@ from priomon_core.state.identity import Address
 from priomon_lab.orchestrator import live
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.fleet import Fleet, start_agents
-from priomon_lab.orchestrator.live import LiveError, LiveRun, check_live_scenario
+from priomon_lab.orchestrator.live import LiveError, LiveRun
+from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.validation import execute_live, validate
 from priomon_node.client.http_client import Client, UnreachableError
 from priomon_results.schema import RunRows

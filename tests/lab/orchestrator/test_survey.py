@@ -11,7 +11,7 @@ from priomon_core.errors import SettingError
 from priomon_core.state.identity import Address
 from priomon_lab.orchestrator.agents import AgentError, Member
 from priomon_lab.orchestrator.assignments import create_assignment
-from priomon_lab.orchestrator.live import check_live_scenario
+from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.survey import Survey
 from priomon_node.client.http_client import UnreachableError
 from priomon_sim.runner.build import plan_cluster
