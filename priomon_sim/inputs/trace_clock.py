@@ -16,9 +16,8 @@ from numpy.typing import NDArray
 from priomon_results.stats.quantiles import median
 from priomon_sim.inputs.trace import Trace, list_names
 
-# How far a row's time may be from its tick, in intervals. The sum is the longest step of a slot.
-MAX_AGE = 0.9
-MAX_ADVANCE = 0.6
+# How far a row's time may be from its tick, in intervals: half of the longest step of a slot.
+MAX_DISTANCE = 0.75
 MIN_OVERLAP = 0.25  # of the shortest recording
 
 Times = NDArray[np.float64]
@@ -80,9 +79,11 @@ def _list_ticks(times: Sequence[Times], interval: float) -> Times:
     def deviation(own: Times) -> float:
         return float(abs((own[-1] - own[0]) / max(len(own) - 1, 1) - interval))
 
-    begin = max(own[0] for own in times)
+    earliest, begin = min(own[0] for own in times), max(own[0] for own in times)
+    if begin - earliest < interval:  # the machines differ only in their phase, so all rows count
+        begin = (earliest + begin) / 2
     leader = min(times, key=deviation)
-    leader = leader[np.searchsorted(leader, begin, side="right") - 1 :]
+    leader = leader[np.abs(leader - begin).argmin() :]
     ticks: Times = leader + (begin - leader[0])
     end = max(own[-1] for own in times) + interval
     return np.concatenate([ticks, np.arange(ticks[-1] + interval, end, interval)])
@@ -90,8 +91,8 @@ def _list_ticks(times: Sequence[Times], interval: float) -> Times:
 
 def _follow_clock(times: Times, ticks: Times, interval: float) -> NDArray[np.intp]:
     """Return the index of a machine's row at each tick, until its last row."""
-    oldest = np.searchsorted(times, ticks - MAX_AGE * interval)
-    newest = np.searchsorted(times, ticks + MAX_ADVANCE * interval, side="right") - 1
+    oldest = np.searchsorted(times, ticks - MAX_DISTANCE * interval)
+    newest = np.searchsorted(times, ticks + MAX_DISTANCE * interval, side="right") - 1
     steady = np.arange(oldest[0], len(times))
     size = len(steady)
     if size <= len(ticks) and ((oldest[:size] <= steady) & (steady <= newest[:size])).all():

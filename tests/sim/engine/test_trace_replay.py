@@ -91,7 +91,7 @@ def test_machines_stay_within_an_interval_despite_jitter_and_drift(tmp_path, see
 
 def test_machines_with_the_same_steps_lose_no_rows(tmp_path):
     uneven = np.cumsum(np.tile([1, 1, 1, 1.25], 50))
-    machines = {"a": uneven, "b": uneven, "c": uneven + 0.5}
+    machines = {"a": uneven, "b": uneven, "c": uneven + 0.99}
     times, notes = replay(tmp_path, machines)
     assert (times == np.array([*machines.values()])[:, :102]).all() and "skip" not in notes
 
