@@ -2,7 +2,8 @@
 
 Forwarding one update costs a datagram on every link, and nearly all of that is headers. The first
 few sends of each second leave at once. The pause before each further one grows, and the updates
-that arrive during a pause leave together at its end.
+that arrive during a pause leave together at its end. Alarms and other critical updates have a
+pacer each, so that a busy critical metric does not delay an alarm.
 """
 
 from __future__ import annotations

@@ -8,14 +8,14 @@ from priomon_core.state.messages cimport Message, Pulse, Push, Summary
 from priomon_core.repair cimport Repair
 from priomon_core.state.replica cimport Replica
 from priomon_core.strategy cimport Strategy
-from priomon_core.state.table cimport Row
+from priomon_core.state.table cimport Row, Values
 from priomon_core.tree.intervals cimport LinkIntervals
 from priomon_core.tree.links cimport Link, PulseTracker
 from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.senders.dispatch cimport Senders
 from priomon_core.tree.shape cimport Shape
 from priomon_core.tree.sync cimport must_sync_with_parent, receive_comparison
-from priomon_core.state.update_log cimport has_alarm
+from priomon_core.state.update_log cimport has_alarm, has_critical_update
 
 cdef int MAX_EARLY_SENDS, MAX_SLOW_EARLY_SENDS, MAX_TRICKLE_ORIGINS, MAX_WAIT_DIVISOR, _LOW, _CRITICAL
 cdef long long NEVER
@@ -30,7 +30,7 @@ cdef class Tree(Strategy):
     cdef PulseTracker _pulses
     cdef LinkIntervals _intervals
     cdef RateLimit _early_sends
-    cdef object _alarm_pacer
+    cdef object _alarm_pacer, _critical_pacer
     cdef set _held
     cdef public object _core_forward_due
     cdef long long _period, _flush_at, _flushed_at, _changes_at_pulse, _useful_at_sample, _introduced_at
@@ -60,7 +60,9 @@ cdef class Tree(Strategy):
     cdef bint _has_lossy_link(self, long long now) except -1
 
     # Updates that do not wait for the round
-    cdef _forward_urgent(self, Push push, Link link, long long now)
+    cdef _forward_urgent(self, Message message, Link link, long long now)
+    @cython.locals(values=Values)
+    cdef object _choose_pacer(self, Message message)
     cdef _push_critical(self, long long now)
     cdef bint _try_introduce(self, long long now) except -1
     cdef bint _has_critical_metric(self) except -1

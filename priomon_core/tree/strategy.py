@@ -7,7 +7,7 @@ so that everything arrives in time and each link carries as few datagrams as pos
 that misses a node's turn follows at once. In an idle cluster, no next pulse replaces a lost one in
 time, so a node asks its parent for a pulse that is late.
 
-Critical updates are sent immediately, and so are alarms unless they come in a flood (pacing.py). A
+Alarms and other critical updates are sent immediately, unless they come in a flood (pacing.py). A
 node forwards new origins at most twice per round trip.
 """
 
@@ -22,7 +22,7 @@ from priomon_core.repair import Repair
 from priomon_core.state.dense import UNKNOWN_ROSTER, as_decoded
 from priomon_core.state.messages import Claim, Message, Push, Summary
 from priomon_core.state.replica import Replica
-from priomon_core.state.update_log import has_alarm
+from priomon_core.state.update_log import has_alarm, has_critical_update
 from priomon_core.strategy import Peer, Strategy
 from priomon_core.tree.links import Link
 from priomon_core.tree.neighbours import Neighbours
@@ -60,6 +60,7 @@ class Tree(Strategy):
         self._early_sends = RateLimit(MAX_EARLY_SENDS, settings.period // 1024)
         self._core_forward_due = NEVER
         self._alarm_pacer = Pacer(settings.period)
+        self._critical_pacer = Pacer(settings.period)
         self._neighbours = Neighbours(self._repair)
         self._senders = Senders(self, self._neighbours)
         self._shape = Shape(self, self._neighbours, self._senders, self._early_sends)
@@ -194,14 +195,12 @@ class Tree(Strategy):
             self._push_critical(now)
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Handle a push or an anti-entropy message, then forward alarms and new origins."""
+        """Handle a push or an anti-entropy message, then forward what is urgent or new."""
         link = self.links.get(source)
         known = self.replica.roster_size
         useful_before = self.replica.useful
         if isinstance(message, Push):
             self._receive_push(message, source, link, now)
-            if self.replica.useful > useful_before:
-                self._forward_urgent(message, link, now)
         else:
             receive_comparison(self._neighbours, message, source, link, now)
             if isinstance(message, Summary):
@@ -209,7 +208,9 @@ class Tree(Strategy):
         new_origins = self.replica.roster_size - known
         if new_origins > MAX_TRICKLE_ORIGINS:
             self._neighbours.grew_at = now
-        if self.replica.values.has_critical or (new_origins > 0 and self._try_introduce(now)):
+        if self.replica.useful > useful_before:
+            self._forward_urgent(message, link, now)
+        if new_origins > 0 and self._try_introduce(now):
             self._push_critical(now)
         elif self.replica.metered and isinstance(message, Push):
             self._senders.metered.push_alarms(now)
@@ -287,16 +288,29 @@ class Tree(Strategy):
 
     # Updates that do not wait for the round
 
-    def _forward_urgent(self, push: Push, link: Link | None, now: int) -> None:
-        """Forward the alarms of a push now, or at the end of their pacer's pause."""
-        if not has_alarm(push.entries, self.replica.values):
+    def _forward_urgent(self, message: Message, link: Link | None, now: int) -> None:
+        """Forward a message's alarms and critical updates now, or at the end of a pause."""
+        pacer = self._choose_pacer(message)
+        if pacer is None:
             return
         if link is not None and link is self._neighbours.parent:
-            self._alarm_pacer.acquire(now)  # the parent has paced them, so they only count
+            pacer.acquire(now)  # the parent has paced them, so they only count
             self._senders.push_to_children(_CRITICAL, False, now)
-        else:
-            self._held.add(self._alarm_pacer)
-            self._core_forward(now)
+            return
+        self._held.add(pacer)
+        self._core_forward(now)
+        if self._held and self._senders.throttled.has_links:  # these batch by themselves
+            self._senders.throttled.serve(now)
+
+    def _choose_pacer(self, message: Message) -> Pacer | None:
+        """Return the pacer for a message's most urgent update, or None if all of them can wait."""
+        values = self.replica.values
+        if isinstance(message, Push):
+            if has_alarm(message.entries, values):
+                return self._alarm_pacer
+            if not (values.has_critical and has_critical_update(message.entries, values)):
+                return None
+        return self._critical_pacer if values.has_critical else None
 
     def _push_critical(self, now: int) -> None:
         """Push critical updates and new origins to all neighbours."""

@@ -4,13 +4,14 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.config import SECOND, GossipSettings
-from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.metrics import BUILT_IN, Metric, Priority
 from priomon_core.tree import Tree
 from priomon_core.tree.pacing import Pacer
 from tests.support.lossy_network import LossyNetwork
 
 MS = SECOND // 1000
 WITH_ALARM = [Metric("cpu", "%", 5.0, alarm=90.0), *BUILT_IN[1:]]
+WITH_CRITICAL = [WITH_ALARM[0], Metric("memory", "%", 1.0, priority=Priority.CRITICAL)]
 BELOW, ABOVE = 20, 250  # quantized values
 
 
@@ -62,6 +63,62 @@ def test_every_alarm_of_repeated_incidents_arrives_long_before_the_next_round():
             network.run(0.02)
         network.run(1.2)
         assert network.converged()
+
+
+def test_rare_critical_updates_leave_at_once():
+    network = quiet_cluster(WITH_CRITICAL)
+    for level, member in enumerate(network.living()):
+        publish(network, member, level, metric=1)
+        network.run(0.12)  # six hops
+        assert network.converged()
+        network.run(0.3)
+
+
+def flood(network, seconds):
+    """Publish 50 critical updates per second."""
+    for step in range(round(50 * seconds)):
+        publish(network, network.living()[step % 8], step, metric=1)
+        network.run(0.02)
+
+
+def test_flood_of_critical_updates_shares_datagrams_and_arrives_whole():
+    network = quiet_cluster(WITH_CRITICAL)
+    network.sent.clear()
+    flood(network, 4)
+    network.run(1)
+    assert network.converged()
+    assert len(network.sent) < 0.7 * 200 * 7  # of one datagram per update and link
+
+
+@pytest.mark.parametrize("origin", range(8))
+def test_alarm_does_not_wait_behind_a_flood_of_critical_updates(origin):
+    network = quiet_cluster(WITH_CRITICAL)
+    flood(network, 0.6)
+    publish(network, network.living()[origin], ABOVE)
+    key = network.living()[origin].identity.key
+    network.run(0.12)
+    assert {member.versions()[key] for member in network.living()} == {len(network.history[key])}
+
+
+@pytest.mark.verify
+def test_busy_critical_metric_costs_a_few_times_as_much_as_high_priority():
+    high, critical = (
+        sim.run(
+            nodes=100,
+            duration="35 s",
+            start="known",
+            gossip={"sealed": True},
+            detection={"detector": "swim"},
+            network={"latency": "1 ms"},
+            metrics={"cpu": {"priority": priority}},
+            workload={"kind": "synthetic", "cpu": {"model": "random-walk", "deviation": 4}},
+            measure={"after": "20 s", "every": "2.9 s"},
+            quiet=True,
+        )
+        for priority in ("high", "critical")
+    )
+    assert critical.bytes_per_node_per_second <= 4 * high.bytes_per_node_per_second
+    assert critical.delivery["p50"] < high.delivery["p50"]
 
 
 @pytest.mark.verify
