@@ -13,7 +13,7 @@ Each line below imports only from the lines under it:
     intervals          the send intervals of metered links
     links              push numbers, the state of one link, and the timing of pulses
     pacing             lets a flood of urgent updates share datagrams
-    redundancy         stops the copies of critical pushes when they do not help
+    redundancy         decides whether copies of pushes are worth their bytes
     scheduler          decides by priority what a throttled link carries, and when
 """
 

@@ -21,7 +21,8 @@ cdef class Flow:
     cdef readonly Replica replica
     cdef readonly PeerGroup parent, children
     cdef public long long number
-    cdef long long _max_payload, _burst, _ageing
+    cdef readonly long long max_payload
+    cdef long long _burst, _ageing
     cdef bint _burst_grows
     @cython.locals(updates=Entries)
     cpdef list pending(self, PeerGroup group, int lowest, long long now, bint keyed, long long ageing=*, int slack=*)
@@ -48,8 +49,8 @@ cdef class Link:
     cdef readonly object peer
     cdef readonly long long key
     cdef public int format
-    cdef public long long roster_checksum, created_at, round_trip, ack_timeout, lossy_until
-    cdef public int copies_left, answers
+    cdef public long long roster_checksum, created_at, round_trip, ack_timeout, lossy_until, has_subtree_until
+    cdef public int copies_left
     cdef long long _loss_expires, _earlier_loss_expires
     cdef public long long expected, highest, received_at, gap_at, gap_reported_at
     cdef public long long sent, sent_at, asked_at, acked, ack_due
@@ -94,6 +95,7 @@ cdef class PulseTracker:
     cpdef note_child_update(self, long long now)
     @cython.locals(periods=int)
     cpdef long long lateness(self, long long now) except? -1
+    cpdef long long late_at(self) except? -1
     cpdef bint is_overdue(self, long long now) except -1
     cpdef bint is_alive(self, Pulse offered, object departed) except -1
     @cython.locals(own=Pulse, is_shorter=bint)

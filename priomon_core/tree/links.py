@@ -51,6 +51,7 @@ RUNNING_PULSES = 7  # from this pulse on, a tree counts as running; see shape.py
 SLACK_DIVISOR = 32  # updates should reach the parent at least 1/32 of a period early
 MAX_SLACK_DIVISOR = 8  # late updates make children push earlier by at most 1/8 of a period
 PHASE_STEP_DIVISOR = 256  # one late pulse delays a node's schedule by at most 1/256 of a period
+LATE_PULSE_DIVISOR = 3  # a pulse may be delayed by 1/3 of the node's lead before it counts as late
 NEW_ROOT_PERIODS = 60  # for this long, a new root with a data budget sends pulses more often
 NO_FREE_LINK_HOPS = 127  # the hop count that a node reports when it accepts no more links
 MAX_ADDED_HOPS = 32  # several times the depth of a subtree; see sites.py
@@ -86,7 +87,7 @@ class Flow:
         self._burst_grows = isinstance(settings.burst, AutomaticBurst)
         self._ageing = settings.ageing
         overhead = PUSH_HEADER_BYTES + PUSH_NUMBERS_BYTES + MAX_PULSE_BYTES + MAX_COUNT_BYTES
-        self._max_payload = settings.datagram_limit - overhead
+        self.max_payload = settings.datagram_limit - overhead
 
     def pending(
         self,
@@ -156,7 +157,7 @@ class Flow:
         parts: list[Entries] = []
         if not updates.count:
             return parts
-        payload = self._max_payload
+        payload = self.max_payload
         known = self.replica.roster_size
         if not updates.keyed:
             update_log.assign_ranks(updates, self.replica.present(), known)
@@ -179,7 +180,7 @@ class Flow:
         begin = 0
         while begin < updates.count:
             if updates.slack:
-                part = take_dense_part(updates, begin, self._max_payload)
+                part = take_dense_part(updates, begin, self.max_payload)
             else:
                 part = update_log.take_part(updates, begin, payload)
             parts.append(part)
@@ -315,6 +316,7 @@ class Link:
         self.is_timed = False
         self.ack_timeout = 0  # how long a push may stay unacknowledged; set by `Shape`
         self.lossy_until = 0
+        self.has_subtree_until = 0  # the peer has recently passed on the updates of other nodes
         self.copies_left = 0  # of critical pushes in this round, on a link without other limits
         self._loss_expires = self._earlier_loss_expires = 0
         self.sync = SyncState.NEEDS_DIGEST
@@ -333,8 +335,7 @@ class Link:
         self.sent = sent  # the number of the last push
         self.sent_at = now
         self.wants_ack = False  # whether that push asked for an acknowledgement
-        self.asked_at = 0  # when a push and its copy last asked for an acknowledgement
-        self.answers = 0  # how many they received
+        self.asked_at = 0  # when this node last asked for a late pulse
         self.acked = sent  # the peer has all pushes up to this one
         self.ack_due = sent  # `sent` at the start of the round, to be acknowledged by its end
 
@@ -603,6 +604,10 @@ class PulseTracker:
         """Return how long the root's next heartbeat is overdue; negative if it is not due yet."""
         periods = 1 if self.pulse.busy or self._is_metered() else _IDLE_PULSE_PERIODS
         return now - self.pulse_at - self.grace - periods * self.period
+
+    def late_at(self) -> int:
+        """Return when a busy tree's next pulse is late. Longer paths get more time for jitter."""
+        return self._phase_at + self.period + self._lead // LATE_PULSE_DIVISOR
 
     def is_overdue(self, now: int) -> bool:
         """Return whether the root's heartbeat is so late that the node needs another parent."""

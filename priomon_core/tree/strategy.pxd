@@ -13,11 +13,12 @@ from priomon_core.tree.intervals cimport LinkIntervals
 from priomon_core.tree.links cimport Link, PulseTracker
 from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.senders.dispatch cimport Senders
+from priomon_core.tree.senders.shared cimport SharedSender
 from priomon_core.tree.shape cimport Shape
 from priomon_core.tree.sync cimport must_sync_with_parent, receive_comparison
 from priomon_core.state.update_log cimport has_alarm, has_critical_update
 
-cdef int MAX_EARLY_SENDS, MAX_SLOW_EARLY_SENDS, MAX_TRICKLE_ORIGINS, MAX_WAIT_DIVISOR, _LOW, _CRITICAL
+cdef int MAX_EARLY_SENDS, MAX_SLOW_EARLY_SENDS, MAX_TRICKLE_ORIGINS, MAX_WAIT_DIVISOR, REQUEST_MARGIN_DIVISOR, _LOW, _CRITICAL
 cdef long long NEVER
 cdef long long UNKNOWN_ROSTER
 
@@ -33,11 +34,11 @@ cdef class Tree(Strategy):
     cdef object _alarm_pacer, _critical_pacer
     cdef set _held
     cdef public object _core_forward_due
-    cdef long long _period, _flush_at, _flushed_at, _changes_at_pulse, _useful_at_sample, _introduced_at
+    cdef long long _period, _flush_at, _turn_at, _flushed_at, _changes_at_pulse, _useful_at_sample, _introduced_at
     cdef bint _is_near_slow_line
 
     # The Strategy interface
-    @cython.locals(is_slow=bint)
+    @cython.locals(is_slow=bint, parent=Link)
     cpdef round(self, object peers, long long now)
     @cython.locals(parent=Link)
     cpdef long long step(self, long long due) except -1
@@ -52,11 +53,21 @@ cdef class Tree(Strategy):
     cdef _adapt_to_slow_lines(self, long long now)
     @cython.locals(parts=list, changes=cython.longlong)
     cdef _pulse_if_due(self, long long now)
-    @cython.locals(neighbours=Neighbours, parent=Link, min_pause=cython.longlong, turn=cython.longlong, needs_repair=bint, pause=cython.longlong)
+    @cython.locals(parent=Link)
+    cdef bint _is_in_step(self) except -1
+    @cython.locals(parent=Link, shared=SharedSender, is_in_step=bint)
+    cdef _flush_updates(self, long long now)
+    @cython.locals(parent=Link, min_pause=cython.longlong, turn=cython.longlong)
+    cdef _plan_turn(self, long long now)
+    @cython.locals(parent=Link, is_missing=bint)
+    cdef _request_late_pulse(self, long long now)
+    @cython.locals(parent=Link, late_at=cython.longlong, timeout=cython.longlong, request_at=cython.longlong)
+    cdef long long _next_pulse_request(self, long long now) except -1
+    @cython.locals(neighbours=Neighbours, parent=Link, needs_repair=bint, pause=cython.longlong)
     cdef _schedule(self, long long now)
     @cython.locals(parent=Link, lateness=cython.longlong)
     cdef bint _is_pulse_missing(self, long long now) except -1
-    @cython.locals(parent=Link, link=Link, is_leaf=bint)
+    @cython.locals(parent=Link, link=Link, may_rest=bint)
     cdef bint _has_lossy_link(self, long long now) except -1
 
     # Updates that do not wait for the round

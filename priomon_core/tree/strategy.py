@@ -4,8 +4,11 @@ A pulse travels down with all new updates, and each node forwards it immediately
 several datagrams, the last one carries the pulse, and nodes wait for it. Shortly before the next
 pulse, each node pushes the updates of its subtree to its parent. Nodes far from the root go first,
 so that everything arrives in time and each link carries as few datagrams as possible. An update
-that misses a node's turn follows at once. In an idle cluster, no next pulse replaces a lost one in
-time, so a node asks its parent for a pulse that is late.
+that misses a node's turn follows at once.
+
+In a busy tree, this schedule is the acknowledgement. A pulse confirms the push before it, and a
+child that has seen loss asks for a pulse as soon as it is late. In an idle tree, no next pulse
+replaces a lost one in time, so every node asks for a late one.
 
 Alarms and other critical updates are sent immediately, unless they come in a flood (pacing.py). A
 node forwards new origins at most twice per round trip.
@@ -35,6 +38,7 @@ MAX_EARLY_SENDS = 32  # extra sends per round to announce new nodes or to find a
 MAX_SLOW_EARLY_SENDS = 2  # the same with a data budget, or near a slow network link
 MAX_TRICKLE_ORIGINS = 8  # more new origins in one message mean that the cluster is starting
 MAX_WAIT_DIVISOR = 8  # a child's updates wait at most 1/8 of a period for the push to the parent
+REQUEST_MARGIN_DIVISOR = 10  # the answer to a request may take a round trip plus 1/10 of a period
 SLOW_REPAIR_FACTOR = 4  # near a slow network link, anti-entropy runs this many times less often
 
 # strategy.pxd declares these as C integers.
@@ -70,6 +74,7 @@ class Tree(Strategy):
 
         self._period = settings.period
         self._flush_at = 0
+        self._turn_at = NEVER  # the next regular push to the parent
         self._flushed_at = 0
         self._held: set[Pacer] = set()  # the pacers for which urgent updates are waiting
         self._changes_at_pulse = 0  # `Repair.changes` at this node's last pulse as the root
@@ -94,7 +99,7 @@ class Tree(Strategy):
         is_slow = self._intervals.own > 0 or self._is_near_slow_line
         self._early_sends.reset(MAX_SLOW_EARLY_SENDS if is_slow else MAX_EARLY_SENDS)
         has_queue = self._core_congestion.is_active and self._core_congestion.is_backing_off()
-        self._senders.shared.plan_copies(not (is_slow or has_queue), now)
+        self._senders.shared.start_round(not (is_slow or has_queue))
         if self._intervals.refresh(self.links):
             self._repair.every = self.settings.repair * max(1, self._intervals.own // self._period)
         is_root = self._shape.check_root(now)
@@ -106,10 +111,11 @@ class Tree(Strategy):
             self._senders.push_to_children(_LOW, False, now)
         if self.replica.metered:
             self._senders.metered.push_alarms(now)
+        self._plan_turn(now)
+        parent = self._neighbours.parent
+        if parent is not None and now < parent.lossy_until and not self._is_in_step():
+            self._turn_at = now  # a repaired pulse is late, and says little about the schedule
         self._schedule(now)
-        if self._neighbours.parent is not None and now < self._neighbours.parent.lossy_until:
-            # A recent flush for retransmissions must not take the place of this one.
-            self.deadline = self._flush_at = now
 
     def step(self, due: int) -> int:
         """Align the round with the push to the parent, so that the push carries a fresh sample."""
@@ -135,20 +141,13 @@ class Tree(Strategy):
             if now < self._flush_at:
                 self.deadline = min(self._flush_at, senders.throttled.next_tick(now))
                 return
-        self._flushed_at = now
-        senders.push_to_parent(_LOW, now)
-        if neighbours.parent is None:  # after a loss, updates from below reach the root late
-            senders.push_to_children(_LOW, False, now)
+        self._flush_updates(now)
         self._shape.search_if_due(now)
         self._repair.fetch(0, now)
         if must_sync_with_parent(neighbours) and not neighbours.is_learning(now):
             assert neighbours.parent is not None
             self._repair.compare(neighbours.parent.peer, forced=True)
-        if self._is_pulse_missing(now):
-            assert neighbours.parent is not None
-            # A parent that has just answered is waiting for the same pulse.
-            if 2 * (now - neighbours.parent.received_at) > self._period:
-                senders.shared.request_ack(neighbours.parent)
+        self._request_late_pulse(now)
         senders.retransmit_overdue(now)
         self._schedule(now)
 
@@ -212,8 +211,12 @@ class Tree(Strategy):
             self._forward_urgent(message, link, now)
         if new_origins > 0 and self._try_introduce(now):
             self._push_critical(now)
-        elif self.replica.metered and isinstance(message, Push):
+            return
+        # Metered and throttled links have limits of their own, so they need no pacer.
+        if self.replica.metered and isinstance(message, Push):
             self._senders.metered.push_alarms(now)
+        if self._senders.throttled.has_links and (self._held or self.replica.values.has_critical):
+            self._senders.throttled.serve(now)
 
     # Rounds
 
@@ -247,16 +250,51 @@ class Tree(Strategy):
         if self._intervals.own:  # on metered nodes, separate trees would otherwise merge slowly
             self._shape.offer_to(self.choose(), now, compares=False)
 
+    def _is_in_step(self) -> bool:
+        """Return whether the root sends a pulse in every round, and no limit delays it here."""
+        parent = self._neighbours.parent
+        if not self._pulses.pulse.busy or self._is_near_slow_line:
+            return False
+        if parent is None:
+            return self._pulses.is_root() and self._repair.is_stable()
+        return parent.group is None
+
+    def _flush_updates(self, now: int) -> None:
+        """Push the updates that are due. A flush for repairs does not replace the node's turn."""
+        parent = self._neighbours.parent
+        shared = self._senders.shared
+        is_in_step = self._is_in_step()
+        if parent is None:
+            # After a loss, updates reach the root late. An extra wave costs a header on every link,
+            # which is worth it only if the updates need several datagrams anyway.
+            if not is_in_step or shared.fills_datagrams:
+                self._senders.push_to_children(_LOW, False, now)
+        elif is_in_step and now < self._turn_at < NEVER:
+            self._senders.push_to_parent(_CRITICAL, now)  # this also reports a gap
+            return
+        else:
+            if is_in_step:
+                shared.resend_unconfirmed(parent, now)
+            self._senders.push_to_parent(_LOW, now)
+        self._flushed_at = now
+        self._plan_turn(now)
+
+    def _plan_turn(self, now: int) -> None:
+        """Set the time of the next regular push to the parent."""
+        parent = self._neighbours.parent
+        self._turn_at = NEVER
+        if parent is not None:
+            min_pause = self._pulses.period // (2 if parent.interval else 8)
+            turn = self._pulses.next_turn(self._flushed_at + min_pause)
+            self._turn_at = turn if turn - now > self._period // 16 else now
+
     def _schedule(self, now: int) -> None:
         """Set `deadline` to the next push to the parent, or earlier if other work is waiting."""
         neighbours = self._neighbours
         parent = neighbours.parent
-        self.deadline = NEVER
-        if parent is not None:
-            min_pause = self._pulses.period // (2 if parent.interval else 8)
-            turn = self._pulses.next_turn(self._flushed_at + min_pause)
-            self.deadline = turn if turn - now > self._period // 16 else now
-        self.deadline = min(self.deadline, self._shape.schedule_search(now))
+        self.deadline = min(
+            self._turn_at, self._shape.schedule_search(now), self._next_pulse_request(now)
+        )
         needs_repair = must_sync_with_parent(neighbours) or self._has_lossy_link(now)
         if (needs_repair or self._is_pulse_missing(now)) and not neighbours.is_blocked:
             pause = neighbours.ack_timeout if parent is None else parent.ack_timeout
@@ -264,6 +302,31 @@ class Tree(Strategy):
         self._flush_at = self.deadline
         if self._senders.throttled.has_links:
             self.deadline = min(self.deadline, self._senders.throttled.next_tick(now))
+
+    def _request_late_pulse(self, now: int) -> None:
+        """Ask the parent for a pulse that is late."""
+        parent = self._neighbours.parent
+        if parent is None:
+            return
+        # A parent that has just answered is waiting for the same pulse.
+        is_missing = self._is_pulse_missing(now) and 2 * (now - parent.received_at) > self._period
+        if is_missing or now >= self._next_pulse_request(now):
+            parent.asked_at = now
+            self._senders.shared.request_ack(parent)
+
+    def _next_pulse_request(self, now: int) -> int:
+        """Return when to ask for this round's pulse over a link that has lost datagrams."""
+        parent = self._neighbours.parent
+        if parent is None or not (parent.recent_losses(now) or now < parent.lossy_until):
+            return NEVER
+        if not self._is_in_step() or 2 * parent.ack_timeout > self._period:
+            return NEVER  # from a distant parent, the next pulse arrives as soon as an answer
+        late_at = self._pulses.late_at()
+        timeout = parent.round_trip + self._period // REQUEST_MARGIN_DIVISOR
+        request_at = max(now, late_at, parent.asked_at + timeout)
+        if parent.received_at >= late_at:  # the parent is waiting for the same pulse
+            request_at = max(request_at, parent.received_at + parent.ack_timeout)
+        return request_at if 2 * (request_at - late_at) < self._period else NEVER
 
     def _is_pulse_missing(self, now: int) -> bool:
         """Return whether to ask the parent for a late pulse, before looking for another parent."""
@@ -278,8 +341,9 @@ class Tree(Strategy):
     def _has_lossy_link(self, now: int) -> bool:
         """Return whether a lossy link may need an ack or a resend before the next regular push."""
         parent = self._neighbours.parent
-        is_leaf = len(self.links) == 1
-        if parent is not None and is_leaf and not parent.has_gap and parent.acked >= parent.sent:
+        # An alarm can leave at any time, and cannot move the deadline for its own retransmission.
+        may_rest = len(self.links) == 1 and not self.replica.values.has_crossed
+        if parent is not None and may_rest and not parent.has_gap and parent.acked >= parent.sent:
             return False  # nothing is missing in either direction
         for link in self.links.values():  # noqa: SIM110 (a generator is slow when compiled)
             if now < link.lossy_until:
@@ -299,8 +363,6 @@ class Tree(Strategy):
             return
         self._held.add(pacer)
         self._core_forward(now)
-        if self._held and self._senders.throttled.has_links:  # these batch by themselves
-            self._senders.throttled.serve(now)
 
     def _choose_pacer(self, message: Message) -> Pacer | None:
         """Return the pacer for a message's most urgent update, or None if all of them can wait."""

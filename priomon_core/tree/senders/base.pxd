@@ -21,7 +21,8 @@ cdef class Sender:
     cdef acknowledge(self, Push push, Link link, long long now)
     cdef bint maintain(self, Link link, long long now) except -1
     cdef bint _try_copy(self, Link link, long long now) except -1
-    cdef bint _repeat_if_high(self, Push push, Link link, bint is_last, long long now) except -1
+    cdef bint _needs_ack(self, Link link, list pushes, long long now) except -1
+    cdef int _repeat_if_high(self, Push push, Link link, bint is_resent, long long now) except -1
 
     @cython.locals(push=Push)
     cdef begin(self, Link link, long long now)
@@ -30,8 +31,8 @@ cdef class Sender:
     cdef _answer(self, Push push, Link link, bint is_push_due, long long now)
     @cython.locals(ack_timeout=cython.longlong, is_lossy=bint, round_trip=cython.longlong, reorder_window=cython.longlong, missing=cython.longlong, retry_pause=cython.longlong, needs_ack=bint, push=Push, is_last=bint)
     cdef _push(self, Link link, list pushes, bint always, long long now)
-    @cython.locals(copies=int, copy=Push)
-    cdef _send_copies(self, Push push, Link link, bint is_last, bint is_resent, long long now)
+    @cython.locals(copies=int, repeats=int, copy=Push)
+    cdef _send_copies(self, Push push, Link link, bint is_resent, long long now)
     @cython.locals(is_child=bint, pulse=Pulse)
     cdef _send(self, Push push, Link link, bint with_pulse)
     cdef Pulse _pulse(self)

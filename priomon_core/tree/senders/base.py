@@ -1,14 +1,14 @@
 """The base class of the senders, which makes pushes reliable.
 
 Pushes are numbered. Each one acknowledges the peer's pushes and lists the missing ones, which are
-then retransmitted. After a loss, a shared link counts as *lossy* for a while: its nodes flush four
-times per round, and ask for an acknowledgement if none is due soon. Anti-entropy (repair.py) finds
-anything else.
+then retransmitted. After a loss, a shared link counts as *lossy* for a while: its nodes check for
+missing pushes four times per round, and ask for an acknowledgement if no other message would reveal
+a loss in time. Anti-entropy (repair.py) finds anything else.
 
 A retransmission takes at least a round trip, and an update crosses about ten links. So a link that
 has recently lost datagrams sends a push with a critical update two or three times in a row. At 20%
-loss, all three are lost on fewer than 1% of the hops. Shared links also send a push with a
-high-priority update twice. redundancy.py stops the copies where they do not help.
+loss, all three are lost on fewer than 1% of the hops. Under heavy loss, shared links also repeat
+pushes with a high-priority update. redundancy.py decides where copies are worth their bytes.
 """
 
 from __future__ import annotations
@@ -62,9 +62,13 @@ class Sender:
         """Return whether the link can afford a copy of a critical push, and if so, count it."""
         raise NotImplementedError
 
-    def _repeat_if_high(self, push: Push, link: Link, is_last: bool, now: int) -> bool:
-        """Send a high-priority push again if the link can afford it, and return whether it did."""
+    def _needs_ack(self, link: Link, pushes: list[Push], now: int) -> bool:
+        """Return whether the pushes over a lossy link must ask for an acknowledgement."""
         return False
+
+    def _repeat_if_high(self, push: Push, link: Link, is_resent: bool, now: int) -> int:
+        """Repeat a high-priority push if that is worth its bytes, and return how often."""
+        return 0
 
     # The methods that all kinds share
 
@@ -120,8 +124,7 @@ class Sender:
             link.gap_reported_at = now
             pushes[0].missing = missing
 
-        # If pushes are rare, the next one would reveal the loss of this one too late.
-        needs_ack = is_lossy and now - link.sent_at > 2 * ack_timeout
+        needs_ack = is_lossy and self._needs_ack(link, pushes, now)
         for push in pushes:
             is_last = push is pushes[-1]
             link.sent = push.number
@@ -129,17 +132,15 @@ class Sender:
             link.wants_ack = needs_ack and is_last and link.acked < link.sent
             push.asks = link.wants_ack
             self._send(push, link, is_last)
-            self._send_copies(push, link, is_last, False, now)
+            self._send_copies(push, link, False, now)
 
-    def _send_copies(
-        self, push: Push, link: Link, is_last: bool, is_resent: bool, now: int
-    ) -> None:
-        """Repeat a high-priority push once, and a critical one once for each recent loss."""
-        copies = link.recent_losses(now)
-        is_repeated = copies > 0 and self._repeat_if_high(push, link, is_last, now)
-        if is_repeated:
-            copies -= 1
-        if not copies or push.entries.size > MAX_COPY_BYTES or self._neighbours.is_blocked:
+    def _send_copies(self, push: Push, link: Link, is_resent: bool, now: int) -> None:
+        """Repeat a critical push once for each recent loss, and perhaps a high-priority one."""
+        # At a long period, a link stays lossy for longer than its losses count as recent.
+        copies = link.recent_losses(now) or int(now < link.lossy_until)
+        repeats = self._repeat_if_high(push, link, is_resent, now)
+        copies -= repeats
+        if copies <= 0 or push.entries.size > MAX_COPY_BYTES or self._neighbours.is_blocked:
             return
         if not has_critical_update(push.entries, self._neighbours.replica.values):
             return
@@ -149,7 +150,7 @@ class Sender:
             return
         copy = self._flow.new_push(push.entries, push.number, push.since)
         # If only one ack were sent, its loss would look like the loss of all copies.
-        copy.asks = link.wants_ack and not is_repeated
+        copy.asks = link.wants_ack and not repeats
         copy.got = push.got
         copy.size += varint_size(copy.got)
         while copies and self._try_copy(link, now):
@@ -210,4 +211,4 @@ class Sender:
         for push in pushes:
             push.asks = link.wants_ack or link.acked < link.must_ack
             self._send(push, link, True)
-            self._send_copies(push, link, False, True, now)
+            self._send_copies(push, link, True, now)

@@ -7,22 +7,26 @@ from priomon_core.repair cimport Repair
 from priomon_core.tree.links cimport Flow, Link
 from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.senders.base cimport Sender
-from priomon_core.state.update_log cimport Entries, PeerGroup
+from priomon_core.state.update_log cimport Entries, PeerGroup, has_alarm, has_critical_update
 from priomon_core.state.table cimport Values
 
-cdef int KEEPALIVE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS, SLACK_DIVISOR, _HIGH
+cdef int KEEPALIVE_PERIODS, SUBTREE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS, SLACK_DIVISOR, _HIGH
 cdef long long NEVER, NO_LIMIT
 
 cdef class SharedSender(Sender):
-    cdef object _credit
-    cdef bint _repeats_high
-    cdef plan_copies(self, bint has_room, long long now)
-    @cython.locals(neighbours=Neighbours, acked=cython.longlong, has_children=bint, keyed=bint, all_dense=bint, widest=int, slack=int, link=Link, children=PeerGroup)
+    cdef object _loss_level
+    cdef bint fills_datagrams, _has_room
+    cdef long long _round_bytes, _mean_round_bytes
+    cdef start_round(self, bint has_room)
+    @cython.locals(neighbours=Neighbours, acked=cython.longlong, has_children=bint, keyed=bint, all_dense=bint, widest=int, slack=int, link=Link, children=PeerGroup, parts=list, part=Entries)
     cdef list pending_for_children(self, int lowest, long long now)
     @cython.locals(neighbours=Neighbours, flow=Flow, slack=int, parts=list, usual_periods=int, needs_keepalive=bint)
     cdef push_up(self, Link link, int lowest, long long now)
     cdef push_down(self, Link link, list parts, bint has_pulse, long long now)
+    @cython.locals(neighbours=Neighbours, is_request=bint, is_unacked=bint, is_lost=bint)
     cdef acknowledge(self, Push push, Link link, long long now)
+    @cython.locals(is_old=bint)
+    cdef resend_unconfirmed(self, Link link, long long now)
     @cython.locals(neighbours=Neighbours, repair=Repair, is_parent=bint, silence=cython.longlong, timeout=cython.longlong)
     cdef bint maintain(self, Link link, long long now) except -1
     @cython.locals(neighbours=Neighbours, period=cython.longlong, is_parent=bint, is_punctual=bint)
@@ -31,7 +35,11 @@ cdef class SharedSender(Sender):
     cdef request_ack(self, Link link)
     cdef send_claims(self, Link link, tuple claims)
     cdef bint _try_copy(self, Link link, long long now) except -1
-    cdef bint _repeat_if_high(self, Push push, Link link, bint is_last, long long now) except -1
+    @cython.locals(neighbours=Neighbours, is_rare=bint, values=Values, has_waves=bint, push=Push)
+    cdef bint _needs_ack(self, Link link, list pushes, long long now) except -1
+    cdef int _max_copies(self, Link link, long long now) except -1
+    @cython.locals(copies=int)
+    cdef int _repeat_if_high(self, Push push, Link link, bint is_resent, long long now) except -1
 
 @cython.locals(index=int, base=int, urgency=int)
 cdef bint _has_high_update(Entries entries, Values values) except -1

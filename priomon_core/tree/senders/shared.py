@@ -10,30 +10,42 @@ from priomon_core.config import NEVER, NO_LIMIT
 from priomon_core.metrics import Priority
 from priomon_core.state.messages import Claim, Push
 from priomon_core.state.table import Values
-from priomon_core.state.update_log import Entries
+from priomon_core.state.update_log import Entries, has_alarm, has_critical_update
 from priomon_core.strategy import Strategy
 from priomon_core.tree.links import IDLE_PULSE_PERIODS, SLACK_DIVISOR, Link
 from priomon_core.tree.neighbours import Neighbours
-from priomon_core.tree.redundancy import CopyCredit
+from priomon_core.tree.redundancy import LossLevel
 from priomon_core.tree.senders.base import LINK_TIMEOUT_PERIODS, Sender
 
 KEEPALIVE_PERIODS = 2  # the longest pause between pushes to the parent in a busy cluster
+SUBTREE_PERIODS = 30  # a child counts as a leaf after this long without updates of other nodes
 MAX_COPIES_PER_ROUND = 32  # of critical pushes, on each link
 
 _HIGH = Priority.HIGH  # shared.pxd declares this as a C integer
 
 
 class SharedSender(Sender):
-    """Sends over the links that have neither a data budget nor a rate limit."""
+    """Sends over the links that have neither a data budget nor a rate limit.
+
+    Attributes:
+        fills_datagrams: Whether a round's updates for the children often exceed one datagram.
+    """
 
     def __init__(self, strategy: Strategy, neighbours: Neighbours) -> None:
         super().__init__(strategy, neighbours)
-        self._credit = CopyCredit()
-        self._repeats_high = False
+        self.fills_datagrams = False
+        self._loss_level = LossLevel()
+        self._has_room = False
+        self._round_bytes = 0  # of the updates for the children in this round
+        self._mean_round_bytes = 0
 
-    def plan_copies(self, has_room: bool, now: int) -> None:
-        """Decide whether lossy links send high-priority pushes twice during this round."""
-        self._repeats_high = has_room and not self._credit.is_paused(now)
+    def start_round(self, has_room: bool) -> None:
+        """Note the size of the last round, and whether the network has room for copies."""
+        self._has_room = has_room
+        self._mean_round_bytes += (self._round_bytes - self._mean_round_bytes) // 4
+        self._round_bytes = 0
+        # Rounds vary in size, so many exceed a datagram well before their mean does.
+        self.fills_datagrams = 4 * self._mean_round_bytes > 3 * self._flow.max_payload
 
     def pending_for_children(self, lowest: Priority, now: int) -> list[Entries]:
         """Return the unsent updates of priority `lowest` or higher in the children's shared log."""
@@ -57,7 +69,10 @@ class SharedSender(Sender):
             return []
         children = self._flow.start_child_log()
         children.acknowledge(acked)
-        return self._flow.pending(children, lowest, now, keyed, 0, widest if all_dense else 0)
+        parts = self._flow.pending(children, lowest, now, keyed, 0, widest if all_dense else 0)
+        for part in parts:
+            self._round_bytes += part.size
+        return parts
 
     def push_up(self, link: Link, lowest: Priority, now: int) -> None:
         """Push the updates of priority `lowest` or higher to the parent, or a due keepalive."""
@@ -78,10 +93,24 @@ class SharedSender(Sender):
             self._push(link, self._flow.build_pushes(parts, link.index, link.sent), has_pulse, now)
 
     def acknowledge(self, push: Push, link: Link, now: int) -> None:
-        """Answer a push at once, if it needs an answer."""
-        if not push.entries.count and now - link.asked_at < link.ack_timeout:
-            link.answers += 1
-        self._answer(push, link, False, now)
+        """Answer a push at once, if it needs an answer. A request gets what the peer has lost."""
+        neighbours = self._neighbours
+        if push.entries.count > 1:
+            link.has_subtree_until = now + SUBTREE_PERIODS * neighbours.period
+        is_request = push.asks and not (push.entries.count or push.missing)
+        is_unacked = push.got > 0 and max(link.acked, push.got - 1) < link.sent
+        is_lost = is_unacked and now - link.sent_at > link.round_trip
+        if is_request and is_lost and not neighbours.is_blocked:
+            link.acked = max(link.acked, push.got - 1)
+            self._resend(link, link.acked, link.sent, now)  # this is the acknowledgement too
+        else:
+            self._answer(push, link, False, now)
+
+    def resend_unconfirmed(self, link: Link, now: int) -> None:
+        """Resend the pushes to the parent that the pulse after them has not acknowledged."""
+        is_old = now - link.sent_at > max(self._neighbours.period // 2, link.ack_timeout)
+        if is_old and link.acked < link.sent and link.received_at > link.sent_at + link.round_trip:
+            self.retransmit(link, link.acked, link.sent, now)
 
     def maintain(self, link: Link, now: int) -> bool:
         """Sync with a neighbour if needed, and probe it if its push or its ack is late."""
@@ -141,22 +170,43 @@ class SharedSender(Sender):
         link.copies_left -= 1
         return True
 
-    def _repeat_if_high(self, push: Push, link: Link, is_last: bool, now: int) -> bool:
-        """Send a high-priority push again, and regularly count the answers to such a pair."""
-        if not self._repeats_high or now >= link.lossy_until:
-            return False
-        if push.entries.keyed:  # the cluster is forming, and sends enough already
-            return False
-        if not _has_high_update(push.entries, self._neighbours.replica.values):
-            return False
-        if is_last and now - link.asked_at > 2 * link.ack_timeout:
-            if link.asked_at:
-                self._credit.note_answers(link.answers, now)
-            link.asked_at = now
-            link.answers = 0
-            push.asks = link.wants_ack = True
-        self._strategy.outbox.append((link.peer, push))
-        return True
+    def _needs_ack(self, link: Link, pushes: list[Push], now: int) -> bool:
+        """Return whether the next message would reveal the loss of these pushes too late."""
+        neighbours = self._neighbours
+        is_rare = now - link.sent_at > 2 * link.ack_timeout
+        if not neighbours.pulses.pulse.busy:
+            return is_rare
+        # The next pulse, or its absence, is soon enough for all but urgent updates.
+        values = neighbours.replica.values
+        has_waves = self.fills_datagrams and link is not neighbours.parent
+        for push in pushes:
+            if is_rare and has_critical_update(push.entries, values):
+                return True
+            if not has_waves and has_alarm(push.entries, values):
+                return True
+        return False
+
+    def _repeat_if_high(self, push: Push, link: Link, is_resent: bool, now: int) -> int:
+        """Repeat a high-priority push as often as the loss and the link's place call for."""
+        if not push.entries.count or not link.recent_losses(now):
+            return 0
+        copies = 0
+        if self._has_room and not push.entries.keyed:  # a cluster that is forming sends enough
+            copies = min(self._loss_level.level, self._max_copies(link, now))
+        if copies and not _has_high_update(push.entries, self._neighbours.replica.values):
+            copies = 0
+        self._loss_level.note_push(copies, is_resent)
+        for _ in range(copies):
+            self._strategy.outbox.append((link.peer, push))
+        return copies
+
+    def _max_copies(self, link: Link, now: int) -> int:
+        """Return the most copies that a link gets, by how many nodes wait for its pushes."""
+        if link is self._neighbours.parent:  # the whole cluster waits
+            return 2 if len(self._neighbours.links) > 1 else 1
+        if self.fills_datagrams:  # copies are large, but a leaf cannot tell when a wave is due
+            return 1
+        return 2 if now < link.has_subtree_until else 0  # a leaf asks for a late pulse instead
 
 
 def _has_high_update(entries: Entries, values: Values) -> bool:

@@ -69,7 +69,7 @@ def test_each_run_of_missing_pushes_is_resent_and_starts_a_congestion_check(node
     pushes = []
     for _ in range(4):
         pushes.append(send_update(node))
-        node.push(PARENT, got=1, pulse=Pulse(ROOT, node.now // SECOND, 3, True))
+        node.push(PARENT, got=1, pulse=Pulse(ROOT, node.now // SECOND, 3))
     first = pushes[0].number
     missing = sum(1 << n - first for p in pushes[::3] for n in range(p.since + 1, p.number + 1))
     assert not node.congestion.is_active
@@ -86,16 +86,16 @@ def test_last_push_is_resent_if_an_ack_lacks_it_after_a_quarter_period(node, sec
     assert node.push(PARENT, got=push.number) == sent
 
 
-def test_rare_push_over_a_lossy_link_asks_for_an_ack_and_is_resent_until_it_gets_one(node):
+def test_idle_tree_resends_a_push_over_a_lossy_link_until_it_gets_an_ack(node):
     push = send_update(node)
     assert not push.asks
     node.push(PARENT, got=push.number, missing=1)
-    node.pulses_from(PARENT)()
+    node.pulses_from(PARENT, busy=False)()
     node.run(0.6)
     node.publish(LOW)
     times = node.times_of(PARENT, "updates", 1)
     assert len(times) == pytest.approx(4, abs=1)
-    node.pulses_from(PARENT)()
+    node.pulses_from(PARENT, busy=False)()
     assert node.times_of(PARENT, "updates", 1) == []
 
 

@@ -40,22 +40,27 @@ def test_critical_update_is_repeated_once_per_recent_loss(losses, pushes):
 
 
 @pytest.mark.parametrize(
-    ("priority", "losses", "has_queue", "pushes"),
+    ("priority", "loss", "has_queue", "pushes"),
     [
-        (Priority.HIGH, 2, False, 2),
-        (Priority.HIGH, 0, False, 1),
-        (Priority.HIGH, 2, True, 1),
-        (Priority.MEDIUM, 2, False, 1),
+        (Priority.HIGH, 0.3, False, 2),
+        (Priority.HIGH, 0.01, False, 1),
+        (Priority.HIGH, 0.3, True, 1),
+        (Priority.MEDIUM, 0.3, False, 1),
     ],
 )
-def test_high_priority_update_is_sent_twice_on_a_lossy_link_without_a_queue(
-    priority, losses, has_queue, pushes
+def test_high_priority_update_goes_up_twice_under_heavy_loss_without_a_queue(
+    priority, loss, has_queue, pushes
 ):
-    network, member = pair(losses, [Metric("cpu", "%", 5.0, priority=priority), *BUILT_IN[1:]])
+    network, _ = pair(2, [Metric("cpu", "%", 5.0, priority=priority), *BUILT_IN[1:]])
+    root, member = sorted(network.living(), key=lambda each: each.identity.key)
+    for network.loss in [loss] * 80 + [0] * 5:
+        network.publish(member, [0])
+        network.run(1)
+    network.run(2)
     if has_queue:
         member.node.congestion.controller.back_off(2 * SECOND, network.now)
     network.run(1)
-    (peer,) = [other.replica for other in network.living() if other is not member]
+    peer = root.replica
     before = peer.delivered
     network.publish(member, [0])
     network.run(5)
