@@ -54,6 +54,7 @@ GROUPS: dict[str, dict[str, Part]] = {
     "gossip": {
         "demo": simulations.demo,
         "accuracy": table_from("accuracy"),
+        "busy-fleet": table_from("busy_fleet"),
         "ideal-tree": table_from("ideal_tree"),
         "filter-saving": simulations.filter_saving,
         "filters": filters.workstation,

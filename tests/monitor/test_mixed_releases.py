@@ -257,7 +257,8 @@ def test_alerts_within_their_margin_stay_open_during_an_upgrade(machines: Machin
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize("release", ["069c1afb", "f194d65a"])  # before and with the dense format
+# Before the dense format, with it, and before pulses served as acknowledgements.
+@pytest.mark.parametrize("release", ["069c1afb", "f194d65a", "8446fdcc"])
 def test_values_stay_current_during_an_upgrade(machines: Machines, release: str) -> None:
     def all_show(value: int) -> bool:
         nodes = [node for agent in machines.agents.values() for node in agent.nodes().values()]
