@@ -47,10 +47,11 @@ def format_times(runs: Sequence[Any]) -> str:
 def peak_traffic(run: Any) -> float:
     """Return the bytes that the average survivor sent in the busiest second."""
     samples = run.db.execute("SELECT t, bytes_sent, live FROM sample ORDER BY t")
-    return max(
+    rates: list[float] = [
         (sent - earlier) / (t - since) / live
         for (since, earlier, _), (t, sent, live) in pairwise(samples)
-    )
+    ]
+    return max(rates)
 
 
 def main() -> None:

@@ -15,7 +15,7 @@ from tests.support.lone_node import Prober
 
 PEERS = 40
 WITNESS = 30
-MOST = 25  # this many suspects leave no majority
+MAJORITY = 25  # this many suspects leave no majority
 SUSPICION_SECONDS = 5  # the shortest among 41 nodes, rounded up
 
 
@@ -136,9 +136,9 @@ def test_witnesses_end_the_extra_time_that_a_blocked_line_gave_to_suspects():
 @pytest.mark.parametrize(
     ("suspects", "subject", "has_round", "state"),
     [
-        (MOST, 0, True, State.DEAD),
-        (MOST, 0, False, State.SUSPECT),  # it has no witnesses yet
-        (MOST, MOST, True, State.ALIVE),
+        (MAJORITY, 0, True, State.DEAD),
+        (MAJORITY, 0, False, State.SUSPECT),  # it has no witnesses yet
+        (MAJORITY, MAJORITY, True, State.ALIVE),
         (MANY_SUSPECTS, 0, True, State.SUSPECT),
     ],
 )
@@ -163,7 +163,7 @@ def test_question_about_a_live_node_causes_one_probe():
 def test_minoritys_verdict_remains_a_question_until_the_node_has_refuted():
     node = prober()
     membership, key = node.membership, node.keys[0]
-    fail_probes(node, MOST)
+    fail_probes(node, MAJORITY)
     for seconds in (30, RECENTLY_DEPARTED_PERIODS + SELF_DOUBT_PERIODS):
         node.now += seconds * SECOND
         membership.expire(node.now)
