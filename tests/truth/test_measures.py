@@ -33,9 +33,15 @@ def flatten(results, path=""):
 
 
 @pytest.mark.essential
-@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.verify) for n in (1, 2))])
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(n, marks=pytest.mark.verify) for n in (1, 2, 3))]
+)
 def test_measures_agree_with_looks_at_random_times(seed):
-    truth, reference = run_with_reference(random_scenario(seed))
+    settings = random_scenario(seed)
+    if seed == 3:  # with checks between samples, and samples that are means
+        settings |= {"sample_every": 3, "alarm_every": 0.25}
+        settings["metrics"]["cpu"]["average"] = True
+    truth, reference = run_with_reference(settings)
     assert truth["alarms"]["count"] == reference.alarms["cpu"]
     for name, found in truth["metrics"].items():
         for verdict, share in (found["beyond_bound"] | {"within": found["accuracy"]}).items():
