@@ -52,6 +52,7 @@ SLACK_DIVISOR = 32  # updates should reach the parent at least 1/32 of a period 
 MAX_SLACK_DIVISOR = 8  # late updates make children push earlier by at most 1/8 of a period
 PHASE_STEP_DIVISOR = 256  # one late pulse delays a node's schedule by at most 1/256 of a period
 LATE_PULSE_DIVISOR = 3  # a pulse may be delayed by 1/3 of the node's lead before it counts as late
+MIN_LATENESS_DIVISOR = 20  # and by at least 1/20 of a period, because the root's timer jitters too
 NEW_ROOT_PERIODS = 60  # for this long, a new root with a data budget sends pulses more often
 NO_FREE_LINK_HOPS = 127  # the hop count that a node reports when it accepts no more links
 MAX_ADDED_HOPS = 32  # several times the depth of a subtree; see sites.py
@@ -607,7 +608,8 @@ class PulseTracker:
 
     def late_at(self) -> int:
         """Return when a busy tree's next pulse is late. Longer paths get more time for jitter."""
-        return self._phase_at + self.period + self._lead // LATE_PULSE_DIVISOR
+        margin = max(self._lead // LATE_PULSE_DIVISOR, self.period // MIN_LATENESS_DIVISOR)
+        return self._phase_at + self.period + margin
 
     def is_overdue(self, now: int) -> bool:
         """Return whether the root's heartbeat is so late that the node needs another parent."""

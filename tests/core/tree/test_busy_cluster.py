@@ -75,9 +75,9 @@ def test_push_that_the_pulse_does_not_confirm_is_resent_at_the_next_turn():
 @pytest.mark.parametrize("is_lossy", [True, False])
 def test_child_that_has_seen_loss_asks_for_a_pulse_as_soon_as_it_is_late(is_lossy):
     node = busy_child(is_lossy)
-    node.run(1)
+    node.run(1.04)
     assert not any(push.asks for push in pushes(node))
-    node.run(0.05)
+    node.run(0.02)
     assert sum(push.asks for push in pushes(node)) == is_lossy
     node.run(0.9)
     assert sum(push.asks for push in pushes(node)) <= 5
