@@ -27,7 +27,7 @@ from priomon_node.runtime.logs import Log
 
 POLL_SECONDS = 5.0
 DISCOVERY_NS = 15 * SECOND  # after a start, a member that is still unknown is unreachable
-# In this time, a clone is told from its original, and a restarted machine fills its own history.
+# In this time, a clone is recognized as one, and a restarted machine fills its own history.
 SETTLE_NS = NAMESAKE_TIMEOUT_NS
 TURN_NS = SECOND // 10  # between the peers that ask one machine
 RETRY_SECONDS = (15, 60, 600, 3600)  # after failed attempts; the last delay repeats

@@ -234,6 +234,7 @@ class DemoCluster:
             length, step = COARSE_HISTORY_SECONDS, COARSE_STEP_SECONDS
             for machine in self.machines.values():
                 machine.advance(HISTORY_SECONDS - length)
+        started, self.agent.started_ns = self.agent.started_ns, began - length * SECOND
         for ago in range(length, 0, -step):
             self.agent.now_ns = lambda ago=ago: began - ago * SECOND
             history._clock = history._recorder._clock = lambda ago=ago: today - ago * SECOND
