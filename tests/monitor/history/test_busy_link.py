@@ -34,7 +34,7 @@ def test_history_has_the_mean_and_the_peak_of_every_minute():
         ({"scale": "linear", "bound": 1000}, None),
     ],
 )
-def test_agent_publishes_lasting_errors_of_the_network_unless_told_otherwise(keys, seconds):
+def test_agent_publishes_lasting_errors_of_the_network_by_default(keys, seconds):
     with Cluster([]) as cluster:
         cluster.start("web")
         assert [each.lasting_error for each in cluster["web"].agent.metrics] == [

@@ -1,4 +1,4 @@
-"""What simulated nodes read: checks between samples, and samples that are means."""
+"""Tests the readings of simulated nodes: checks between samples, and means."""
 
 from itertools import pairwise
 from random import Random

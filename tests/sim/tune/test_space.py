@@ -178,7 +178,7 @@ def test_longer_period_does_not_reduce_sampling(small: Path) -> None:
     loaded = load_problem(small, [], [LAG], "bytes", [], 1)
     for candidate in (loaded.space.candidate(), loaded.space.candidate(period="750 ms")):
         scenario = loaded.plan.base.variant(loaded.space.values(candidate), 1)
-        assert scenario.sample_every == 3_000_000_000
+        assert (scenario.sample_every, scenario.alarm_interval) == (3_000_000_000, 250_000_000)
         assert (
             scenario.workload is not None
             and scenario.workload.model_dump()["every"] == 3_000_000_000
