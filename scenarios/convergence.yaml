@@ -3,7 +3,7 @@
 #   python -m priomon_sim sweep scenarios/convergence.yaml
 description: The convergence time of 10 to 1,000 nodes, with and without packet loss.
 nodes: 100
-duration: 8 s
+duration: 15 s
 
 gossip: {sealed: true}
 detection: {detector: swim}
@@ -20,7 +20,9 @@ sweep:
   seeds: 3
   grid:
     nodes: [10, 30, 100, 300, 1000]
+  zip:
     network.loss: [0%, 20%]
+    duration: [4 s, 15 s]   # long enough to converge
 
 plots:
   convergence:

@@ -84,7 +84,7 @@ plots:
     beside: [accuracy]
     by: description
     title: What the priority filter alone saves with default settings, and the accuracy that remains
-    y_label: times less traffic than without the filter
+    y_label: times less traffic
     y_scale: log
     y_min: 1
     y_max: 120

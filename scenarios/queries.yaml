@@ -22,12 +22,12 @@ queries: {rate: 50, level: from(3), after: 45 s, deadline: 2 s}
 measure: {after: 10 s, every: 5 s}
 
 sweep:
-  seeds: 2
+  seeds: 1
   grid:
     faults.0.nodes: [0%, 10%, 20%, 30%, 40%, 50%, 60%, 70%, 80%, 90%]
   list:
-    - description: any 3 nodes answer (default), 30 s after the crash
-    - description: the same, in the first 5 s
+    - description: any 3 nodes answer, 30 s after the crash
+    - description: any 3 nodes answer, in the first 5 s
       queries.after: 15 s
       duration: 22 s
     - description: a majority answers, 30 s after the crash
@@ -39,5 +39,5 @@ plots:
     y: query success
     beside: [query latency p99]
     by: description
-    title: Queries that succeed within 2 s after a mass failure, among 100 nodes
+    title: Queries among 100 nodes after a mass failure, with a deadline of 2 s
     x_label: share of the nodes that crashed at once

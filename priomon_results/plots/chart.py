@@ -276,7 +276,8 @@ class Panel:
             for value, text in self.y.ticks(height / 45)
         ]
         x_ticks = self.x.ticks(width / 90)
-        if len(x_ticks) < 3 and self.x.formatter is format_tick:  # plain numbers need less room
+        is_short = self.x.formatter in (format_tick, format_percent_tick)  # and needs less room
+        if len(x_ticks) < 3 and is_short:
             x_ticks = self.x.ticks(width / 55)
         longest = max((len(text) for _, lines in y_labels for text in lines), default=0)
         left_margin = 8 + CHARACTER_WIDTH_PX * longest

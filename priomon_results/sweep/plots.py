@@ -140,7 +140,7 @@ def describe_points(table: SweepTable) -> str:
     """Return the caption that explains the points and error bars."""
     if table.seeds > 1:
         return f"point: median of the seeds, bar: {interval_name(table.seeds)}"
-    return "one seed"
+    return ""
 
 
 def line_panel(table: SweepTable, rows: Sequence[SweepRow], x: str, by: str | None) -> Panel:
@@ -342,7 +342,7 @@ def sweep_chart(
         format_count(len({row.point for row in rows}), "point"),
         format_count(table.seeds, "seed"),
         f"PrioMon {table.sweep.code_version}",
-        note,
+        note.removeprefix(" · "),
     ]
     shared = [each.mark for each in CAVEATS if rows and all(each in row.caveats for row in rows)]
     if shared:
