@@ -252,6 +252,7 @@ class DemoCluster:
                 # The machine must be registered as a member before it dies.
                 self.agent.registry.update(self.agent.now_ns(), round(today / SECOND) - ago)
                 self._declare_dead(self.machines.pop(DEAD_MACHINE))
+        self.agent.started_ns = started
         self.agent.now_ns, history._clock, history._recorder._clock = (
             clock,
             time.time_ns,

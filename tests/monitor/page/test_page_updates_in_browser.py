@@ -117,7 +117,7 @@ def test_value_has_the_colour_of_its_worst_alert(visitor, demo):
     visitor.until("#notices", "Full.")
     until(lambda: visitor.driver.find_elements(By.CSS_SELECTOR, ".meter[data-tone=bad]"))
     visitor.press("Full.")
-    visitor.until(".card[data-tone=bad]", "Storage")
+    until(lambda: "storage" in visitor.read(".card[data-tone=bad]").lower())
 
 
 def test_nothing_unknown_or_stale_is_green(visitor, demo):
