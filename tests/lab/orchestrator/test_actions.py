@@ -227,6 +227,17 @@ def test_refused_connection_proves_an_exit_only_if_other_agents_respond(lab, sil
     assert len(lab.faults()) == lost
 
 
+def test_every_poll_corrects_the_agents_clock(lab):
+    clock = SimpleNamespace(offset=0, convert=lambda own: own + clock.offset)
+    clock.update = lambda: setattr(clock, "offset", clock.offset + 7)
+    lab.run._clocks, lab.run._monotonic_start = {NODE2: clock}, 1000
+    lab.run._members[NODE2].client.request = lambda method, path, *_, **__: path
+    assert [lab.run._poll(NODE2).partition("&")[2] for _ in range(2)] == [
+        "start=1007",
+        "start=1014",
+    ]
+
+
 def test_slow_host_is_named_at_once(lab):
     lab.cluster.participants[NODE2].trace.append(["late", 4 * SECOND, SECOND])
     lab.advance(2)
