@@ -4,7 +4,8 @@
     POST   /v1/experiment/probes   measure the real network; see probing.py
     PUT    /v1/experiment          start an experiment, or replace the assignment of the same run
     POST   /v1/experiment          read the trace from entry ?since=N, and discard earlier entries;
-                                   &start=NS corrects the assignment's `monotonic_start`
+                                   &start=NS corrects the assignment's `monotonic_start`, and
+                                   reads that clock
     PATCH  /v1/experiment          change the rest of the experiment; see amendments.py
     DELETE /v1/experiment          end the experiment
 
@@ -90,9 +91,11 @@ class ExperimentApi:
             case "POST":
                 since = _parse_number(request, "since", "an entry index")
                 start = _parse_number(request, "start", "a time in ns")
+                trace = self.read_trace(since or 0)
                 if start is not None:
                     self._require_participant().clock.correct(start)
-                return JSONResponse(self.read_trace(since or 0))
+                    trace["monotonic"] = now_ns()
+                return JSONResponse(trace)
             case "PATCH":
                 return JSONResponse(self.amend_experiment(await _read_json(request)))
             case "DELETE":

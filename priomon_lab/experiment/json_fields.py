@@ -37,6 +37,8 @@ def to_json(value: Any) -> Any:
     """Convert a value to JSON types."""
     if isinstance(value, float):
         return None if math.isnan(value) else value
+    if isinstance(value, tuple | frozenset):
+        return [to_json(item) for item in value]
     if is_dataclass(value):
         kind: Any = type(value)
         return {"type": _type_name(kind)} | {
@@ -46,7 +48,7 @@ def to_json(value: Any) -> Any:
         }
     if isinstance(value, Mapping):
         return [[to_json(key), to_json(item)] for key, item in value.items()]
-    return [to_json(item) for item in value] if isinstance(value, tuple | frozenset) else value
+    return value
 
 
 def from_json(name: str, value: Any, hint: Any) -> Any:
@@ -54,6 +56,8 @@ def from_json(name: str, value: Any, hint: Any) -> Any:
 
     Raises `SettingError` with `name` in its message if the value does not match.
     """
+    if type(value) is hint and hint in (int, str) and _is_valid_scalar(value, hint):
+        return value  # the most common case, which needs no look at the type's arguments
     kind, type_args = get_origin(hint) or hint, get_args(hint)
     if kind is UnionType:
         if NoneType in type_args:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from heapq import heappop, heappush
 
 import numpy as np
 
@@ -16,7 +17,7 @@ class ArrivalLog:
     """
 
     def __init__(self, slots: Sequence[int]) -> None:
-        self._pending: list[tuple[int, int, int, int]] = []
+        self._pending: list[tuple[int, int, int, int]] = []  # a heap
         # The state at the previous snapshot.
         self._slots = np.array(slots)
         self._versions = np.zeros((len(slots), len(slots)), np.int64)
@@ -24,7 +25,7 @@ class ArrivalLog:
 
     def add(self, at: int, observer: int, origin: int, version: int) -> None:
         """Record that one slot received a version of another at the time `at` (ns)."""
-        self._pending.append((at, observer, origin, version))
+        heappush(self._pending, (at, observer, origin, version))
 
     def take(self, snapshot: ClusterSnapshot) -> Arrivals:
         """Return the arrivals that lead from the previous snapshot to this one.
@@ -38,17 +39,17 @@ class ArrivalLog:
         after[restarts] = after[:, restarts] = 0
         node_of = {slot: node for node, slot in enumerate(self._slots.tolist())}
         published = snapshot.publications
-        due, later = [], []
-        for at, observer, origin, version in self._pending:
-            if at > now:
-                later.append((at, observer, origin, version))
-            elif at > self._taken_at and observer in node_of and origin in node_of:
-                source = node_of[origin]
-                if version <= published.newest[source]:
-                    earliest = published.times.item(source, version)
-                    due.append((max(at, earliest), node_of[observer], source, version))
-                elif at > self._taken_at + 1:  # it gets one more interval to be published
-                    later.append((now + 1, observer, origin, version))
+        due = []
+        while self._pending and self._pending[0][0] <= now:
+            at, observer, origin, version = heappop(self._pending)
+            if at <= self._taken_at or observer not in node_of or origin not in node_of:
+                continue
+            source = node_of[origin]
+            if version <= published.newest[source]:
+                earliest = published.times.item(source, version)
+                due.append((max(at, earliest), node_of[observer], source, version))
+            elif at > self._taken_at + 1:  # it gets one more interval to be published
+                self.add(now + 1, observer, origin, version)
         due.sort()
         due += [(now, i, j, after[i, j]) for i, j in np.argwhere(after > before).tolist()]
         rows = []
@@ -56,6 +57,5 @@ class ArrivalLog:
             if before[node, origin] < version <= after[node, origin]:
                 rows.append((at, node, origin, before[node, origin], version))
                 before[node, origin] = version
-        self._pending = later
         self._slots, self._versions, self._taken_at = snapshot.slots, after, now
         return np.array(rows, np.int64).reshape(-1, 5)

@@ -15,7 +15,7 @@ from priomon_lab.orchestrator.agents import greet
 from priomon_node.client.http_client import Client
 
 MAX_DRIFT = 500e-6  # the limit of NTP; an ordinary crystal stays within a tenth of it
-FIRST_READINGS = 8
+FIRST_READINGS = 5
 
 
 class OffsetRange:
@@ -43,36 +43,34 @@ class OffsetRange:
 
 
 class AgentClock:
-    """The monotonic clock of the agent behind `client`. Raises `ClientError`, like `update`.
+    """The monotonic clock of the agent behind `client`. Raises `ClientError`.
 
     Attributes:
-        uncertainty: The largest error (ns) that a result of `convert` may have had so far.
+        uncertainty: The largest error (ns) that the agent's time of the run may have had so far.
         system_offset: The lead (ns) of the agent's system clock at first, which no run depends on.
     """
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._range, epoch = self._read()
-        self.uncertainty = 0
-        for _ in range(FIRST_READINGS - 1):
-            self.update()
-        self.uncertainty = self._range.largest_error(self._range.middle)
+        earlier = None
+        for _ in range(FIRST_READINGS):
+            sent_at, greeting = time.monotonic_ns(), greet(client)
+            self._range = OffsetRange(sent_at, greeting.monotonic, client.answered_at_ns)
+            if earlier is not None:
+                self._range.narrow(earlier)
+            earlier = self._range
+        self._offset_in_use = self._range.middle
+        self.uncertainty = self._range.largest_error(self._offset_in_use)
+        epoch = greeting.unix - greeting.monotonic
         self.system_offset = self.convert(time.monotonic_ns()) + epoch - time.time_ns()
 
     def convert(self, own_time: int) -> int:
         """Return the agent's time for a time on this process's monotonic clock, both in ns."""
         return own_time + self._range.middle
 
-    def update(self) -> None:
-        """Read the agent's clock again."""
-        latest, _ = self._read()
+    def add_reading(self, sent_at: int, reading: int) -> None:
+        """Take in the response to a request that gave the agent the latest estimate."""
+        latest = OffsetRange(sent_at, reading, self._client.answered_at_ns)
         latest.narrow(self._range)
-        self.uncertainty = max(self.uncertainty, latest.largest_error(self._range.middle))
-        self._range = latest
-
-    def _read(self) -> tuple[OffsetRange, int]:
-        """Return the range from one request, and the Unix time at which the agent's clock was 0."""
-        sent_at = time.monotonic_ns()
-        greeting = greet(self._client)
-        offset = OffsetRange(sent_at, greeting.monotonic, time.monotonic_ns())
-        return offset, greeting.unix - greeting.monotonic
+        self.uncertainty = max(self.uncertainty, latest.largest_error(self._offset_in_use))
+        self._offset_in_use, self._range = self._range.middle, latest

@@ -64,7 +64,9 @@ class AgentProcess:
         with self.popen.stderr as lines:
             for line in lines:
                 self.log = [*self.log[1 - MAX_LOG_LINES :], line.decode(errors="replace").rstrip()]
-                # Skip tracebacks, which are not JSON, and entries without an address.
+                if b'"address"' not in line:
+                    continue
+                # Skip tracebacks, which are not JSON.
                 with suppress(ValueError, TypeError, KeyError):
                     entry: Any = json.loads(line)
                     self._addresses[entry["message"]] = parse_address(entry["address"])

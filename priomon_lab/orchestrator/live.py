@@ -75,7 +75,8 @@ class _LatestProbe(Observer):
     last: tuple[ClusterSnapshot, Traffic] | None = None
     is_watched = False
     priorities: Json | None = None  # only if `is_watched`
-    steady_since = 0  # likewise
+    truth: Json | None = None  # likewise
+    alarm_deadline = 0  # ns
 
     def probe(
         self, snapshot: ClusterSnapshot, truth: NDArray[np.float64], traffic: Traffic
@@ -85,7 +86,7 @@ class _LatestProbe(Observer):
         if self.is_watched:  # between probes, `split` would put deliveries into the wrong window
             split = self.split()
             self.priorities = summarise_priorities(self, split, traffic.samples)
-            self.steady_since = split.steady_since
+            self.truth = summarise_truth(self, split.steady_since, self.alarm_deadline)
 
 
 class LiveRun:
@@ -139,6 +140,7 @@ class LiveRun:
         self.observer = create_observer(
             _LatestProbe, scenario, plan, self._dispatcher, writer, self.script.workload
         )
+        self.observer.alarm_deadline = measure.alarm_within
         self._recorder = create_recorder(plan, generations, self._dispatcher)
         history = History(
             cluster_info(plan, generations, detection), self.script.actions, measure.every
@@ -244,9 +246,8 @@ class LiveRun:
 
     def latest_findings(self) -> Json:
         """Return the current `truth`, `priorities`, `alarms` and `stops` of `Progress`."""
-        deadline = self._scenario.measure.alarm_within
         return {
-            "truth": summarise_truth(self.observer, self.observer.steady_since, deadline),
+            "truth": self.observer.truth,
             "priorities": self.observer.priorities,
             "alarms": self._view.describe_alarms(),
             "stops": [stop | {"text": stop_sentence(stop)} for stop in self._describe_stops()],
@@ -409,10 +410,13 @@ class LiveRun:
     def _poll(self, node: int) -> Json:
         """Correct an agent's clock, and fetch its new entries. Raises `ClientError`."""
         path = f"/v1/experiment?since={self._entries_read[node]}"
-        if clock := self._clocks.get(node):
-            clock.update()  # in a request of its own, because a long response would bias it
+        clock, sent_at = self._clocks.get(node), time.monotonic_ns()
+        if clock is not None:
             path += f"&start={clock.convert(self._monotonic_start)}"
-        return self._members[node].client.request("POST", path, "entries", is_verbatim=True)
+        trace = self._members[node].client.request("POST", path, "entries", is_verbatim=True)
+        if clock is not None:
+            clock.add_reading(sent_at, trace["monotonic"])
+        return trace
 
     def _merge_traces(self) -> None:
         """Measure the new entries. An agent that is given up counts as crashed until it is back."""

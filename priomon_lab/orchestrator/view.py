@@ -19,6 +19,7 @@ from priomon_sim.engine.generations import Generations
 MAX_ALARMS = 8
 # An alarm's arrival can be reported before the alarm itself, so recent arrivals are kept.
 MAX_ARRIVALS_PER_PAIR = 16
+STATE_NAMES = {state: state.name.lower() for state in State}
 
 
 class _Arrival(NamedTuple):
@@ -53,7 +54,8 @@ class ClusterView:
         self._nodes = range(len(self._keys))
         self._current_keys = [keys[0] for keys in self._keys]
         self._started_at = [0 for _ in self._nodes]
-        self._snapshots: dict[int, Json] = {}
+        self._snapshots: dict[int, Json] = {}  # of the running nodes
+        self._memberships: dict[int, list[str]] = {}  # from those snapshots
         self._is_above: dict[tuple[int, int], bool] = {}  # by key and metric
         self._alarms: deque[_Alarm] = deque(maxlen=MAX_ALARMS)
         self._arrivals: dict[tuple[int, int], deque[_Arrival]] = defaultdict(
@@ -67,11 +69,12 @@ class ClusterView:
                 case ["born", generation, at]:
                     self._current_keys[node] = self._keys[node][generation - 1]
                     self._started_at[node] = at
-                    self._snapshots.pop(node, None)
                 case ["over", *_]:
                     self._snapshots.pop(node, None)
+                    self._memberships.pop(node, None)
                 case ["look", _, {"truth": _}]:
                     self._snapshots[node] = entry[2]
+                    self._memberships[node] = self._read_membership(entry[2])
                 case ["published", version, at, changes]:
                     for metric, level in changes:
                         self._add_change(node, version, at, metric, level)
@@ -93,33 +96,35 @@ class ClusterView:
     def _add_arrival(self, node: int, key: int, arrival: _Arrival) -> None:
         self._arrivals[node, key].append(arrival)
         for alarm in self._alarms:
-            if self._started_at[node] <= alarm.at:
+            if alarm.key == key and self._started_at[node] <= alarm.at:
                 alarm.note_arrival(node, key, arrival)
 
     def is_declared_dead(self, node: int, witnesses: Iterable[int]) -> bool:
         """Return whether those `witnesses` that know a node all consider it dead or gone."""
-        states = {self._find_membership(each)[node] for each in witnesses} - {None}
-        return bool(states) and states <= {State.DEAD, State.LEFT}
+        views = (self._memberships[each] for each in witnesses if each in self._memberships)
+        states = {view[node] for view in views} - {"unknown"}
+        return bool(states) and states <= {"dead", "left"}
 
-    def _find_membership(self, node: int) -> list[State | None]:
-        """Return the state in which a running node last saw each node, or None if unknown."""
-        snapshot = self._snapshots.get(node, {"held": [], "beliefs": []})
+    def _read_membership(self, snapshot: Json) -> list[str]:
+        """Return the state in which a node's snapshot has the latest generation of each node."""
         states = dict.fromkeys(snapshot["held"][::2], State.ALIVE)
         states.update(zip(snapshot["beliefs"][::2], snapshot["beliefs"][1::2], strict=True))
-        known = ([states[key] for key in keys if key in states] for keys in self._keys)
-        return [State(generations[-1]) if generations else None for generations in known]
+        membership = ["unknown"] * len(self._keys)
+        for node, keys in enumerate(self._keys):
+            for key in keys:
+                if key in states:
+                    membership[node] = STATE_NAMES[states[key]]
+        return membership
 
     def describe_node(self, node: int, is_running: bool) -> Json:
         """Return a node's latest sample, its links in the tree, and its view of each node."""
         snapshot = self._snapshots.get(node)
         if snapshot is None or not is_running:
             return {"values": [None] * len(self._metrics), "links": [], "membership": []}
-        states = self._find_membership(node)
-        membership = ["unknown" if state is None else state.name.lower() for state in states]
         return {
             "values": snapshot["truth"],
             "links": snapshot.get("links", []),
-            "membership": membership,
+            "membership": self._memberships[node],
         }
 
     def describe_alarms(self) -> list[Json]:

@@ -123,6 +123,8 @@ class Client:
 
         It is None if that response had no Date header.
         """
+        self.answered_at_ns = 0
+        """When the headers of the last response arrived, by the monotonic clock."""
         self._last_response_at = 0.0  # by the monotonic clock
         self._lock = Lock()
 
@@ -199,6 +201,7 @@ class Client:
                 self._headers,
             )
             response = connection.getresponse()
+            self.answered_at_ns = time.monotonic_ns()
             server_time = parsedate_tz(response.headers.get("Date"))
             self.clock_offset = (
                 None if server_time is None else time.time() - mktime_tz(server_time)

@@ -97,7 +97,9 @@ class VirtualRun:
 @pytest.fixture
 def lab(virtual_loop, tmp_path, monkeypatch):
     clocks = SimpleNamespace(
-        monotonic=virtual_loop.time, time_ns=lambda: START - SECOND + virtual_loop.nanoseconds()
+        monotonic=virtual_loop.time,
+        monotonic_ns=virtual_loop.nanoseconds,
+        time_ns=lambda: START - SECOND + virtual_loop.nanoseconds(),
     )
     monkeypatch.setattr(live, "time", clocks)
     (tmp_path / "four.yaml").write_text(SCENARIO)
@@ -228,14 +230,18 @@ def test_refused_connection_proves_an_exit_only_if_other_agents_respond(lab, sil
 
 
 def test_every_poll_corrects_the_agents_clock(lab):
-    clock = SimpleNamespace(offset=0, convert=lambda own: own + clock.offset)
-    clock.update = lambda: setattr(clock, "offset", clock.offset + 7)
+    paths, clock = [], SimpleNamespace(offset=0, convert=lambda own: own + clock.offset)
+    clock.add_reading = lambda sent_at, reading: setattr(clock, "offset", reading)
     lab.run._clocks, lab.run._monotonic_start = {NODE2: clock}, 1000
-    lab.run._members[NODE2].client.request = lambda method, path, *_, **__: path
-    assert [lab.run._poll(NODE2).partition("&")[2] for _ in range(2)] == [
-        "start=1007",
-        "start=1014",
-    ]
+
+    def request(method, path, field, is_verbatim):
+        paths.append(path)
+        return {"monotonic": 7}
+
+    lab.run._members[NODE2].client.request = request
+    for _ in range(2):
+        lab.run._poll(NODE2)
+    assert [path.partition("&")[2] for path in paths] == ["start=1000", "start=1007"]
 
 
 def test_slow_host_is_named_at_once(lab):

@@ -29,7 +29,11 @@ class RemoteClock:
         self._travel(self._delays[0])
         greeting = Greeting("", "", "", None, self.read() + 77 * SECOND, self.read() + 10**18)
         self._travel(self._delays[1])
+        self.answered_at_ns = self.now
         return greeting._asdict()
+
+    def poll(self, clock):
+        clock.add_reading(self.now, self.request()["monotonic"])
 
     def _travel(self, delay):
         is_lost = self._random.random() < 0.1
@@ -50,7 +54,7 @@ def test_estimate_follows_a_drifting_clock_within_its_uncertainty(
     for _ in range(600):  # the clock drifts by 120 ms
         remote.now += SECOND
         assert remote.error_of(clock) < min(limit * MS, clock.uncertainty)
-        clock.update()
+        remote.poll(clock)
     assert 40 * MS < clock.uncertainty < 47 * MS
 
 
@@ -59,6 +63,6 @@ def test_clock_that_jumps_is_followed_and_counts_as_uncertain(monkeypatch):
     clock = clocks.AgentClock(remote)
     remote.offset += 3 * SECOND
     for _ in range(5):
-        clock.update()
+        remote.poll(clock)
     assert remote.error_of(clock) < 2 * MS
     assert clock.uncertainty >= 3 * SECOND

@@ -208,4 +208,4 @@ def test_strict_verdict_allows_the_measured_processing_delay(vary, latency, dela
     path = "delivery.by_priority.critical.p50"
     runs = {path: 0.018}, {path: latency, "processing_seconds": delay}
     assert judge(vary, *runs, strict=True).inside is passes
-    assert judge(vary, *runs, strict=False).inside is not passes
+    assert judge(vary, *runs, strict=False).inside  # it allows at least 15 ms
