@@ -16,7 +16,7 @@ import traceback
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from benchmarks.figures import filters, guides, live, simulations
+from benchmarks.figures import filters, guides, live, questions, simulations
 from benchmarks.figures.commands import run_python
 from benchmarks.figures.pages import ROOT, publish_text
 
@@ -51,6 +51,11 @@ def peers(folder: Path) -> None:
 
 
 GROUPS: dict[str, dict[str, Part]] = {
+    "questions": {
+        "convergence-by-size": questions.convergence,
+        "query-success": questions.query_success,
+        "filter-factor": questions.filter_factor,
+    },
     "gossip": {
         "demo": simulations.demo,
         "accuracy": table_from("accuracy"),

@@ -10,12 +10,14 @@ from benchmarks.figures.commands import sweep
 from benchmarks.figures.pages import ROOT, publish_picture
 from benchmarks.figures.simulations import read_sweep
 from benchmarks.tables import format_table
+from priomon_results.measure.names import DETECTION_TIME
 
 NEZHA = ROOT / "scenarios/traces/nezha-2023-01-29.csv.gz"  # unless the variable NEZHA names a file
 MEASURES = {
     "bytes per node": "Sent per node (B/s)",
     "cpu: mean error": "Mean error (points)",
     "cpu: true error p99": "Error p99 (points)",
+    DETECTION_TIME: "Detection time (s)",
 }
 
 
@@ -37,9 +39,15 @@ def nezha(folder: Path) -> str | None:
 def _publish(results: Path, picture: str) -> str:
     publish_picture(results / "plots/sweep-error.svg", picture)
     rows = []
-    for point in read_sweep(results).points():
+    table = read_sweep(results)
+    curves = table.levels("description")
+    for point in sorted(
+        table.points(), key=lambda each: curves.index(each["bytes per node"].axes["description"])
+    ):
         axes = point["bytes per node"].axes
-        if axes["filter"] == "none":
+        if axes["filter"] == "none" and axes["sample_every"] == "period":
+            setting = f"no filter, period {axes['gossip.period']:g} s"
+        elif axes["filter"] == "none":
             setting = f"a sample every {axes['sample_every']:g} s"
         else:
             setting = f"`{axes['filter']}`, bound {axes['metrics.cpu.bound']:g}"

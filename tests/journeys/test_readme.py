@@ -1,4 +1,4 @@
-"""The four uses in the README."""
+"""The first questions and the four uses in the README."""
 
 import re
 from pathlib import Path
@@ -16,10 +16,22 @@ from tests.journeys.reader import (
 
 pytestmark = pytest.mark.journeys
 
+QUESTIONS = {
+    "convergence": "convergence time",
+    "queries": "query success",
+    "filter-factor": "times less traffic",
+    "period": "detection time",
+}
+
 
 def test_run_validate_and_sweep(clone):
     with following("README.md") as commands:
         commands.leave_out("priomon up$")  # the monitoring tutorial begins with it
+
+        for name, words in QUESTIONS.items():
+            output = run(commands.take(f"sweep scenarios/{name}.yaml"))
+            picture = Path(re.search(r"plot: (\S+)", output)[1]).with_suffix(".svg")
+            assert words in picture.read_text("utf-8")
 
         summary = run(commands.take("loss20") + " --set nodes=20 --set duration=30s")
         assert "20% packet loss" in summary
