@@ -292,7 +292,7 @@ class Membership:
             if (incarnation, state) < current:
                 return self._broadcast(peer.to_claim(key))
         if not self.is_credible(claim, now):
-            if self._shares_verdict(claim, now):
+            if self._accepts_minority_verdict(claim, now):
                 self._peers[key].is_minority_view = True
                 self._adopt(self._verdict(key), now, "reported by another node of this minority")
             return None
@@ -323,7 +323,7 @@ class Membership:
         was_cut_off_with_us = now < self._recovering_until and self.state(key) == State.ALIVE
         return not was_cut_off_with_us
 
-    def _shares_verdict(self, claim: Claim, now: int) -> bool:
+    def _accepts_minority_verdict(self, claim: Claim, now: int) -> bool:
         """Return whether a claim is a question that ends this node's suspicion, in a minority."""
         key, state, _, accuser = claim
         if accuser != key or state != State.DEAD or key not in self._suspects:
