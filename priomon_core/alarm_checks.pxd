@@ -6,7 +6,7 @@ from priomon_core.filter cimport MetricGate
 
 cdef class AlarmChecks:
     cdef readonly list indexes
-    cdef public bint has_published
+    cdef readonly set published
     cdef tuple _gates
     cdef dict _recovered_at
     @cython.locals(gate=MetricGate)

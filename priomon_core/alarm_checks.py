@@ -57,12 +57,12 @@ class AlarmChecks:
 
     Attributes:
         indexes: The metrics to read.
-        has_published: Whether a check was published since the last sample.
+        published: Those of them for which a check was published since the last sample.
     """
 
     def __init__(self, gates: tuple[MetricGate, ...], indexes: list[int]) -> None:
         self.indexes = indexes
-        self.has_published = False
+        self.published: set[int] = set()
         self._gates = gates
         self._recovered_at = dict.fromkeys(indexes, 0)  # when a metric has its whole burst again
 
@@ -73,7 +73,7 @@ class AlarmChecks:
             gate = self._gates[index]
             if gate.crosses(value) and self._admit(gate, index, value, now):
                 changes.append((index, gate.level(value, now, False)))
-                self.has_published = True
+                self.published.add(index)
         return changes
 
     def _admit(self, gate: MetricGate, index: int, value: float, now: int) -> bool:
@@ -97,8 +97,8 @@ class AlarmChecks:
         Call this for the first sample after a published check, with readings of the same moment.
         """
         values = list(sample)
-        for index, value in readings.items():
-            gate = self._gates[index]
+        for index in self.published.intersection(readings):
+            gate, value = self._gates[index], readings[index]
             if gate.crosses(values[index]) and isfinite(value) and not gate.crosses(value):
                 values[index] = value
         return values

@@ -183,7 +183,7 @@ class GossipNode(Receiver):
                 self._nominal_sample_at = now + self._sample_every
             self.sample_due = self._next_sample_time()
         self._schedule_check(now)
-        self.checks.has_published = False
+        self.checks.published.clear()
         self._publish(self.publisher.select(values, now, self.hooks.batches_updates()), now)
 
     def check(self, readings: Mapping[int, float], now: int) -> dict[int, float]:

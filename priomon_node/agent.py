@@ -658,8 +658,8 @@ class Agent(asyncio.DatagramProtocol):
         try:
             offered = values = self._sample(now)
             checks = self.node.checks
-            if checks.has_published:
-                offered = checks.reconcile(values, self._check(checks.indexes, now))
+            if checks.published:
+                offered = checks.reconcile(values, self._read_checked(now))
             for tracer in self.tracers:
                 tracer.on_offer(dict(enumerate(offered)), True)
             self.node.sample(offered, now)
@@ -676,10 +676,17 @@ class Agent(asyncio.DatagramProtocol):
             tracer.on_sample(values, now)
             tracer.on_step()
 
+    def _read_checked(self, now: int) -> Mapping[int, float]:
+        try:
+            return self._check(self.node.checks.indexes, now)
+        except Exception as error:  # a broken sensor must not stop the gossip rounds
+            self._report("sample failed", reason=str(error) or type(error).__name__)
+            return {}
+
     def _check_alarms(self, now: int) -> None:
         """Publish a crossing between samples. `after_sampling`, and so alert rules, see none."""
         with suppress(VersionOverflowError):  # the next sample reports it
-            if published := self.node.check(self._check(self.node.checks.indexes, now), now):
+            if published := self.node.check(self._read_checked(now), now):
                 self.counters["samples"] += 1
                 for tracer in self.tracers:
                     tracer.on_offer(published, False)

@@ -99,5 +99,13 @@ def test_samples_and_clear_crossings_are_never_damped():
 )
 def test_mean_does_not_take_back_a_crossing_that_still_holds(mean, reading, sample):
     _, checks = start(replace(CPU, alarm=80.0), 20)
-    assert checks.select({0: 100}, SECOND) and checks.has_published
+    assert checks.select({0: 100}, SECOND) and checks.published == {0}
     assert checks.reconcile([mean], {0: reading}) == [sample]
+
+
+def test_mean_crosses_as_usual_if_only_another_metric_was_published_by_a_check():
+    publisher = Publisher([replace(CPU, alarm=80.0), WATCHED])
+    publisher.select([20, 20], 0)
+    checks = AlarmChecks(publisher.gates, [0, 1])
+    assert checks.select({0: 20, 1: 90}, SECOND)
+    assert checks.reconcile([85, 90], {0: 20, 1: 90}) == [85, 90]

@@ -61,6 +61,15 @@ def test_agent_checks_only_what_was_asked_for(settings, reads):
         assert len(calls) == pytest.approx(reads, rel=0.1)
 
 
+def test_failing_checks_delay_no_round():
+    with Cluster([], period=2, sample_every=10, alarm_every=0.25, metrics=MEMORY_ALARM) as cluster:
+        cluster.start("a")
+        cluster.replace(samples.Sampler, "check", lambda *arguments: 1 / 0)
+        cluster.wait(9)
+        agent = cluster["a"].agent
+        assert cluster["a"].call(agent.now_ns) - agent.last_round <= 2 * SECOND
+
+
 @pytest.mark.parametrize("delay", [2, 5, 8])
 def test_cpu_is_checked_over_a_second_and_its_sample_keeps_its_window(delay):
     busy_from = math.inf
