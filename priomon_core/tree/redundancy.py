@@ -21,9 +21,10 @@ WINDOW = 32  # the moving average covers about this many pushes
 MAX_RESENT_SHARE = 0.25
 PAUSE_NS = 120 * SECOND
 
-COPY_LOSS_RATES = (0.1, 0.15)  # above each of these, a high-priority push gets one more copy
+ONE_COPY_LOSS_RATE = 0.1  # above this, a high-priority push gets a copy
+TWO_COPIES_LOSS_RATE = 0.15
 MIN_EXCESS_LOSSES = 3.0  # this many more than a rate explains show that the rate is exceeded
-MAX_EXCESS_LOSSES = 6.0  # so that the copies end soon after the loss
+MAX_EXCESS_LOSSES = 6.0  # so that a long time of loss does not prolong the copies
 
 
 class Redundancy:
@@ -51,21 +52,33 @@ class LossLevel:
     """Tells from a node's retransmissions how many copies its lossy links need.
 
     Copies hide the loss that they overcome: at the loss rate p, a push with n copies is lost with
-    probability p^(n + 1). For each of `COPY_LOSS_RATES`, a cumulative sum (CUSUM) therefore counts
-    the losses in excess of that expectation, which works with and without copies.
+    probability p^(n + 1). For each of two rates, a cumulative sum (CUSUM) therefore counts the
+    losses in excess of that expectation, which works with and without copies.
 
     Attributes:
-        level: The number of `COPY_LOSS_RATES` that the loss exceeds.
+        level: The number of those rates that the loss exceeds.
     """
 
     def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        """Forget all losses."""
         self.level = 0
-        self._excess = dict.fromkeys(COPY_LOSS_RATES, 0.0)
+        self._low_excess = 0.0
+        self._high_excess = 0.0
 
     def note_push(self, copies: int, is_resent: bool) -> None:
-        """Record a push over a link that has recently lost datagrams."""
-        self.level = 0
-        for rate, excess in self._excess.items():
-            excess += is_resent - rate ** (copies + 1)
-            self._excess[rate] = min(max(excess, 0.0), MAX_EXCESS_LOSSES)
-            self.level += excess > MIN_EXCESS_LOSSES
+        """Record a push over a lossy link. A resend stands for the lost push, which was alike."""
+        self._low_excess = _add_excess(self._low_excess, ONE_COPY_LOSS_RATE, copies, is_resent)
+        self._high_excess = _add_excess(self._high_excess, TWO_COPIES_LOSS_RATE, copies, is_resent)
+        self.level = self._low_excess > MIN_EXCESS_LOSSES
+        self.level += self._high_excess > MIN_EXCESS_LOSSES
+
+
+def _add_excess(excess: float, rate: float, copies: int, is_lost: bool) -> float:
+    """Return the losses in excess of a loss rate, after one more push."""
+    expected = rate
+    for _ in range(copies):
+        expected *= rate
+    return min(max(excess + (is_lost - expected), 0.0), MAX_EXCESS_LOSSES)

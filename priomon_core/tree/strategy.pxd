@@ -12,6 +12,7 @@ from priomon_core.state.table cimport Row, Values
 from priomon_core.tree.intervals cimport LinkIntervals
 from priomon_core.tree.links cimport Link, PulseTracker
 from priomon_core.tree.neighbours cimport Neighbours
+from priomon_core.tree.pacing cimport Pacer
 from priomon_core.tree.senders.dispatch cimport Senders
 from priomon_core.tree.senders.shared cimport SharedSender
 from priomon_core.tree.shape cimport Shape
@@ -31,7 +32,7 @@ cdef class Tree(Strategy):
     cdef PulseTracker _pulses
     cdef LinkIntervals _intervals
     cdef RateLimit _early_sends
-    cdef object _alarm_pacer, _critical_pacer
+    cdef Pacer _alarm_pacer, _critical_pacer
     cdef set _held
     cdef public object _core_forward_due
     cdef long long _period, _flush_at, _turn_at, _flushed_at, _changes_at_pulse, _useful_at_sample, _introduced_at
@@ -71,9 +72,10 @@ cdef class Tree(Strategy):
     cdef bint _has_lossy_link(self, long long now) except -1
 
     # Updates that do not wait for the round
+    @cython.locals(pacer=Pacer)
     cdef _forward_urgent(self, Message message, Link link, long long now)
     @cython.locals(values=Values)
-    cdef object _choose_pacer(self, Message message)
+    cdef Pacer _choose_pacer(self, Message message)
     cdef _push_critical(self, long long now)
     cdef bint _try_introduce(self, long long now) except -1
     cdef bint _has_critical_metric(self) except -1

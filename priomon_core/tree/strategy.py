@@ -99,7 +99,7 @@ class Tree(Strategy):
         is_slow = self._intervals.own > 0 or self._is_near_slow_line
         self._early_sends.reset(MAX_SLOW_EARLY_SENDS if is_slow else MAX_EARLY_SENDS)
         has_queue = self._core_congestion.is_active and self._core_congestion.is_backing_off()
-        self._senders.shared.start_round(not (is_slow or has_queue))
+        self._senders.shared.start_round(not (is_slow or has_queue), now)
         if self._intervals.refresh(self.links):
             self._repair.every = self.settings.repair * max(1, self._intervals.own // self._period)
         is_root = self._shape.check_root(now)

@@ -14,7 +14,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_core.config import UDP_IPV4_HEADERS, DetectionSettings, GossipSettings
+from priomon_core.config import NEVER, UDP_IPV4_HEADERS, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.events import Event
 from priomon_core.metrics import Metric
@@ -133,11 +133,10 @@ class ReplicaNode(Node):
         """Pass a message to the core, log the updates that it brings, and send the replies."""
         replica = self.core.replica
         useful_before = replica.useful
-        forward_due = self.core.forward_due
         self.core.receive(content, self.driver.indexes[source], self.local_time(now))
-        if self.core.forward_due < forward_due:
-            self.driver.queue.put(ForwardTimer(self), self.global_time(self.core.forward_due))
         if replica.useful != useful_before:
+            if self.core.forward_due != NEVER:  # a second timer for the same time does no harm
+                self.driver.queue.put(ForwardTimer(self), self.global_time(self.core.forward_due))
             for log in self.driver.delivery_logs:
                 log.record(now, self.index, source, replica.versions)
         self.flush()

@@ -6,6 +6,7 @@ from priomon_core.state.messages cimport Push
 from priomon_core.repair cimport Repair
 from priomon_core.tree.links cimport Flow, Link
 from priomon_core.tree.neighbours cimport Neighbours
+from priomon_core.tree.redundancy cimport LossLevel
 from priomon_core.tree.senders.base cimport Sender
 from priomon_core.state.update_log cimport Entries, PeerGroup, has_alarm, has_critical_update
 from priomon_core.state.table cimport Values
@@ -14,10 +15,11 @@ cdef int KEEPALIVE_PERIODS, SUBTREE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_
 cdef long long NEVER, NO_LIMIT
 
 cdef class SharedSender(Sender):
-    cdef object _loss_level
+    cdef LossLevel _loss_level
     cdef bint fills_datagrams, _has_room
     cdef long long _round_bytes, _mean_round_bytes
-    cdef start_round(self, bint has_room)
+    @cython.locals(link=Link)
+    cdef start_round(self, bint has_room, long long now)
     @cython.locals(neighbours=Neighbours, acked=cython.longlong, has_children=bint, keyed=bint, all_dense=bint, widest=int, slack=int, link=Link, children=PeerGroup, parts=list, part=Entries)
     cdef list pending_for_children(self, int lowest, long long now)
     @cython.locals(neighbours=Neighbours, flow=Flow, slack=int, parts=list, usual_periods=int, needs_keepalive=bint)

@@ -39,13 +39,17 @@ class SharedSender(Sender):
         self._round_bytes = 0  # of the updates for the children in this round
         self._mean_round_bytes = 0
 
-    def start_round(self, has_room: bool) -> None:
+    def start_round(self, has_room: bool, now: int) -> None:
         """Note the size of the last round, and whether the network has room for copies."""
         self._has_room = has_room
         self._mean_round_bytes += (self._round_bytes - self._mean_round_bytes) // 4
         self._round_bytes = 0
         # Rounds vary in size, so many exceed a datagram well before their mean does.
         self.fills_datagrams = 4 * self._mean_round_bytes > 3 * self._flow.max_payload
+        for link in self._neighbours.links.values():
+            if link.recent_losses(now):
+                return
+        self._loss_level.reset()  # otherwise one later loss would bring all copies back
 
     def pending_for_children(self, lowest: Priority, now: int) -> list[Entries]:
         """Return the unsent updates of priority `lowest` or higher in the children's shared log."""

@@ -29,7 +29,7 @@ def test_high_priority_is_fresher_and_costs_more_under_random_loss():
     high, medium = high_and_medium()
     assert high.lag_seconds["p99"] < 0.8 * medium.lag_seconds["p99"]
     assert high.within_bound["by_metric"]["cpu"] > medium.within_bound["by_metric"]["cpu"] + 0.03
-    assert high.bytes_per_node_per_second > 1.3 * medium.bytes_per_node_per_second
+    assert high.bytes_per_node_per_second > 1.1 * medium.bytes_per_node_per_second
 
 
 @pytest.mark.verify

@@ -434,3 +434,4 @@ def test_update_that_misses_its_turn_reaches_the_root_without_waiting_for_the_ne
         network._flush(member)
         network.run(0.3)
         assert root.highest[member.identity.key] == len(network.history[member.identity.key])
+        network.run(4)  # in a busy tree, a flush out of turn would push nothing

@@ -67,6 +67,21 @@ def test_high_priority_update_goes_up_twice_under_heavy_loss_without_a_queue(
     assert peer.delivered - before == pushes
 
 
+def test_heavy_loss_is_forgotten_after_a_time_without_any():
+    network, _ = pair(0, [Metric("cpu", "%", 5.0, priority=Priority.HIGH), *BUILT_IN[1:]])
+    root, member = sorted(network.living(), key=lambda each: each.identity.key)
+    for network.loss in [0.3] * 80 + [0] * 130:
+        network.publish(member, [0])
+        network.run(1)
+    (link,) = member.node.strategy.links.values()
+    link.note_loss(network.now)
+    network.run(1)
+    before = root.replica.delivered
+    network.publish(member, [0])
+    network.run(5)
+    assert root.replica.delivered - before == 1
+
+
 def test_alarm_is_repeated_and_an_ordinary_update_of_the_same_metric_is_not():
     network, member = pair(2, [Metric("cpu", "%", 5.0, alarm=90.0), *BUILT_IN[1:]])
 
