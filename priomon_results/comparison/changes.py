@@ -14,7 +14,7 @@ from priomon_results.sweep.store import Sweep
 
 # These settings label a run or choose its seed, and do not describe the cluster.
 INCIDENTAL_SETTINGS = ("name", "description", "seed", "sweep", "plots")
-UNNAMED_INPUT = "a file or a custom class that the scenario uses"
+UNNAMED_INPUT = "perhaps a file or custom code that the scenario uses"
 MAX_LISTED_UNKNOWN = 6
 
 
@@ -75,13 +75,13 @@ class Changes:
 
 def find_changes(before: RunHeader | Sweep, after: RunHeader | Sweep) -> Changes:
     """Return everything in which two runs, or two sweeps, differ."""
-    is_upgrade = before.code_version != after.code_version
     old, new = (
         {key: value for key, value in side.parameters.items() if key not in INCIDENTAL_SETTINGS}
         for side in (before, after)
     )
     unknown: list[str] = []
-    if is_upgrade:  # releases add settings
+    # Releases add settings. An edit of the source changes only the part after the "+".
+    if before.code_version.partition("+")[0] != after.code_version.partition("+")[0]:
         old, new = _keep_shared(old, new, "", unknown), _keep_shared(new, old, "", unknown)
     old, new = dict(flatten_settings(old)), dict(flatten_settings(new))
     settings = [
@@ -90,7 +90,7 @@ def find_changes(before: RunHeader | Sweep, after: RunHeader | Sweep) -> Changes
     ]
 
     others = []
-    if is_upgrade:
+    if before.code_version != after.code_version:
         others.append(OtherChange("release", "PrioMon", before.code_version, after.code_version))
     if isinstance(before, RunHeader) and isinstance(after, RunHeader) and before.mode != after.mode:
         others.append(OtherChange("mode", "the mode", before.mode, after.mode))
@@ -102,7 +102,7 @@ def find_changes(before: RunHeader | Sweep, after: RunHeader | Sweep) -> Changes
         elif first != second:
             is_class = re.fullmatch(r"[\w.]+:[\w.]+", name)
             others.append(OtherChange("code" if is_class else "file", name, first, second))
-    # Within a release, the hash of a scenario changes only with its settings and its inputs.
+    # The hash of a scenario also covers inputs that older runs did not store, and SimPy processes.
     hashes = before.scenario_hash, after.scenario_hash
     if not (settings or others) and hashes[0] != hashes[1]:
         others.append(OtherChange("file", UNNAMED_INPUT, *hashes))

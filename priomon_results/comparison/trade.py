@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Hashable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from statistics import fmean
 from typing import Any, Literal, NamedTuple
 
@@ -164,6 +164,11 @@ def weigh_change(before: Sequence[Run], after: Sequence[Run]) -> Trade:
 def judge_difference(before: Side, after: Side) -> Trade:
     """Name everything that differs between two sides, and judge its effect on each headline."""
     changes = find_changes(before.source, after.source)
+    if isinstance(before.source, Sweep) and isinstance(after.source, Sweep):
+        # No run uses the scenario's own value of a setting that both sweeps vary.
+        varied = tuple(f"{path}." for path in before.source.units if path in after.source.units)
+        used = [each for each in changes.settings if not f"{each.path}.".startswith(varied)]
+        changes = replace(changes, settings=used)
     paths = [change.path for change in changes.settings]
     summaries = [*before.summaries, *after.summaries]
     has_truth = all(summary.get("truth") for summary in summaries)

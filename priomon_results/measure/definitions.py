@@ -19,7 +19,8 @@ _IN_BOUNDS = r"within bound|(mean |true |settled )?error( p\d+)?"
 # METRIC stands for the metric in the measure's name.
 _DEFINITIONS = {
     f"{_PRIORITY}delivery rate": r"measure\.deadline",
-    "alarm accuracy|alarms in time": r"measure\.alarm_within",
+    "alarm accuracy|alarms in time": r"measure\.alarm_within|metrics\..+\.alarm",
+    r"alarm reaction time p\d+|missed alarms": r"metrics\..+\.alarm",
     f"(?P<metric>.+): ({_AGAINST_BOUND})": rf"metrics\.METRIC{_BOUND}",
     f"{_PRIORITY}({_AGAINST_BOUND})|{_IN_BOUNDS}": rf"metrics\..+{_BOUND}",
     f"{COMPUTED_SAVING_ENTRY.name}|convergence": r"gossip\.period",

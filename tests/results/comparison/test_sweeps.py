@@ -183,3 +183,13 @@ def test_database_of_sweeps_is_distinguished_from_a_database_of_runs(
     ):
         assert is_sweep_store(store)
         assert not is_sweep_store(other)
+
+
+def test_only_settings_that_the_runs_use_are_named(make_sweep: MakeSweep) -> None:
+    first, second = (
+        make_sweep(
+            AXES, noisy(0, 1), name=f"s{n}", parameters={"gossip": {"fanout": n, "burst": n}}
+        )
+        for n in (1, 2)
+    )
+    assert compared(first, second).trade.changes == [("gossip.burst", 1, 2)]

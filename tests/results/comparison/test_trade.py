@@ -111,6 +111,7 @@ def set_setting(run, path, value):
     [
         ("measure.deadline", {"delivery rate"}),
         ("measure.alarm_within", {"alarm accuracy"}),
+        ("metrics.cpu.alarm", {"alarm accuracy", "alarm reaction time"}),
         ("gossip.period", {"bandwidth saving"}),
         ("metrics.cpu.floor", {"cpu: accuracy", "cpu: reaction time"}),
         ("gossip.fanout", set()),
@@ -153,6 +154,12 @@ def test_hash_that_an_older_run_lacks_is_unknown_and_not_changed(vary):
     trade = weigh_change([old], [new])
     assert [change[0] for change in trade.changes] == ["metrics.gpu.unit", "release"]
     assert trade.causes.unknown == ["measure.custom_after", "a.json"]
+
+
+def test_setting_that_dumps_omit_by_default_is_a_change_within_a_release(vary):
+    after = set_setting(vary({}, code_version="0.8.0+b"), "workload.random_window", True)
+    [change] = weigh_change([vary({}, code_version="0.8.0+a")], [after]).causes.settings
+    assert change == ("workload.random_window", None, True)
 
 
 def test_warnings_of_the_runs_reach_their_comparison(vary):
