@@ -231,6 +231,11 @@ def test_upgrade_from_0_7_keeps_the_history_and_sends_each_notification_once(
         until(lambda: len(machines.messages()) >= len(expected))
         assert machines.messages() == sorted(expected)
 
+    machines.set_queue(1)
+    expected += [(node, "resolved") for node, _ in expected]
+    until(lambda: len(machines.messages()) >= len(expected), interval=1)  # a minute later
+    assert machines.messages() == sorted(expected)
+
 
 @pytest.mark.verify
 def test_alerts_within_their_margin_stay_open_during_an_upgrade(machines: Machines) -> None:
