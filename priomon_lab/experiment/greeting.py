@@ -14,6 +14,7 @@ AGENT_FOLDERS = (
     "priomon_node",
     "priomon_lab/experiment",
     "priomon_sim/faults",
+    "priomon_sim/inputs",
     "priomon_sim/network",
 )
 

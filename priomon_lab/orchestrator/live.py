@@ -213,7 +213,7 @@ class LiveRun:
             return self._controls.act(action, name)
 
     def _clock(self) -> int:
-        return time.time_ns() - self._start
+        return round(time.monotonic() * SECOND) - self._monotonic_start
 
     def latest_probe(self) -> tuple[float, float, list[Json]] | None:
         """Return the latest periodic measurement (probe) of the cluster, or None before the first.

@@ -50,7 +50,7 @@ class VirtualRun:
         self.run = live.LiveRun(
             scenario, plan_cluster(scenario), members, writer, print, self.log.append
         )
-        self.run._start = START
+        self.run._start, self.run._monotonic_start = START, SECOND
         self.run._contact.last_response = [loop.time()] * 4
         self.cluster = Cluster(loop, [self.run._assignment(node) for node in range(4)]).run(1.01)
         for api, participant in zip(self.apis, self.cluster.participants, strict=True):
