@@ -52,7 +52,8 @@ def list_other_threads() -> set[int]:
     for file in Path("/proc/self/task").glob("*/comm"):
         with suppress(OSError):  # the thread has ended
             names[int(file.parent.name)] = file.read_text("latin-1")
-    names |= {thread.native_id or 0: thread.name for thread in threading.enumerate()}
+    others = set(threading.enumerate()) - {threading.current_thread()}  # a fork has a stale ID
+    names |= {thread.native_id or 0: thread.name for thread in others}
     needed = {number for number, name in names.items() if not name.startswith(UNNEEDED_THREADS)}
     return needed - {threading.get_native_id()}
 
@@ -136,6 +137,9 @@ def _answer(work: Callable[[], Any]) -> _Answer:
         sys.stderr.flush()
     # Comparing all names would write to their reference counts, and so copy their pages.
     imported = [*islice(reversed(sys.modules), max(0, len(sys.modules) - known))]
+    # A library may have started a thread, which later forks would lack. One watches the parent.
+    if imported and len(list_other_threads()) > 1:
+        imported = []
     return _Answer(result, [name for name in reversed(imported) if not find_user_file(name)])
 
 
