@@ -222,13 +222,13 @@ class Forecasts:
     ) -> Series:
         """Return a metric's history.
 
-        A file system can get its metric late, as the root does when a disk is added. If it is the
-        fullest one, `storage` stands in for the time before.
+        The root gets its metric only with another disk. If it is the fullest file system,
+        `storage` stands in for the time before.
         """
         series = await self._read(machine.name, metric, since, until)
         start = series[0][0] if series else until
         fullest = max(machine.filesystems, key=lambda each: each.percent, default=None)
-        if start <= since or fullest is None or fullest.metric != metric:
+        if start <= since or fullest is None or (fullest.mount, fullest.metric) != ("/", metric):
             return series
         return [*await self._read(machine.name, STORAGE.name, since, start), *series]
 
