@@ -118,7 +118,7 @@ def test_invariant_checkers_find_an_injected_bug(
     small: Path, in_plain_python: Callable[..., Violation | None], checker: str
 ) -> None:
     # Without refutations, some seeds kill a healthy node first, which another checker reports.
-    seed = ["seed=2"] if checker == "DeathsRefuted" else []
+    seed = ["seed=1"] if checker == "DeathsRefuted" else []
     found = in_plain_python(check_with_bug, small, checker, *CHAOS, *seed)
     assert found is not None
     assert found.checker == checker, str(found)
