@@ -24,7 +24,8 @@ metrics:
 workload:
   kind: synthetic
   every: 1 s
-  memory: {model: ornstein-uhlenbeck, mean: 70, deviation: 6, relaxation: 15 s}
+  cpu: {model: ornstein-uhlenbeck, mean: 70, deviation: 6, relaxation: 15 s}
+  memory: {model: ornstein-uhlenbeck, mean: 76, deviation: 2.4, relaxation: 15 s}
 
 faults:
   - {kind: crash, at: 35 s, nodes: 1}

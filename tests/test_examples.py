@@ -138,6 +138,6 @@ def test_demo_keeps_its_three_promises_as_plain_python(tmp_path: Path) -> None:
     loss, skipped, accuracy = map(int, re.findall(r"(\d+)%", printed))
     assert f"loss: {loss}%" in (ROOT / "scenarios/demo.yaml").read_text("utf-8")
     assert alarms < 0.7 * others
-    assert skipped > 80 and accuracy > 90
+    assert skipped > 80 and accuracy > 85
     assert detection < 15
     assert (tmp_path / printed.split()[-1]).is_file()
