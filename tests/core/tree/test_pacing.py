@@ -35,7 +35,7 @@ def test_four_evenly_spaced_sends_per_second_never_wait():
     assert len(send_times(Pacer(SECOND), 250 * MS, 10 * SECOND)) == 40
 
 
-def test_refused_send_is_told_the_end_of_the_pause():
+def test_refused_send_returns_the_end_of_the_pause():
     pacer = Pacer(SECOND)
     assert [pacer.acquire(now) for now in (0, 0, 0, MS)] == [0, 0, SECOND // 11, SECOND // 11]
 
