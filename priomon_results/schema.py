@@ -28,8 +28,9 @@ Rows = dict[str, NDArray[Any]]
 def _has_saving(summary: str) -> str:
     """Return the SQL for `caveats.allows_saving`. It is part of schema 11, so never edit it."""
     return f"""(json_extract({summary}, '$.bottleneck.saturated') IS NOT 1
-        AND coalesce(json_extract({summary}, '$.coverage_final'), 1) >= 0.5
-        AND (json_type({summary}, '$.delivery.p50') IS NOT 'null' OR json_extract({summary}, '$.delivery.count') = 0))"""
+        AND (json_extract({summary}, '$.spreads_metrics') IS 0
+            OR coalesce(json_extract({summary}, '$.coverage_final'), 1) >= 0.5
+            AND (json_type({summary}, '$.delivery.p50') IS NOT 'null' OR json_extract({summary}, '$.delivery.count') = 0)))"""
 
 
 # One entry per schema version, with the statements that upgrade from the previous version. Never

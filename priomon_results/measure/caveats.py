@@ -33,6 +33,8 @@ def _lacks_convergence(summary: Summary) -> bool:
 
 def _loses_most_updates(summary: Summary) -> bool:
     """Return whether fewer than half of the updates arrived, however late."""
+    if not summary.get("spreads_metrics", True):
+        return False
     delivery, coverage = summary.get("delivery") or {}, summary.get("coverage_final")
     has_no_median = bool(delivery.get("count")) and delivery["p50"] is None
     return has_no_median or (coverage is not None and coverage < MIN_COVERAGE)

@@ -215,6 +215,15 @@ class ArrayPushSum(sim.ArrayProtocol):
         np.add.at(self.weight, nodes, weight)
 
 
+def test_protocol_that_only_sends_keeps_its_saving_over_a_sweeps_baseline():
+    settings = {"nodes": 4, "duration": 2, "gossip": {"strategy": ReplicaPushSum}, "quiet": True}
+    settings["workload"] = {"kind": "synthetic", "every": "1 s"}
+    sweep = {"grid": {"gossip.period": ["1 s"]}, "baseline": {"gossip.period": "0.5 s"}, "seeds": 1}
+    query = "SELECT value FROM point_measure WHERE measure = 'saving'"
+    [(saving,)] = sim.sweep(sweep=sweep, **settings).db.execute(query)
+    assert saving == pytest.approx(2, rel=0.2)
+
+
 def test_summary_of_a_protocol_that_only_sends_has_no_saving_and_suggests_the_flag():
     text = str(run(ReplicaPushSum))
     assert "has_replica = False" in text and "A node sent" in text

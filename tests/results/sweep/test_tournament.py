@@ -167,7 +167,9 @@ def test_report_has_the_verdict_all_entries_and_the_plots(
             tournament_charts(tournament),
         )
     names = {
-        f"{name}.{kind}" for name in ("sweep", "frontier", "growth") for kind in ("svg", "png")
+        f"{name}.{kind}"
+        for name in ("headlines", "sweep", "frontier", "growth")
+        for kind in ("svg", "png")
     }
     assert {path.name for path in (tmp_path / "plots").iterdir()} == names
     html = unescape((tmp_path / "tournament.html").read_text("utf-8"))

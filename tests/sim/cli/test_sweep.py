@@ -243,7 +243,7 @@ def test_compare_lists_differences_between_two_sweeps(
     result = invoke("compare", database, other)
     assert result.exit_code == 1, result.output
     assert "the sweeps share 2 points and 4 runs" in result.stdout
-    assert "Differences over all points" in result.stdout and "published" in result.stdout
+    assert "Other differences over all points" in result.stdout and "published" in result.stdout
     document = json.loads(invoke("compare", database, other, "--json").stdout)
     assert (document["points"], document["runs"]) == (2, 4)
     assert {difference["measure"] for difference in document["differences"]} >= {"published"}
