@@ -409,6 +409,8 @@ def observe_agents(
         _wait_for_states(port + 1, {"db-1": "alive", "db-2": "alive", "web-1": "dead"})
         if "GET /v1/overview" in (asked := [path for path in paths if path != EVENTS]):
             until(lambda: _alert_fires(url, "web-1"))
+        if "GET /v1/incidents" in asked:  # an episode is recorded some seconds after its alert
+            until(lambda: _lists_incidents(url))
         answers = offer.answers(url, "db-2", asked)
         with offer.got(url, "/metrics") as answer:
             series = offer.series_of(answer.read().decode())
@@ -439,6 +441,11 @@ def _alert_fires(url: str, name: str) -> bool:
     return any(
         notice["node"] == name and notice.get("state", "firing") == "firing" for notice in notices
     )
+
+
+def _lists_incidents(url: str) -> bool:
+    with offer.got(url, "/v1/incidents") as answer:
+        return bool(json.load(answer)["incidents"])
 
 
 def _collect_event_keys(url: str, happened: set[str]) -> None:
