@@ -21,6 +21,7 @@ workload:
   memory: {model: ornstein-uhlenbeck, mean: 68, deviation: 6, relaxation: 15 s}
 
 faults:
+  - {kind: spike, at: 2 min, lasts: 30 s, nodes: 1, metric: memory, value: 95}   # a clear incident among the chance crossings
   - {kind: crash, at: 4 min, nodes: 1}
 
 measure: {after: 60 s, every: 9 s}
