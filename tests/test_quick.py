@@ -79,11 +79,18 @@ def record(pytester, **seconds):
 @pytest.mark.parametrize(
     ("share", "cases"), [(0.3, ["a", "b", "c"]), (0.5, ["a", "b"]), (0.6, ["a"]), (20, ["a"])]
 )
-def test_ci_keeps_the_cases_that_fit_and_at_least_one(run, pytester, share, cases):
+def test_ci_keeps_the_cases_that_fit_and_at_least_one_of_each_file(run, pytester, share, cases):
     pytester.makepyfile(test_a=MARKED_TEST.format("verify"))
     record(pytester, **{"slow+verify": share * quick.CI.all_cases})
     assert run("--ci") == [f"slow[{case}]" for case in cases]
     assert len(run()) == 3
+
+
+@pytest.mark.parametrize(("marker", "kept"), [("verify", []), ("browser", ["slow[a]"])])
+def test_ci_leaves_out_a_very_slow_test_unless_it_has_another_target(run, pytester, marker, kept):
+    pytester.makepyfile(test_a=MARKED_TEST.format(marker) + "def test_fast(): ...")
+    record(pytester, **{"slow": 100, "slow+verify": 100})
+    assert run("--ci") == [*kept, "fast"]
 
 
 @pytest.mark.parametrize("option", ["--quick", "--ci"])

@@ -4,6 +4,8 @@ tests/slow.txt has the CPU time per case of each slow test. `--quick` and `--ci`
 fit their allowance, so the choice changes only with that file. A test that it does not list, or
 that has the marker `essential`, always runs in full. Without these options, every case runs.
 
+Under `--ci`, every file outside tests/truth keeps a test, however slow.
+
 `--quick` also leaves out tests/truth, and gives property tests fewer examples. Whatever it leaves
 out or shortens gets the marker `thorough`, by which `make verify` finds it.
 """
@@ -37,6 +39,13 @@ TARGETS = (
 MODULE_MARKER = re.compile(rf"(?m)^pytestmark = .*mark\.(verify|{'|'.join(TARGETS)})\b")
 
 
+class Cost(NamedTuple):
+    """The number of a test's cases up to and including this one, and the CPU time of each."""
+
+    cases: int
+    seconds_per_case: float
+
+
 class Allowance(NamedTuple):
     """The CPU seconds that one test may take."""
 
@@ -48,12 +57,13 @@ class Allowance(NamedTuple):
 
 
 QUICK = Allowance(all_cases=0.2, first_case=0.5)
-CI = Allowance(all_cases=3, first_case=math.inf)
+CI = Allowance(all_cases=1, first_case=4)
+CI_OTHER_TARGETS = Allowance(all_cases=10, first_case=math.inf)  # such as the journeys
 
 
 def pytest_addoption(parser):
     parser.addoption("--quick", action="store_true", help="Leave out most cases of slow tests.")
-    parser.addoption("--ci", action="store_true", help="Keep the first cases of every slow test.")
+    parser.addoption("--ci", action="store_true", help="Leave out fewer cases than --quick.")
     parser.addoption("--record-times", action="store_true", help=f"Update {TIMES_FILE}.")
 
 
@@ -79,31 +89,63 @@ def pytest_ignore_collect(collection_path, config):
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects by marker
 def pytest_collection_modifyitems(config, items):
-    times, cases, left_out = read_times(config.rootpath / TIMES_FILE), Counter(), set()
-    is_quick = config.getoption("quick")
+    costs = find_costs(items, read_times(config.rootpath / TIMES_FILE))
+    too_slow = {item for item in items if is_too_slow_for_quick(item, costs[item])}
     for item in items:
-        name = name_test(item)
-        cases[name] += 1
-        is_essential = item.get_closest_marker("essential")
-        cost = cases[name], 0 if is_essential else times.get(name, 0)
-        is_statistical = name.startswith(STATISTICAL_TESTS) and not is_essential
-        if is_hypothesis_test(item.obj):
-            mark_thorough(item)
-            if is_quick:
+        if (item in too_slow or is_hypothesis_test(item.obj)) and not has_other_target(item):
+            item.add_marker("thorough")
+    left_out = set()
+    if config.getoption("quick"):
+        left_out = too_slow
+        for item in items:
+            if is_hypothesis_test(item.obj):
                 limit_examples(item.function)
-        elif is_statistical or not QUICK.fits(*cost):
-            mark_thorough(item)
-            if is_quick:
-                left_out.add(item)
-        if config.getoption("ci") and not CI.fits(*cost):
-            left_out.add(item)
+    elif config.getoption("ci"):
+        left_out = find_too_slow_for_ci(costs)
     config.hook.pytest_deselected(items=list(left_out))
     items[:] = [item for item in items if item not in left_out]
 
 
-def mark_thorough(item):
-    if not any(map(item.get_closest_marker, TARGETS)):
-        item.add_marker("thorough")
+def find_costs(items, times):
+    """Return the `Cost` of each case. Essential tests count as free."""
+    costs, cases = {}, Counter()
+    for item in items:
+        name = name_test(item)
+        cases[name] += 1
+        costs[item] = Cost(cases[name], 0 if is_essential(item) else times.get(name, 0))
+    return costs
+
+
+def is_too_slow_for_quick(item, cost):
+    if is_hypothesis_test(item.obj):
+        return False  # it gets fewer examples instead
+    return is_statistical(item) or not QUICK.fits(*cost)
+
+
+def find_too_slow_for_ci(costs):
+    """Return the cases that CI leaves out."""
+    too_slow, files = set(), defaultdict(list)
+    for item, cost in costs.items():
+        if not (CI_OTHER_TARGETS if has_other_target(item) else CI).fits(*cost):
+            too_slow.add(item)
+        if not is_statistical(item):
+            files[item.path].append(item)
+    for items in files.values():
+        if too_slow.issuperset(items):
+            too_slow.remove(min(items, key=costs.get))
+    return too_slow
+
+
+def is_essential(item):
+    return item.get_closest_marker("essential") is not None
+
+
+def is_statistical(item):
+    return item.nodeid.startswith(STATISTICAL_TESTS) and not is_essential(item)
+
+
+def has_other_target(item):
+    return any(map(item.get_closest_marker, TARGETS))
 
 
 def limit_examples(test):
