@@ -53,9 +53,7 @@ def priorities(folder: Path) -> str:
 def period(folder: Path) -> str:
     """Draw what the gossip period saves and delays, and return the link to the picture."""
     publish_picture(sweep("period", folder) / "plots/sweep-period.svg", "period")
-    return (
-        "![Traffic, reaction and detection times against the period](../pictures/period.svg)"
-    )
+    return "![Traffic, reaction and detection times against the period](../pictures/period.svg)"
 
 
 def filter_saving(folder: Path) -> str:
