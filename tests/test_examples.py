@@ -105,6 +105,7 @@ def test_elsewhere_runs_a_command_on_the_least_busy_machine(
         for path in sorted(ROOT.glob("examples/*.ipynb"))
     ],
 )
+@pytest.mark.essential
 def test_notebook_runs_and_shows_its_stored_kinds_of_output(notebook: Path, tmp_path: Path) -> None:
     copy = tmp_path / notebook.name
     command = [sys.executable, ROOT / "tools/run_notebook.py", notebook, copy]

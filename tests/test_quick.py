@@ -42,7 +42,7 @@ def run(pytester, monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     pytester.makeini("[pytest]\nmarkers = verify\n  thorough\n  essential\n  browser")
     pytester.makepyfile(test_a=TESTS)
-    times = {"test_a.py::test_slow": [0.5, 0.5], "test_a.py::test_long": [2]}
+    times = {"test_a.py::test_slow": [quick.QUICK.first_case] * 2, "test_a.py::test_long": [2]}
     quick.update_times(pytester.mkdir("tests") / "slow.txt", times)
 
     def run(*options):
@@ -65,7 +65,7 @@ def test_only_a_quick_run_limits_examples(run, pytester, capsys, option, example
 
 
 def test_recorded_times_decide_the_next_run(run, monkeypatch):
-    clock = count(step=0.15)
+    clock = count(step=0.75 * quick.QUICK.all_cases)
     monkeypatch.setattr(quick, "os", SimpleNamespace(times=lambda: [next(clock)]))
     assert len(run("--record-times")) == 6
     assert run("--quick", "-m", "not verify") == ["new[a]", "slow[b]", "long"]

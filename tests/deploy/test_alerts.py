@@ -192,6 +192,7 @@ def test_crash_without_a_detector_fires_node_silent(
 
 
 @pytest.mark.verify
+@pytest.mark.essential
 def test_each_alert_fires_and_resolves(cluster: VirtualCluster, tmp_path: Path) -> None:
     cluster.start(*(f"n{i}" for i in range(7)))
     scrapes = Scrapes(cluster, "n0", "n1", "n5", "n6")

@@ -193,6 +193,7 @@ def test_cluster_keeps_its_state_during_a_rolling_upgrade(commit: str, machines:
 
 
 @pytest.mark.verify
+@pytest.mark.essential
 def test_upgrade_from_0_7_keeps_the_history_and_sends_each_notification_once(
     machines: Machines,
 ) -> None:

@@ -38,6 +38,7 @@ def command(tmp_path):
     return [sys.executable, "-m", "priomon_lab", "cluster", scenario, *options]
 
 
+@pytest.mark.essential
 def test_traffic_matches_the_link_model_and_not_one_with_half_the_bandwidth(command, tmp_path):
     result = subprocess.run(command, capture_output=True, text=True)
     assert result.stdout, result.stderr

@@ -73,6 +73,7 @@ def wait_for_end(runs: RunManager) -> RunManager:
 
 
 @pytest.mark.verify
+@pytest.mark.essential
 def test_run_is_executed_simulated_and_compared(scenario: Path, tmp_path: Path) -> None:
     with run_manager(local_agents, tmp_path) as runs:
         # Slow rounds keep the test reliable on a busy machine.

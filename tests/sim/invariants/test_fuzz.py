@@ -115,6 +115,7 @@ def test_generated_scenarios_give_the_demon_strategy_enough_bandwidth() -> None:
 
 
 @pytest.mark.parametrize("count", [3, pytest.param(len(SEEDS), marks=pytest.mark.verify)])
+@pytest.mark.essential
 def test_small_generated_scenarios_violate_no_invariants(
     scenarios: dict[int, dict[str, Any]], count: int
 ) -> None:

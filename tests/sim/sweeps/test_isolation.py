@@ -188,6 +188,7 @@ def test_sweep_without_leaks_gets_no_warning(user_folder, capsys):
 
 
 @pytest.mark.parametrize("top", ["A, B = Random(1), Random(1)", "G = A, B = Random(), Random()"])
+@pytest.mark.essential
 def test_two_generators_of_a_module_draw_different_numbers(user_folder, top):
     user_folder.write_protocol("A.random() - B.random()", f"from random import Random; {top}")
     assert draw([1]) != [0]

@@ -107,6 +107,7 @@ def test_sweep_says_if_it_checks_only_some_points(
     assert ("only 1 of the 3 reused points" in notes) == (repeated == 1)
 
 
+@pytest.mark.essential
 def test_run_with_equal_measures_and_another_trace_hash_is_not_reused(user_folder, capsys):
     user_folder.write_protocol(1)
     sweep()

@@ -298,6 +298,7 @@ def test_hung_worker_times_out_and_is_replaced(
 
 
 @pytest.mark.usefixtures("dask")
+@pytest.mark.essential
 def test_local_dask_cluster_gives_the_same_results(
     planned: Plan, store: Store, expected_table: dict[str, list[Any]]
 ) -> None:
