@@ -6,6 +6,7 @@ import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.state.messages import Push
+from priomon_results.stats.quantiles import median
 from tests.support.lone_tree import HIGH, LOW, LoneTree
 
 PARENT, CHILD = 0, 1
@@ -148,10 +149,11 @@ def test_lost_alarm_is_resent_without_waiting_for_a_pulse():
     assert (PARENT, "updates") in node.run(0.55)
 
 
-@pytest.mark.verify
-def test_light_loss_costs_a_busy_fleet_little_traffic_and_time():
-    clean, lossy = (
+def measure_fleet(loss):
+    """Return the traffic and the median latency of 20 busy nodes, as medians of three seeds."""
+    runs = [
         sim.run(
+            seed=seed,
             nodes=20,
             duration="160 s",
             network={"latency": {"kind": "uniform", "low": "1 ms", "high": "20 ms"}, "loss": loss},
@@ -159,10 +161,18 @@ def test_light_loss_costs_a_busy_fleet_little_traffic_and_time():
             measure={"after": "40 s", "every": "6.7 s"},
             **CLUSTER,
         )
-        for loss in ("0%", "2%")
-    )
-    assert lossy.bytes_per_node_per_second < 1.2 * clean.bytes_per_node_per_second
-    assert lossy.delivery["p50"] < clean.delivery["p50"] + 0.04
+        for seed in (1, 2, 3)
+    ]
+    traffic = median([run.bytes_per_node_per_second for run in runs])
+    return traffic, median([run.delivery["p50"] for run in runs])
+
+
+@pytest.mark.verify
+def test_light_loss_costs_a_busy_fleet_little_traffic_and_time():
+    clean_traffic, clean_latency = measure_fleet("0%")
+    traffic, latency = measure_fleet("2%")
+    assert traffic < 1.2 * clean_traffic
+    assert latency < clean_latency + 0.04
 
 
 @pytest.mark.verify
