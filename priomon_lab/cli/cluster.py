@@ -119,7 +119,6 @@ def cluster(
     if kernel:
         _isolate_process()
     try:
-        from priomon_lab.orchestrator.pool import AgentPool
         from priomon_sim.cli.install import allow_imports_from_current_folder
         from priomon_sim.cli.main import EXIT_CODES, load_scenarios
     except ImportError as error:
@@ -131,6 +130,8 @@ def cluster(
         scenarios = load_scenarios(scenario, overrides, seeds)
         pool = None
         if hosts and token_file:
+            from priomon_lab.orchestrator.pool import AgentPool
+
             pool = AgentPool(hosts, token_file, all_agents, network == "real")
             fitted = _fit_to_agents(pool, scenario, scenarios[0], overrides, quiet)
             scenarios = load_scenarios(scenario, fitted, seeds)
