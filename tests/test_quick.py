@@ -65,7 +65,7 @@ def test_only_a_quick_run_limits_examples(run, pytester, capsys, option, example
 
 
 def test_recorded_times_decide_the_next_run(run, monkeypatch):
-    clock = count(step=0.75 * quick.QUICK.all_cases)
+    clock = count(step=quick.QUICK.first_case / 4)  # a case takes three steps
     monkeypatch.setattr(quick, "os", SimpleNamespace(times=lambda: [next(clock)]))
     assert len(run("--record-times")) == 6
     assert run("--quick", "-m", "not verify") == ["new[a]", "slow[b]", "long"]
