@@ -56,7 +56,7 @@ class Allowance(NamedTuple):
         return cases * seconds_per_case <= (self.first_case if cases == 1 else self.all_cases)
 
 
-QUICK = Allowance(all_cases=0.2, first_case=0.35)
+QUICK = Allowance(all_cases=0.15, first_case=0.3)
 CI = Allowance(all_cases=1, first_case=5.5)
 CI_OTHER_TARGETS = Allowance(all_cases=10, first_case=math.inf)  # such as the journeys
 
