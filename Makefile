@@ -85,7 +85,8 @@ test-browser: node-tools
 test-browser test-containers: test-%: compile
 	$(PYTEST) -m $*
 
-release-check: verify $(RELEASE_CHECKS)
+# CI runs only the first cases of the slow tests of these four targets.
+release-check: verify test-journeys test-browser test-packages $(RELEASE_CHECKS)
 
 # Copies the staged files to .venv/TARGET, and compiles them there with the variables $(1).
 define compile-copy
