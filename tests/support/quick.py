@@ -57,7 +57,7 @@ class Allowance(NamedTuple):
 
 
 QUICK = Allowance(all_cases=0.15, first_case=0.3)
-CI = Allowance(all_cases=1, first_case=5.5)
+CI = Allowance(all_cases=1, first_case=4.5)
 CI_OTHER_TARGETS = Allowance(all_cases=10, first_case=math.inf)  # such as the journeys
 
 
