@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 import sys
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import fields
 from functools import cache
@@ -93,6 +94,14 @@ CONNECTION = """\
 
 Commands that talk to a running agent take these options.
 """
+COMMON = """\
+## Common options
+
+Each command above says which of these options it takes.
+"""
+OPTION_COLUMNS = ("Option", "Value", "Meaning")
+MIN_COMMON_COMMANDS = 4  # an option that this many commands share is described once, at the end
+MIN_REPEATED_OPTIONS = 3  # a command links to an earlier one with which it shares this many others
 PROGRAMS = {
     "agent-commands": ("Agent commands", "priomon", node_cli),
     "sim-commands": ("Simulator commands", "priomon sim", sim_cli),
@@ -123,7 +132,7 @@ def pages() -> dict[str, str]:
         sections[name] = [f"# {title}", COMMANDS, *_command_sections(program, group)]
     sections["agent-commands"] += [
         CONNECTION,
-        _table(("Option", "Value", "Meaning"), _connection_rows()),
+        _table(OPTION_COLUMNS, _connection_rows()),
     ]
     return {
         name: "\n".join(part.strip() + "\n" for part in [NOTICE, *parts])
@@ -230,12 +239,18 @@ def _walk_hint(hint: Any) -> Iterator[Any]:
         yield from _walk_hint(inner)
 
 
-def _title(model: type[BaseModel]) -> str:
-    """Return the model's name with its tag (`kind` or `model`), since names are not unique."""
+def _tag(model: type[BaseModel]) -> str:
+    """Return the line that selects the model, such as "kind: ring", if it has one."""
     for key in TAG_KEYS:
         if key in model.model_fields:
-            return f"{model.__name__} ({key}: {get_args(model.model_fields[key].annotation)[0]})"
-    return model.__name__
+            return f"{key}: {get_args(model.model_fields[key].annotation)[0]}"
+    return ""
+
+
+def _title(model: type[BaseModel]) -> str:
+    """Return the model's name with its tag, since names are not unique."""
+    tag = _tag(model)
+    return f"{model.__name__} ({tag})" if tag else model.__name__
 
 
 def slug(title: str) -> str:
@@ -244,7 +259,9 @@ def slug(title: str) -> str:
 
 
 def _link(model: type[BaseModel]) -> str:
-    return f"[{_title(model)}](#{slug(_title(model))})"
+    """Link to a model by the tag that a scenario uses for it, or else by its name."""
+    tag = _tag(model)
+    return f"[{_code(tag) if tag else model.__name__}](#{slug(_title(model))})"
 
 
 def _model_section(model: type[BaseModel]) -> str:
@@ -417,13 +434,57 @@ def _agent_settings_table() -> str:
 # Commands
 
 
+def _walk_commands(title: str, command: click.Command) -> Iterator[tuple[str, click.Command]]:
+    yield title, command
+    if isinstance(command, click.Group):
+        for name, inner in sorted(command.commands.items()):
+            yield from _walk_commands(f"{title} {name}", inner)
+
+
 def _command_sections(program: str, group: click.Group) -> Iterator[str]:
-    yield f"## {program}\n\n{_help(group)}\n\n{_parameters_table(group)}"
-    for name, command in sorted(group.commands.items()):
-        if isinstance(command, click.Group):
-            yield from _command_sections(f"{program} {name}", command)
-        else:
-            yield f"## {program} {name}\n\n{_help(command)}\n\n{_parameters_table(command)}"
+    """Yield a section for each command, which links to the options that are described elsewhere."""
+    commands = dict(_walk_commands(program, group))
+    counts = Counter(row for command in commands.values() for row in _split_options(command)[0])
+    common = [row for row, count in counts.items() if count >= MIN_COMMON_COMMANDS]
+    described: dict[str, list[Row]] = {}
+    for title, command in commands.items():
+        rows, links = _split_options(command)
+        if shared := [row for row in rows if row in common]:
+            links.insert(0, f"[{_list_names(shared)}](#common-options)")
+        for earlier, options in described.items():
+            repeated = [row for row in rows if row in options and row not in shared]
+            if len(repeated) >= MIN_REPEATED_OPTIONS:
+                links.insert(0, f"{_list_names(repeated)} (see [{earlier}](#{slug(earlier)}))")
+                shared += repeated
+        rows = [row for row in rows if row not in shared]
+        described[title] = rows
+        yield f"## {title}\n\n{_help(command)}"
+        if arguments := [each for each in command.params if isinstance(each, click.Argument)]:
+            yield f"Arguments: {', '.join(map(_describe_argument, arguments))}."
+        if rows:
+            yield _table(OPTION_COLUMNS, rows)
+        if links:
+            yield f"It {'also takes' if rows else 'takes'} {' and '.join(links)}."
+    if common:
+        yield COMMON
+        yield _table(OPTION_COLUMNS, common)
+
+
+def _describe_argument(argument: click.Argument) -> str:
+    """Return an argument's name, with what sets it apart from required text."""
+    notes = [] if argument.required else ["optional"]
+    if argument.nargs == -1:
+        notes.append("one or more")
+    if (value := _describe_value(argument)) not in ("text", _code(argument.metavar)):
+        notes.append(value)
+    if argument.envvar:
+        notes.append(f"variable `{argument.envvar}`")
+    name = _code((argument.name or "").upper())
+    return f"{name} ({'; '.join(notes)})" if notes else name
+
+
+def _list_names(rows: Iterable[Row]) -> str:
+    return ", ".join(names.replace(", ", "/") for names, _, _ in rows)
 
 
 def _help(command: click.Command) -> str:
@@ -437,40 +498,34 @@ def _help(command: click.Command) -> str:
     return "\n\n".join(texts)
 
 
-def _parameters_table(command: click.Command) -> str:
-    """Return a table of a command's own parameters, and links to those that many commands share."""
-    rows, links = _parameter_rows(command.params), ""
+def _split_options(command: click.Command) -> tuple[list[Row], list[str]]:
+    """Return a command's own options, and links to the whole groups of options that it takes."""
+    rows, links = _option_rows(command.params), []
     for shared, link in (
         (_connection_rows(), "the [connection options](agent-commands.md#connection-options)"),
         (_setting_rows(), "`--config` and the flags of all [agent settings](agent-settings.md)"),
     ):
         if set(shared) <= set(rows):
             rows = [row for row in rows if row not in shared]
-            links += f"\nIt takes {link}.\n"
-    table = _table(("Argument or option", "Value", "Meaning"), rows) if rows else ""
-    return (table + links).lstrip()
+            links.append(link)
+    return rows, links
 
 
 @cache
 def _connection_rows() -> list[Row]:
-    return _parameter_rows(click.command()(connection_options(lambda: None)).params)
+    return _option_rows(click.command()(connection_options(lambda: None)).params)
 
 
 @cache
 def _setting_rows() -> list[Row]:
-    return _parameter_rows(agent_flags())
+    return _option_rows(agent_flags())
 
 
-def _parameter_rows(parameters: Iterable[click.Parameter]) -> list[Row]:
+def _option_rows(parameters: Iterable[click.Parameter]) -> list[Row]:
     rows = []
     for parameter in parameters:
         names = ", ".join(map(_code, [*parameter.opts, *parameter.secondary_opts]))
-        if isinstance(parameter, click.Argument):
-            meaning = "required" if parameter.required else _variable_note(parameter).strip()
-            rows.append(
-                (_code((parameter.name or "").upper()), _describe_value(parameter), meaning)
-            )
-        elif isinstance(parameter, click.Option) and parameter.name not in deprecated.SETTINGS:
+        if isinstance(parameter, click.Option) and parameter.name not in deprecated.SETTINGS:
             shown = f" Default: `{_shown_default(parameter)}`." if parameter.show_default else ""
             rows.append(
                 (
