@@ -3,6 +3,38 @@
 # agents, simulations: patterns for the paths that compare.py prints, by program
 # changelog: words from the release's entry in CHANGELOG.md
 
+0.8.0:
+  - simulations:
+      - strategy tree.start_up.bytes_per_node
+      - strategy tree.*lag_seconds*
+      - strategy tree.bytes_per_node_per_second
+      - strategy tree.busiest_node_bytes_per_second
+      - strategy tree.messages_per_node_per_second
+      - strategy tree.redundancy
+      - strategy tree.lost.loss
+      - strategy tree.loss
+      - strategy tree.delivery.*
+      - strategy tree.dissemination_seconds_by_class.*
+      - strategy tree.*.reaction_seconds.*
+      - strategy tree.truth*.accuracy
+      - strategy tree.truth*.beyond_bound.*
+      - strategy tree.within_bound.*
+      - strategy tree.*error*
+    reason: This run loses datagrams, and the tree now repairs a loss with fewer messages.
+    changelog: packet loss costs little more than its resends
+
+  - simulations: [alarms.reaction_seconds.*]
+    reason: Without `sample_every`, nodes check their thresholds between samples.
+    changelog: An alarm no longer waits for the gossip period
+
+  - simulations: [machines with other times.0]
+    reason: 0.7.0 replayed values that were recorded at the same moment six seconds apart.
+    changelog: Machines that were recorded together
+
+  - simulations: [headlines without delivery.bandwidth saving]
+    reason: 0.7.0 reported a saving for a run that lost every datagram.
+    changelog: A run in which most updates never arrive has no bandwidth saving
+
 0.7.0:
   - agents: ["GET /v1/alerts.rules.?.keys"]
     reason: The list of a rule's keys has a new one.

@@ -1,5 +1,7 @@
 """Protocols and plug-ins as users write them, one for each base class."""
 
+import random
+
 import numpy as np
 
 import priomon_sim as sim
@@ -30,6 +32,15 @@ class Constants(sim.Protocol):
     def begin(self, peers):
         for value, name in enumerate(SIMILAR_NAMES):
             self.record_value(name, value)
+
+
+class Dice(sim.Protocol):
+    has_replica = False
+    generator = np.random.default_rng(42)
+
+    def begin(self, peers):
+        self.record_value("own draw", self.generator.random())
+        self.record_value("global draw", random.random())
 
 
 class PushPull(sim.Protocol):

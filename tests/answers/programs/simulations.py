@@ -20,6 +20,7 @@ DEGRADE = {"kind": "degrade", "at": 2, "nodes": "all"}
 CRASH = {"kind": "crash", "at": 3, "nodes": 2}
 SKEW = {"kind": "skew", "at": 2, "nodes": "all", "rate": 0.6}
 CHURN = {"kind": "churn", "at": 1, "nodes": "50%", "per_minute": 30, "down": 2}
+EACH_SECOND = {"kind": "synthetic", "every": "1 s"}
 NETWORKS = {
     "default": {},
     "lossy": {"network": {"loss": "20%", "duplicate": "10%"}},
@@ -78,6 +79,45 @@ def query_run_with_a_process():
     return {"seen": seen, **views}
 
 
+def time_alarms(**settings):
+    memory = {"model": "ornstein-uhlenbeck", "mean": 50, "deviation": 9, "relaxation": "2 s"}
+    settings["workload"] = EACH_SECOND | {"memory": memory}
+    settings["metrics"] = {"memory": {"alarm": 50}}
+    settings["measure"] = {"after": "2 s"}  # an automatic warm-up would depend on the traffic
+    summary = summarize("scuttlebutt", nodes=3, duration="30 s", start="known", **settings)
+    return summary["truth"]["alarms"]
+
+
+def replay_machines(offset):
+    """Return the CPU values of two machines, whose recordings begin `offset` seconds apart."""
+    rows = [
+        f"{second},{name},{second * 7 % 100},40,9000,70\n"
+        for name, first in (("a", 0), ("b", offset))
+        for second in range(first, 30)
+    ]
+    file, seen = Path(f"offset-{offset}.csv"), []
+    file.write_text("time,node,cpu,memory,network,storage\n" + "".join(rows))
+
+    def look(env, cluster):
+        yield env.timeout(5)
+        seen.extend(cluster.view(node, node)["cpu"] for node in cluster.nodes)
+
+    run("scuttlebutt", nodes=2, workload={"kind": "trace", "path": str(file)}, processes=[look])
+    return seen
+
+
+def read_headlines(loss):
+    result = run("scuttlebutt", nodes=3, network={"loss": loss})
+    return {row["measure"]: row for row in result.db["headlines"].rows}
+
+
+def sweep_generators():
+    settings = {"nodes": 2, "duration": "5 s", "gossip": {"strategy": own.Dice}}
+    sim.sweep(grid={"nodes": [2]}, seeds=2, folder="dice", quiet=True, **settings)
+    rows = run_command("sim points dice/notebook-sweep.db --format json")
+    return {row["measure"]: row["median"] for row in rows}
+
+
 def sweep():
     grid = {"network.loss": ["0%", "30%"]}
     settings = {"nodes": 6, "duration": "5 s", "gossip": {"strategy": own.Ping}}
@@ -114,6 +154,15 @@ ask("defaults", lambda: sim.load(nodes=4, duration="5 s").dump())
 ask("plot", find_plotted_measures)
 ask("process", query_run_with_a_process)
 ask("sweep", sweep)
+ask("generators in a sweep", sweep_generators)
+ask("generators in a run", summarize, own.Dice, nodes=2, shared_state=False)
+ask("alarms", time_alarms)
+ask("alarms with sample_every", time_alarms, sample_every="1 s")
+ask("rare samples", summarize, "scuttlebutt", nodes=3, sample_every="3 s", workload=EACH_SECOND)
+ask("machines with the same times", replay_machines, 0)
+ask("machines with other times", replay_machines, 6)
+ask("headlines", read_headlines, "0%")
+ask("headlines without delivery", read_headlines, "100%")
 
 Path("trace.csv").write_text(
     "time,cpu,memory,network,storage\n"
