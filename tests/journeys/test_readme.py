@@ -27,6 +27,8 @@ QUESTIONS = {
 def test_run_validate_and_sweep(clone):
     with following("README.md") as commands:
         commands.leave_out("priomon up$")  # the monitoring tutorial begins with it
+        on_testbed = commands.take("--network real")
+        assert on_testbed in Commands("docs/guides/testbed.md").remaining  # which has a journey
 
         for name, words in QUESTIONS.items():
             output = run(commands.take(f"sweep scenarios/{name}.yaml"))
