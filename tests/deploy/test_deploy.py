@@ -1,6 +1,6 @@
 """The deployment files parse, and use only settings, commands, ports and series that exist.
 
-docs/guides/deploy.md lists the platforms on which the files were also run.
+docs/getting-started/platforms.md lists the platforms on which the files were also run.
 """
 
 import json
