@@ -1,6 +1,6 @@
 """Run PrioMon and other monitoring tools on the same machines, and print a table of the results.
 
-Needs Linux, root, and the packages that results/peers.md lists. Takes 20 to 25 minutes.
+Needs Linux, root, and the packages that results/peers.md lists. Takes about 40 minutes.
 """
 
 import argparse
@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from benchmarks.peers.experiment import Experiment
-from benchmarks.peers.monitors import MONITORS
+from benchmarks.peers.monitors import MONITORS, PrioMon
 from benchmarks.peers.testbed import Testbed, isolate
 
 ROOT = Path(__file__).parents[2]
@@ -25,6 +25,7 @@ README_ROWS = (
     "Sent and received, median machine",
     "Sent and received, busiest machine",
     "Time to show a jump in CPU, median",
+    "Time to show a memory alarm, median",
     "Age of a CPU value, median",
     "Time to detect a disconnected machine",
     "Share of a core, median machine",
@@ -43,7 +44,7 @@ def parse_options() -> argparse.Namespace:
     add("--priomon", default=Path(sys.executable).with_name("priomon"), help="the program's path")
     add("--write", action="store_true", help="update README.md and results/peers.md")
     options = parser.parse_args()
-    MONITORS["priomon"].program = str(Path(options.priomon).absolute())
+    PrioMon.program = str(Path(options.priomon).absolute())
     if not 3 <= options.nodes <= 250 or options.seconds < 1:
         parser.error("--nodes must be from 3 to 250, and --seconds at least 1")
     size = (set(options.only), options.nodes, options.seconds)
@@ -75,7 +76,7 @@ def main() -> None:
         signal.signal(number, lambda *_: sys.exit("interrupted"))
     monitors = [monitor for name, monitor in MONITORS.items() if name in options.only]
     columns: Columns = {monitor.name: {} for monitor in monitors}
-    for monitor in reversed(monitors):
+    for monitor in monitors:
         with Testbed(options.nodes) as testbed:
             for row, value in Experiment(monitor, testbed, options.seconds).run():
                 print(f"{time.strftime('%X')} {monitor.name}: {row}: {value}", file=sys.stderr)

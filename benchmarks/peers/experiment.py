@@ -16,7 +16,8 @@ from priomon_results.stats.quantiles import median, quantiles
 TIMEOUT_SECONDS = 100
 POLL_SECONDS = 0.05
 LOSS_PERCENT = 20
-LOW_CPU, HIGH_CPU = 10, 90
+LOW_PERCENT, HIGH_PERCENT = 10, 90
+START_PERIODS = 6  # in which a new cluster still sends more than usual
 SETTLE_SECONDS = 5
 
 Rows = Iterator[tuple[str, str]]  # a measure's name, and its value with a unit
@@ -55,12 +56,20 @@ class Experiment:
         yield "Shows all machines on", "a server" if self._monitor.has_server else "each machine"
         self._monitor.start(self._testbed)
         self._await_complete_views()
+        time.sleep(START_PERIODS * self._monitor.period_seconds)
+        time_until([lambda: not self._list_throttled()])  # starting all agents overloads the host
         for machine in self._machines:  # all tools get the same part of the recording
             machine.workload.started = time.monotonic()
         time.sleep(self._seconds / 3)
-        yield from self._measure_cost()
-        yield from self._measure_accuracy()
-        yield from self._measure_jumps()
+        self._check_not_throttled()
+        for phase in (
+            self._measure_cost(),
+            self._measure_accuracy(),
+            self._measure_jumps("cpu", "a jump in CPU"),
+            self._measure_jumps("memory", "a memory alarm"),
+        ):
+            yield from phase
+            self._check_not_throttled()
         yield from self._measure_loss()
         self._await_complete_views()
         time.sleep(SETTLE_SECONDS)
@@ -78,6 +87,14 @@ class Experiment:
 
         if math.inf in time_until([partial(is_complete, each) for each in self._observers]):
             raise RuntimeError(f"{self._monitor.name} does not display all machines")
+
+    def _list_throttled(self) -> list[str]:
+        return [machine.name for machine in self._machines if self._monitor.is_throttled(machine)]
+
+    def _check_not_throttled(self) -> None:
+        """Raise `RuntimeError` if an agent is throttled, which changes its traffic and CPU time."""
+        if names := ", ".join(self._list_throttled()):
+            raise RuntimeError(f"{self._monitor.name} is throttled on {names}; use an idle host")
 
     def _measure_cost(self) -> Rows:
         """Read the counters around a period without queries, whose cost would be counted too."""
@@ -109,27 +126,28 @@ class Experiment:
             for label, value in zip(("median", "p90"), quantiles(values, [0.5, 0.9]), strict=True):
                 yield f"{name} of a CPU value, {label}", f"{value:.1f} {unit}"
 
-    def _measure_jumps(self) -> Rows:
-        """Time a jump of each machine's CPU, without relying on the tool's own timestamps."""
+    def _measure_jumps(self, metric: str, label: str) -> Rows:
+        """Time a jump of a metric on each machine, without relying on the tool's own timestamps."""
 
         def shows(observer: Machine, subject: Machine, level: float) -> bool:
             reading = self._monitor.read(observer, subject.name)
-            return reading is not None and abs(reading.cpu - level) < (HIGH_CPU - LOW_CPU) / 2
+            margin = (HIGH_PERCENT - LOW_PERCENT) / 2
+            return reading is not None and abs(getattr(reading, metric) - level) < margin
 
         subjects, delays = self._machines[1:], []
         for subject in subjects:
-            subject.workload.forced_cpu = LOW_CPU
-        time.sleep(SETTLE_SECONDS)
+            subject.workload.forced = {metric: LOW_PERCENT}
+        time.sleep(SETTLE_SECONDS + self._monitor.period_seconds)
         for subject in subjects:
             observer = self._pick_observer(subject)
-            if math.inf in time_until([partial(shows, observer, subject, LOW_CPU)]):
+            if math.inf in time_until([partial(shows, observer, subject, LOW_PERCENT)]):
                 raise RuntimeError(f"{self._monitor.name} does not follow the workload")
-            time.sleep(self._random.random())
-            subject.workload.forced_cpu = HIGH_CPU
-            delays += time_until([partial(shows, observer, subject, HIGH_CPU)])
-            subject.workload.forced_cpu = None
-        yield "Time to show a jump in CPU, median", format_seconds(median(delays))
-        yield "Time to show a jump in CPU, maximum", format_seconds(max(delays))
+            time.sleep(self._random.uniform(0, self._monitor.period_seconds))  # any phase
+            subject.workload.forced = {metric: HIGH_PERCENT}
+            delays += time_until([partial(shows, observer, subject, HIGH_PERCENT)])
+            subject.workload.forced = {}
+        yield f"Time to show {label}, median", format_seconds(median(delays))
+        yield f"Time to show {label}, maximum", format_seconds(max(delays))
 
     def _measure_loss(self) -> Rows:
         for machine in self._machines:

@@ -1,4 +1,4 @@
-"""Configures each tool to sample once per second, and reads what it displays."""
+"""Configures each tool for the same work, and reads what it displays."""
 
 import base64
 import json
@@ -24,11 +24,14 @@ import yaml
 from benchmarks.peers.testbed import Machine, Testbed
 from benchmarks.peers.workload import MEMORY_KB
 
+MEMORY_ALARM_PERCENT = 80
+
 
 class Reading(NamedTuple):
-    """A CPU usage in percent, and its age in seconds according to the tool."""
+    """A machine's usage in percent, and the CPU value's age in seconds according to the tool."""
 
     cpu: float
+    memory: float
     age: float
 
 
@@ -39,6 +42,7 @@ class Monitor(ABC):
     program: str
     version_option = "--version"
     has_server = False  # whether only the first machine sees the others
+    period_seconds = 1  # between two samples, of the metric that is sampled least often
 
     def version(self) -> str:
         command = [self.program, self.version_option]
@@ -55,7 +59,11 @@ class Monitor(ABC):
 
     @abstractmethod
     def read(self, observer: Machine, name: str) -> Reading | None:
-        """Return the value that `observer` displays for a machine, if any."""
+        """Return the values that `observer` displays for a machine, if any."""
+
+    def is_throttled(self, machine: Machine) -> bool:
+        """Return whether a machine's agent limits its rate, as it may on an overloaded host."""
+        return False
 
 
 def get_json(machine: Machine, port: int, path: str, **query: object) -> Any:
@@ -68,8 +76,13 @@ def get_json(machine: Machine, port: int, path: str, **query: object) -> Any:
         return json.load(response)
 
 
+def to_memory_percent(free_kb: float) -> float:
+    """Return the share of a machine's memory that is in use."""
+    return 100 * (1 - free_kb / MEMORY_KB)
+
+
 class PrioMon(Monitor):
-    """The whole agent with encryption, limited to the four built-in metrics."""
+    """The whole agent with encryption, the four built-in metrics, and an alarm on memory."""
 
     name, program = "PrioMon", "priomon"
 
@@ -77,10 +90,13 @@ class PrioMon(Monitor):
         seed = testbed.machines[0]
         key = seed.folder / "cluster.key"
         subprocess.run([self.program, "keygen", key], check=True, capture_output=True)
+        config = seed.folder / "agent.yaml"
+        metrics = {"memory": {"alarm": MEMORY_ALARM_PERCENT}}
+        config.write_text(yaml.safe_dump({"period": self.period_seconds, "metrics": metrics}))
         for machine in testbed.machines:
             machine.start(
                 *(self.program, "run", f"--bind={machine.address}:7946", f"--key-file={key}"),
-                *(f"--seeds={seed.address}", "--scope=machine"),
+                *(f"--seeds={seed.address}", "--scope=machine", f"--config={config}"),
                 *("--disable=load,swap,disk,temperature,battery", "--disable-health=all"),
             )
 
@@ -90,8 +106,20 @@ class PrioMon(Monitor):
 
     def read(self, observer: Machine, name: str) -> Reading | None:
         (node,) = get_json(observer, 7947, f"/v1/nodes/{name}")["nodes"]
-        cpu = node["metrics"].get("cpu") or {}
-        return None if cpu.get("value") is None else Reading(cpu["value"], cpu["age_seconds"])
+        cpu, memory = (node["metrics"].get(metric) or {} for metric in ("cpu", "memory"))
+        if cpu.get("value") is None or memory.get("value") is None:
+            return None
+        return Reading(cpu["value"], memory["value"], cpu["age_seconds"])
+
+    def is_throttled(self, machine: Machine) -> bool:
+        lines = get_json(machine, 7947, "/v1/status")["slow_lines"]
+        return any(line["node"] == machine.name for line in lines)
+
+
+class SlowPrioMon(PrioMon):
+    """The same agent with a long gossip period, for which alarms do not wait."""
+
+    name, period_seconds = "PrioMon, 10 s", 10
 
 
 class Serf(Monitor):
@@ -115,8 +143,8 @@ class Serf(Monitor):
     def read(self, observer: Machine, name: str) -> Reading | None:
         for member in self._find_members(observer, Name=name):
             if tag := member["Tags"].get("m"):
-                cpu, _, sampled = map(float, tag.split())
-                return Reading(cpu, time.monotonic() - sampled)
+                cpu, memory, sampled = map(float, tag.split())
+                return Reading(cpu, memory, time.monotonic() - sampled)
         return None
 
     def _publish(self, machine: Machine) -> None:
@@ -145,6 +173,7 @@ class Gmond(Monitor):
     """Ganglia's agent with multicast, and with PrioMon's error bounds and refresh intervals."""
 
     name, program = "Ganglia", "gmond"
+    period_seconds = 5  # gmond caches /proc/meminfo for this long, whatever its settings
     DOWN_AFTER_HEARTBEATS = 4  # as in Ganglia's web front end
     METRICS = (
         ("cpu_user", 5, 60),
@@ -171,8 +200,12 @@ class Gmond(Monitor):
         return {host["NAME"] for host in hosts if int(host["TN"]) <= limit * int(host["TMAX"])}
 
     def read(self, observer: Machine, name: str) -> Reading | None:
-        cpu = self._dump(observer).find(f".//HOST[@NAME='{name}']/METRIC[@NAME='cpu_user']")
-        return None if cpu is None else Reading(float(cpu.attrib["VAL"]), int(cpu.attrib["TN"]))
+        elements = self._dump(observer).iterfind(f".//HOST[@NAME='{name}']/METRIC")
+        metrics = {element.attrib["NAME"]: element.attrib for element in elements}
+        cpu, free = metrics.get("cpu_user"), metrics.get("mem_free")
+        if cpu is None or free is None:
+            return None
+        return Reading(float(cpu["VAL"]), to_memory_percent(float(free["VAL"])), int(cpu["TN"]))
 
     def _dump(self, observer: Machine) -> ElementTree.Element:
         with observer.connect(8649) as connection, connection.makefile("rb") as stream:
@@ -212,9 +245,14 @@ class Netdata(Monitor):
     def read(self, observer: Machine, name: str) -> Reading | None:
         # Unlike /data, this route has the newest sample as soon as it is stored.
         charts = get_json(observer, 19999, f"/host/{name}/api/v1/allmetrics", format="json")
-        chart = charts.get("system.cpu", {})
-        cpu = chart.get("dimensions", {}).get("user", {}).get("value")
-        return None if cpu is None else Reading(cpu, time.time() - chart["last_updated"])
+        cpu, free_mb = (
+            charts.get(chart, {}).get("dimensions", {}).get(dimension, {}).get("value")
+            for chart, dimension in (("system.cpu", "user"), ("system.ram", "free"))
+        )
+        if cpu is None or free_mb is None:
+            return None
+        age = time.time() - charts["system.cpu"]["last_updated"]
+        return Reading(cpu, to_memory_percent(free_mb * 1024), age)
 
     def _start_agent(self, machine: Machine, stream: dict[str, Any], db: str, web: str) -> None:
         # Without its plug-in folder, Netdata runs no scripts for telemetry or cloud detection.
@@ -273,11 +311,21 @@ class Prometheus(Monitor):
         series = f'node_cpu_seconds_total{{instance="{name}", mode="user"}}'
         cpu = self._query(observer, f"100 * irate({series}[1m])")
         age = self._query(observer, f"time() - timestamp({series})")
-        return Reading(cpu[name], age[name]) if cpu and age else None
+        free_kb = self._query(observer, f'node_memory_MemFree_bytes{{instance="{name}"}} / 1024')
+        if not (cpu and age and free_kb):
+            return None
+        return Reading(cpu[name], to_memory_percent(free_kb[name]), age[name])
 
     def _query(self, server: Machine, expression: str) -> dict[str, float]:
         samples = get_json(server, 9090, "/api/v1/query", query=expression)["data"]["result"]
         return {sample["metric"]["instance"]: float(sample["value"][1]) for sample in samples}
 
 
-MONITORS = {tool.name.lower(): tool() for tool in (PrioMon, Serf, Gmond, Netdata, Prometheus)}
+MONITORS = {
+    "priomon": PrioMon(),
+    "priomon-10s": SlowPrioMon(),
+    "serf": Serf(),
+    "ganglia": Gmond(),
+    "netdata": Netdata(),
+    "prometheus": Prometheus(),
+}

@@ -33,7 +33,7 @@ class Workload:
 
     def __init__(self, folder: Path, trace: list[Usage], now: float) -> None:
         self.started = now
-        self.forced_cpu: float | None = None  # overrides the recording
+        self.forced: dict[str, float] = {}  # overrides these fields of the recording
         self.memory = 0.0
         self._folder = folder
         self._trace = trace
@@ -49,9 +49,8 @@ class Workload:
 
     def advance(self, now: float) -> None:
         """Bring both files up to date."""
-        cpu, self.memory = self._trace[int(now - self.started) % len(self._trace)]
-        if self.forced_cpu is not None:
-            cpu = self.forced_cpu
+        recorded = self._trace[int(now - self.started) % len(self._trace)]
+        cpu, self.memory = recorded._replace(**self.forced)
         seconds = now - self._history[-1][0]
         self._busy += seconds * cpu
         self._idle += seconds * (100 - cpu)
