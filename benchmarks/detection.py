@@ -38,7 +38,7 @@ from priomon_results.plots.chart import Chart
 from priomon_results.plots.render import save_chart
 from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
-from priomon_results.sweep.plots import line_panel
+from priomon_results.sweep.plots import explain_marks, line_panel
 from priomon_results.sweep.table import read_table
 from priomon_sim.engine import driver as driver_module
 from priomon_sim.engine.driver import Driver, ReplicaNode
@@ -430,6 +430,7 @@ def detectors(database: Path = SWEEP) -> None:
         "50 nodes, 10% loss, no starved nodes, unless the axis says otherwise; medians of the seeds"
     )
     caption = f"{note}; where a line ends, 99% did not know within 140 s"
+    caption += explain_marks(table, list(MEASURES))
     svg, _ = save_chart(
         Chart(
             "Detection time and cost when three nodes crash", caption, panels, len(BASELINE), 240

@@ -12,7 +12,7 @@ import numpy as np
 from priomon_results.plots.chart import MUTED, TEXT, Chart, Panel, Shape
 from priomon_results.plots.colours import assign_colours
 from priomon_results.stats.quantiles import Estimate
-from priomon_results.sweep.plots import describe_points, fit_axis, line_panel
+from priomon_results.sweep.plots import describe_points, explain_marks, fit_axis, line_panel
 from priomon_results.sweep.table import PointRows, SweepTable, Value, format_setting
 from priomon_results.sweep.tournament import BYTES_MEASURE, STRATEGY_PATH, Tournament
 
@@ -140,7 +140,8 @@ def plot_growth(tournament: Tournament) -> Chart:
         panel.line([*once_by_nodes], [*once_by_nodes.values()], MUTED, ONCE_MEASURE, dash="5 3")
         panels.append(panel)
     title = f"Traffic by cluster size: {table.sweep.scenario}"
-    return Chart(title, _caption(table), panels, min(len(panels), 2))
+    caption = _caption(table) + explain_marks(table, [BYTES_MEASURE])
+    return Chart(title, caption, panels, min(len(panels), 2))
 
 
 def tournament_charts(tournament: Tournament) -> dict[str, Chart]:
@@ -152,7 +153,7 @@ def tournament_charts(tournament: Tournament) -> dict[str, Chart]:
 
 
 def _caption(table: SweepTable) -> str:
-    return f"PrioMon {table.sweep.code_version} · {describe_points(table)}"
+    return f"PrioMon {table.sweep.code_version} · {describe_points(table) or '1 seed'}"
 
 
 def _describe_settings(table: SweepTable, values: Mapping[str, Value]) -> str:

@@ -122,11 +122,18 @@ def plot_lines(
     shown_settings = {panels[0][0], by} - {None}
     if len(table.dimensions()) > len(shown_settings):
         note = "point: median of the points with this value, bar: their quartiles"
-    if any(_count_finished(table.rows_of(measure)) for _, measure in panels):
-        note += f" · {FINISHED_NOTE}"
-    if marks := _list_marks(table):
-        note += f" · {CAVEAT_MARK}: {marks}"
+    note += explain_marks(table, [measure for _, measure in panels])
     return sweep_chart(table, drawn, note, columns)
+
+
+def explain_marks(table: SweepTable, measures: Sequence[str]) -> str:
+    """Return the end of a caption, which explains the marks that `line_panel` puts above points."""
+    text = ""
+    if any(_count_finished(table.rows_of(measure)) for measure in measures):
+        text += f" · {FINISHED_NOTE}"
+    if marks := _list_marks(table):
+        text += f" · {CAVEAT_MARK}: {marks}"
+    return text
 
 
 def _list_marks(table: SweepTable) -> str:

@@ -218,6 +218,19 @@ def test_growth_plot_has_a_line_per_strategy_and_one_for_sending_every_update_on
     }
 
 
+def test_caption_of_growth_plot_names_a_single_seed_and_explains_the_marks(make_sweep):
+    def fail_one(summary, strategy, nodes, seed):
+        return "crashed" if (strategy, nodes, seed) == ("tree", 40, 2) else None
+
+    def caption(seeds):
+        axes = {STRATEGY: ["digests", "tree"], NODES: [10, 40]}
+        with Store(make_sweep(axes, traffic, seeds=seeds, change=fail_one), readonly=True) as store:
+            return plot_growth(rank_strategies(read_table(store), ())).caption
+
+    assert caption(1).endswith(" · 1 seed")
+    assert caption(3).endswith(" · k/n: only k of n runs have a value")
+
+
 @pytest.mark.parametrize(
     ("path", "value", "unit", "words"),
     [
