@@ -60,11 +60,11 @@ class Tolerance:
 
     def __str__(self) -> str:
         text = f"{self.limit:g} {self.unit}" if self.unit else f"{self.limit * 100:g}%"
-        if self.delay_seconds:
-            text += f" and +{self.delay_seconds:g} s"
         if self.late_seconds:
             text += f" or +{self.late_seconds:g} s"
-        return f"{text} or {self.min_seconds:g} s" if self.min_seconds else text
+        if self.min_seconds:
+            text += f" or {self.min_seconds:g} s"
+        return f"{text}, plus {self.delay_seconds:g} s" if self.delay_seconds else text
 
 
 @dataclass(frozen=True, slots=True)

@@ -438,6 +438,12 @@ def test_only_simulations_may_differ_by_a_tenth_of_a_second(base_run, mode, seed
     assert (found.cells()[4], found.inside) == (accepted, mode == "sim")
 
 
+def test_tolerance_names_its_delay_last_because_that_adds_to_either_limit():
+    tolerance = Tolerance(0.25, late_seconds=0.009, delay_seconds=0.006)
+    assert str(tolerance) == "25% or +0.009 s, plus 0.006 s"
+    assert [tolerance.widen(0, high)[1] for high in (0.02, 1)] == pytest.approx([0.035, 1.256])
+
+
 def test_runs_on_emulated_and_kernel_networks_are_not_pooled(base_run):
     kernel = with_traffic(base_run, 3, 100, "live", seed=2, network="kernel")
     runs = [with_traffic(base_run, 1, 100), with_traffic(base_run, 2, 100, "live"), kernel]
