@@ -201,15 +201,16 @@ class Archive:
             count = f"SELECT count(*) FROM {tier.name} WHERE start = ? AND node = ?"
             while node and start is not None and not _scalar(database, count, (start, node)):
                 start = _scalar(database, query, (start,))
-        return None if start is None else self.span_at(tier, start)
+        return None if start is None else self.span_at(tier, start, node)
 
-    def span_at(self, tier: Tier, start: int) -> Span:
-        """Return the stored blocks and events of the period that begins at `start`."""
+    def span_at(self, tier: Tier, start: int, node: str | None = None) -> Span:
+        """Return the events of the period from `start`, and the blocks of all nodes or of one."""
+        condition = "start = :start" if node is None else "start = :start AND node = :node"
         with self._transaction() as database:
             rows = database.execute(
                 f"SELECT node, declared, track FROM {tier.name} JOIN metrics ON id = metrics "
-                "WHERE start = ?",
-                (start,),
+                f"WHERE {condition}",
+                {"start": start, "node": node},
             )
             blocks = [Block(tier, start, *row) for row in rows]
             query = "SELECT * FROM event WHERE at >= ? AND at < ?"

@@ -272,7 +272,7 @@ class History:
         if start is None:
             return None
         if stored is None or stored.start != start:  # events reach the disk before their blocks
-            stored = await self._run_on_disk(partial(self._archive.span_at, tier, start))
+            stored = await self._run_on_disk(partial(self._archive.span_at, tier, start, node))
         _, blocks, events = stored or Span(start, [], [])
         blocks += [block for block in unsaved_blocks if block.start == start]
         events += [event for event in unsaved_events if start <= event.at < start + tier.span]

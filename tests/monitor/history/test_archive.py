@@ -62,6 +62,12 @@ def cpu(archive: Archive, since: int, until: int, step: int) -> list[float | Non
     return found["cpu"]["mean"] if found else []
 
 
+def test_span_of_one_node_does_not_read_the_blocks_of_others(archive):
+    archive.save([block(BEGIN, "a"), block(BEGIN, "b")], [], BEGIN)
+    assert [each.node for each in archive.span(EXACT, BEGIN + 1, "b").blocks] == ["b"]
+    assert [each.node for each in archive.span(EXACT, BEGIN + 1).blocks] == ["a", "b"]
+
+
 def test_saving_a_block_again_fills_only_its_gaps(archive: Archive) -> None:
     archive.save([block(BEGIN, until=100), block(BEGIN, "b")], [], BEGIN)
     archive.save([block(BEGIN, since=50, level=20, until=200)], [], BEGIN)
