@@ -43,6 +43,7 @@ from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Ask, Call, Update
 from priomon_node import run
 from priomon_node.agent import Agent
+from priomon_node.client.peers import PeerClient
 from priomon_node.network.keys import Key, write_key
 from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import load
@@ -243,7 +244,9 @@ async def main(folder: Path, members: int, incidents: int, seconds: float) -> No
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(run.run(settings, {}, log, ready=started.set_result))
         program = await started
-        await measure(program, members, incidents, seconds)
+        # The members share the agent's host, so it would ask itself for each one's history.
+        with patch.object(PeerClient, "url_of", lambda *_: None):
+            await measure(program, members, incidents, seconds)
         program.stop.set()
 
 
