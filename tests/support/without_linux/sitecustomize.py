@@ -60,7 +60,7 @@ def refuse_linux_features(event, arguments):
     def fail(number, name):
         raise OSError(number, os.strerror(number), name)
 
-    if event in ("open", "os.listdir", "os.scandir"):
+    if event in ("open", "os.listdir", "os.scandir", "os.stat"):
         if f"{arguments[0]}/".startswith(PATHS) and is_ours(find_caller()):
             fail(errno.ENOENT, arguments[0])
     elif event == "subprocess.Popen" and arguments[0] in PROGRAMS:
@@ -69,6 +69,19 @@ def refuse_linux_features(event, arguments):
         host = str(arguments[1][0])  # for a Unix socket, the first character of its name
         if host == "\0" or (host.startswith("127.") and host != "127.0.0.1"):
             fail(errno.EADDRNOTAVAIL, host)
+
+
+def stat(path, *, read=os.stat, **options):
+    refuse_linux_features("os.stat", [path])  # Python has no audit event for it
+    return read(path, **options)
+
+
+def getrusage(who, read=resource.getrusage):
+    """Give the peak memory in bytes, as macOS does. Linux counts kibibytes."""
+    usage = read(who)
+    if not is_ours(find_caller()):
+        return usage
+    return resource.struct_rusage((*usage[:2], usage.ru_maxrss * 1024, *usage[3:]))
 
 
 def which(name, *arguments, search=shutil.which, **options):
@@ -83,6 +96,10 @@ for module, names in NAMES.items():
 if hasattr(os, "process_cpu_count"):  # it would call sched_getaffinity
     os.process_cpu_count = os.cpu_count
 fcntl.F_FULLFSYNC = fcntl.F_GETFD  # only macOS has it
+for functions in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
+    functions.add(stat)
+os.stat = stat
+resource.getrusage = getrusage
 shutil.which = which
 platform.libc_ver = lambda *_: ("", "")
 open_files, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
