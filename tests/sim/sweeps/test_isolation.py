@@ -62,7 +62,8 @@ VARIABLES = {
 # State that no snapshot restores, in the form of `VARIABLES`.
 HIDDEN = {
     "database": (
-        "import sqlite3; D = sqlite3.connect(':memory:'); D.execute('CREATE TABLE t (x)')",
+        "import atexit, sqlite3; D = sqlite3.connect(':memory:'); atexit.register(D.close)\n"
+        "D.execute('CREATE TABLE t (x)')",
         "n = D.execute('INSERT INTO t VALUES (0)').lastrowid",
     ),
     "queue": ("import queue; Q = queue.SimpleQueue()", "Q.put(0); n = Q.qsize()"),
