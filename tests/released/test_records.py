@@ -1,4 +1,4 @@
-"""The records of live runs, and the assessments of rules, that earlier releases stored."""
+"""The records of live runs, the assessments of rules, and the gaps that earlier releases stored."""
 
 import json
 
@@ -6,10 +6,13 @@ import pytest
 
 from priomon_lab.orchestrator.records import describe_latest, read_record
 from priomon_monitor.alerts.evaluation.assessments import State, read_assessment
+from priomon_monitor.history.gaps import decode_gaps
 from priomon_node.settings.agent import load
+from priomon_node.state.last_run import LastRunFile
 from tests.released.make import HERE, released
 
 RECORDS = sorted(HERE.glob("*/results/runs/1/run.json"))
+WITH_GAPS = [file for file in sorted(HERE.rglob("history.json")) if "gaps" in file.read_text()]
 STATUS_FILE = "alerting/db-1/store-status.json"
 ASSESSING = [
     release
@@ -42,3 +45,10 @@ def test_assessment_of_an_earlier_agent_applies_to_the_same_rule(release):
     found = read_assessment(StoredStatus(release / STATUS_FILE), "db-2", rule)
     assert (found.state, found.value) == (State.FIRING, 17)
     assert found.applies_to(rule, found.generation)
+
+
+@pytest.mark.parametrize("file", WITH_GAPS, ids=lambda file: str(file.parent.relative_to(HERE)))
+def test_gaps_in_the_history_of_an_earlier_agent_stay_open(file):
+    stored = json.loads(file.read_text())["gaps"]
+    gaps = decode_gaps(LastRunFile(file.parent).read().gaps)
+    assert [[gap.node, gap.since] for gap in gaps] == [row[:2] for row in stored]

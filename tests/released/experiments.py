@@ -1,0 +1,72 @@
+"""Saves the experiments of a release that can replay a folder and measure a real network.
+
+replayed.tar.gz       the output folder of a sweep, with the copy of its traces in inputs/
+results/real.db.gz    a live run on running agents, with their hosts and measured network
+"""
+
+from __future__ import annotations
+
+import gzip
+import secrets
+import subprocess
+import tarfile
+from contextlib import ExitStack
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from tests.released.make import Release
+
+# Storage never changes, so the sweep stores that it has no reaction time.
+REPLAYED = """\
+nodes: 3
+duration: 30 s
+alarm_every: 500 ms
+shared_state: isolated
+metrics:
+  cpu: {alarm: 60, average: true}
+  network: {lasting_error: 3 s}
+workload: {kind: trace, path: machines, align: start}
+sweep:
+  grid: {gossip.period: [1 s, 2 s]}
+  seeds: 2
+plots:
+  price: {x: gossip.period, y: traffic, beside: [accuracy]}
+"""
+
+
+def save_replayed_sweep(release: Release) -> None:
+    """Sweep over a folder of traces, and save the output without the plots' files."""
+    (machines := release.place / "machines").mkdir()
+    for index in range(3):
+        rows = (f"{at},{(7 * at + 30 * index) % 100},40,{1000 + 90 * at},50\n" for at in range(40))
+        (machines / f"m{index}.csv").write_text("time,cpu,memory,network,storage\n" + "".join(rows))
+    (release.place / "replayed.yaml").write_text(REPLAYED)
+    release.run("-m", "priomon_sim", "sweep", "replayed.yaml", "--quiet", "--output", "replayed")
+    with tarfile.open(release.folder / "replayed.tar.gz", "w:gz") as archive:
+        for path in sorted((release.place / "replayed").iterdir()):
+            if path.name != "plots":
+                archive.add(path, path.name)
+
+
+def save_real_run(release: Release, port: int) -> None:
+    """Measure the network between three agents on the six ports from `port`, and run on it."""
+    (token := release.place / "http.token").write_text(secrets.token_hex(32))
+    token.chmod(0o600)
+    (release.place / "real.yaml").write_text("nodes: 3\nduration: 15 s\ngossip: {sealed: true}\n")
+    lab = [release.python, "-m", "priomon_lab"]
+    where = {"cwd": release.place, "env": release.environment}
+    run = ["cluster", "real.yaml", "--network", "real", "--token-file", token, "--output", "real"]
+    with ExitStack() as agents:
+        for gossip in range(port, port + 6, 2):
+            http = f"127.0.0.1:{gossip + 1}"
+            own = ["--name", f"edge-{gossip}", "--bind", f"127.0.0.1:{gossip}", "--http", http]
+            agent = subprocess.Popen(
+                [*lab, "agent", *own, "--http-command-token-file", token], **where
+            )
+            agents.enter_context(agent)
+            agents.callback(agent.terminate)
+            run += ["--agents", http]
+        subprocess.run([*lab, *run, "--quiet"], **where)  # the exit status is only the verdict
+    (database,) = (release.place / "real").glob("*.db")
+    stored = gzip.compress(database.read_bytes(), mtime=0)
+    (release.folder / "results/real.db.gz").write_bytes(stored)

@@ -1,0 +1,40 @@
+"""The sweeps over folders, and the runs on real networks, that earlier releases stored."""
+
+import gzip
+import tarfile
+
+import pytest
+
+from priomon_results.store import Store
+from tests.released.make import HERE
+from tests.released.test_files import priomon_sim
+
+SWEEPS = sorted(HERE.glob("*/replayed.tar.gz"))
+REAL_RUNS = sorted(HERE.glob("*/results/real.db.gz"))
+
+pytestmark = [pytest.mark.verify, pytest.mark.essential, pytest.mark.usefixtures("empty_pictures")]
+
+
+@pytest.mark.parametrize("file", SWEEPS, ids=lambda file: file.parent.name)
+def test_sweep_over_a_folder_is_read_whole_and_runs_from_its_copies(file, tmp_path):
+    with tarfile.open(file) as archive:
+        for member in filter(tarfile.TarInfo.isfile, archive):
+            (tmp_path / member.name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / member.name).write_bytes(archive.extractfile(member).read())
+    database = tmp_path / "replayed-sweep.db"
+    points = priomon_sim("points", database)
+    with Store(database) as store:  # opening it for writing migrates it
+        assert store.db["point_unchanged"].count > 0
+        assert "machines" in next(store.db["sweep"].rows)["inputs"]
+    assert priomon_sim("points", database) == points
+    assert "price" in priomon_sim("sweep-plot", database)
+    assert "3 nodes" in priomon_sim(tmp_path / "replayed-sweep.yaml", "--output", tmp_path / "new")
+
+
+@pytest.mark.parametrize("file", REAL_RUNS, ids=lambda file: file.parents[1].name)
+def test_report_of_a_run_on_a_real_network_has_its_paths_and_agents(file, tmp_path):
+    (database := tmp_path / "real.db").write_bytes(gzip.decompress(file.read_bytes()))
+    priomon_sim("report", database)
+    report = (tmp_path / "report.html").read_text("utf-8")
+    assert "Real network" in report
+    assert "edge-" in report
