@@ -25,7 +25,7 @@ def _network_section(summary: Summary) -> Section:
     note = (
         f"Measured with {network['probes']:,} probes in the {network['seconds']} s before the run. "
         f"Delays varied by {format_percent(round(network['jitter'], 2))}. "
-        f"Nodes with short round trips form a site: {'; '.join(sites)}."
+        f"Nodes with short round trips and similar loss form a site: {'; '.join(sites)}."
     )
     return Section("Real network", ["Path", "Round trip", "Packet loss, one way"], rows, note)
 

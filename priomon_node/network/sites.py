@@ -1,4 +1,4 @@
-"""Groups machines into sites by their round trips, and derives the network between the sites.
+"""Groups machines into sites by round trip and loss, and derives the network between the sites.
 
 Probes are pooled by pair of sites, because those of two machines are too few to give their loss.
 """
@@ -9,6 +9,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import combinations, product
 
+from priomon_node.network.loss_groups import divide_by_loss
 from priomon_node.network.round_trips import PathProbes
 from priomon_node.runtime.types import Json
 
@@ -156,7 +157,7 @@ class MeasuredNetwork:
                     break
             else:
                 sites.append([name])
-        return sorted(sites, key=len, reverse=True)
+        return sorted(divide_by_loss(sites, self._paths), key=len, reverse=True)
 
 
 def format_share(share: float) -> str:

@@ -1,3 +1,5 @@
+from random import Random
+
 import pytest
 
 from priomon_node.network.round_trips import PathProbes
@@ -44,3 +46,40 @@ def test_site_with_slow_links_tolerates_larger_differences():
 def test_loss_differs_between_sites_only_beyond_chance(lost, is_uniform):
     paths = {"b": PathProbes([1], 100, 20), "c": PathProbes([40], 100, lost)}
     assert MeasuredNetwork({"a": paths}).has_uniform_loss() == is_uniform
+
+
+def probe_lan(count, loss, seed):
+    """Return a LAN after 200 probes from each machine. `loss` takes two names, and is one-way."""
+    random, names, probes = Random(seed), "abcdefghijklmnopqrst"[:count], 200 // (count - 1)
+
+    def probe(a, b):
+        lost = sum(random.random() > (1 - loss(a, b)) ** 2 for _ in range(probes))
+        return PathProbes([1], probes, lost)
+
+    return MeasuredNetwork({a: {b: probe(a, b) for b in names if a != b} for a in names})
+
+
+@pytest.mark.parametrize(
+    ("count", "loss", "sites"),
+    [
+        (5, lambda *pair: 0.25 * ("e" in pair), "abcd e"),
+        (3, lambda *pair: 0.25 * ("a" in pair), "a bc"),
+        (10, lambda *pair: 0.25 if "a" in pair else 0.05, "a bcdefghij"),
+        (6, lambda *pair: 0.5 * ("a" in pair) + 0.1 * ("b" in pair), "a b cdef"),
+        (6, lambda a, b: 0.25 * ((a < "d") != (b < "d")), "abc def"),
+        (5, lambda a, b: 0.25 * ({a, b} == {"a", "b"}), "ab cde"),
+        (5, lambda a, b: 0.01, "abcde"),
+        (20, lambda a, b: 0.2, "abcdefghijklmnopqrst"),
+    ],
+    ids=["host", "three", "lossy LAN", "two hosts", "uplink", "pair", "rare loss", "equal loss"],
+)
+def test_machines_whose_loss_differs_beyond_chance_get_their_own_site(count, loss, sites):
+    for seed in range(5):
+        network = probe_lan(count, loss, seed)
+        assert sorted(map("".join, network.sites)) == sites.split()
+        assert network.has_uniform_loss() == (len(network.sites) == 1)
+
+
+def test_trivial_difference_in_loss_divides_no_site():
+    paths = {"b": PathProbes([1], 100_000, 0), "c": PathProbes([1], 100_000, 500)}
+    assert len(MeasuredNetwork({"a": paths}).sites) == 1
