@@ -9,6 +9,8 @@
     PATCH  /v1/experiment          change the rest of the experiment; see amendments.py
     DELETE /v1/experiment          end the experiment
 
+With ?run=ID, a request to /v1/experiment is refused during any other experiment.
+
 An experiment ends automatically if the orchestrator sends no request within the assignment's
 timeout (`patience`), so a crashed orchestrator cannot leave a node partitioned. Even if requests
 continue, the experiment ends after its duration plus twice that timeout.
@@ -85,6 +87,8 @@ class ExperimentApi:
         return [self.route, Route("/v1/experiment/probes", self._probe_peers, methods=["POST"])]
 
     async def _handle(self, request: Request) -> Response:
+        if "run" in request.query_params:
+            self._refuse_other_experiment(request.query_params["run"])
         match request.method:
             case "PUT":
                 return JSONResponse(self.start_experiment(await _read_json(request)), 201)
@@ -114,6 +118,7 @@ class ExperimentApi:
         wanted = from_json("request", await _read_json(request), ProbeRequest)
         self._refuse_other_experiment(None)
         paths = await probe_peers(self._regular_agent, wanted)
+        self._refuse_other_experiment(None)  # its start would have cut the probes short
         return JSONResponse({"paths": {peer: path._asdict() for peer, path in paths.items()}})
 
     def _refuse_other_experiment(self, run: str | None) -> None:

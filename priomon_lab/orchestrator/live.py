@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import closing, suppress
 from threading import Event, Lock
+from urllib.parse import quote
 
 import numpy as np
 from numpy.typing import NDArray
@@ -172,6 +173,7 @@ class LiveRun:
                 f"the limit for real agents is {limit - ORCHESTRATOR_TIMEOUT_SECONDS:g} s"
             )
         self._id = f"{scenario.name[:32]} {scenario.seed} {time.time_ns()}"
+        self._path = f"/v1/experiment?run={quote(self._id)}"  # never affects another run
         self._start = 0  # Unix time in ns
         self._entries_read = [0] * scenario.nodes  # per agent
         self._monotonic_start = 0  # in ns
@@ -357,12 +359,14 @@ class LiveRun:
             began_at, self._start = time.monotonic(), time.time_ns() + round(lead * SECOND)
             self._monotonic_start = round((began_at + lead) * SECOND)
             documents = [to_json(self._assignment(node)) for node in range(len(self._members))]
-            clients = [member.client for member in self._members]
+            # The first agent decides between two commands that start together. Otherwise each could
+            # get some of the agents, and both would fail.
+            self._send_assignment(self._members[0], documents[0])
             requests = [
-                threads.submit(retry, client.request, "PUT", "/v1/experiment", "run", document)
-                for client, document in zip(clients, documents, strict=True)
+                threads.submit(self._send_assignment, member, document)
+                for member, document in zip(self._members[1:], documents[1:], strict=True)
             ]
-            for request in requests:
+            for request in wait(requests).done:  # none may arrive after its agent's release
                 request.result()
             elapsed = time.monotonic() - began_at
             if elapsed <= lead:
@@ -372,6 +376,10 @@ class LiveRun:
                 raise LiveError(
                     f"distributing the assignments took {elapsed:.0f} s; is the machine overloaded?"
                 )
+
+    @staticmethod
+    def _send_assignment(member: Member, document: Json) -> None:
+        retry(member.client.request, "PUT", "/v1/experiment", "run", document)
 
     def _assignment(self, node: int) -> Assignment:
         clock = self._clocks.get(node)
@@ -409,7 +417,7 @@ class LiveRun:
 
     def _poll(self, node: int) -> Json:
         """Correct an agent's clock, and fetch its new entries. Raises `ClientError`."""
-        path = f"/v1/experiment?since={self._entries_read[node]}"
+        path = f"{self._path}&since={self._entries_read[node]}"
         clock, sent_at = self._clocks.get(node), time.monotonic_ns()
         if clock is not None:
             path += f"&start={clock.convert(self._monotonic_start)}"
@@ -516,7 +524,6 @@ class LiveRun:
             or self._contact.last_response[node] > end + END_TIMEOUT_SECONDS
         )
 
-    @staticmethod
-    def _release(member: Member) -> None:
+    def _release(self, member: Member) -> None:
         with closing(member.client), suppress(ClientError):
-            member.client.request("DELETE", "/v1/experiment", "run")
+            member.client.request("DELETE", self._path, "run")

@@ -141,10 +141,11 @@ class Node:
             {TOKEN: Permission.COMMAND, "reader": Permission.READ},
             False,
         )
+        self.api = ExperimentApi(self.program, once)
         self.app = fake_app(
             self.program,
             tokens,
-            extra_routes=ExperimentApi(self.program, once).routes,
+            extra_routes=self.api.routes,
         )
 
     @property
@@ -465,3 +466,19 @@ def test_probes_time_the_responses_and_end(node):
         assert agent.request("POST", body=request | invalid, path=path)[0] == 400
     agent.request("PUT", body=document())
     assert agent.request("POST", body=request, path=path)[0] == 409
+
+
+def test_probes_that_an_experiment_cuts_short_are_refused(node):
+    agent = node()
+    agent.loop.call_later(1, agent.api.start_experiment, document())
+    request = {"peers": [list(OTHER)], "duration": 2 * SECOND}
+    assert agent.request("POST", body=request, path=f"{PATH}/probes")[0] == 409
+
+
+@pytest.mark.parametrize("method", ["DELETE", "POST"])
+def test_request_for_another_run_leaves_the_experiment_alone(node, method):
+    agent = node()
+    agent.request("PUT", body=document())
+    assert agent.request(method, "run=test%202")[0] == 409
+    assert agent.in_experiment
+    assert agent.request(method, "run=test%201")[0] == 200

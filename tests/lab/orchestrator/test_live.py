@@ -9,6 +9,7 @@ from pathlib import Path
 from threading import Event, Timer
 from types import SimpleNamespace
 from typing import Any
+from urllib.parse import unquote
 
 import numpy as np
 import pytest
@@ -21,7 +22,7 @@ from priomon_lab.orchestrator.fleet import Fleet, start_agents
 from priomon_lab.orchestrator.live import LiveError, LiveRun
 from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.validation import execute_live, validate
-from priomon_node.client.http_client import Client, UnreachableError
+from priomon_node.client.http_client import Client, ClientError, UnreachableError
 from priomon_results.schema import RunRows
 from priomon_results.store import Store
 from priomon_sim.runner.build import plan_cluster
@@ -365,3 +366,18 @@ def test_run_requires_one_reachable_agent_per_node(tmp_path: Path) -> None:
         UnreachableError, match=r"no agent is responding at http://127.0.0.1:\d+ .*refused"
     ):
         LiveRun(config, plan_cluster(config), [gone, other], writer, ignore_progress).run(Event())
+
+
+def test_refused_run_claims_no_other_agent_and_ends_only_its_own_experiment(tmp_path):
+    config, requests = scenario(tmp_path), []
+
+    def refuse(method, path, field, document=None):
+        requests.append((method, unquote(path), document and document["run"]))
+        raise ClientError("already running")
+
+    client = SimpleNamespace(request=refuse, close=lambda: None)
+    members = [Member(f"pi{port}", Address("127.0.0.1", port), client) for port in (1, 2, 3)]
+    with pytest.raises(ClientError, match="already running"):
+        LiveRun(config, plan_cluster(config), members, None, ignore_progress).run(Event())
+    (_, _, run), *rest = requests
+    assert rest == [("DELETE", f"/v1/experiment?run={run}", None)] * 3
