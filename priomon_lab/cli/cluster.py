@@ -173,9 +173,14 @@ def _fit_to_agents(
     check_live_scenario(scenario, real=pool.real)
     pairs = parse_overrides(overrides)
     count = pool.wanted(scenario, pairs)
-    if not quiet:
-        click.echo(f"waiting for {count or 'all'} agents", err=True)
-    return ["=".join(pair) for pair in pool.wait(count, Event()).fit(path, pairs, trusted=True)]
+
+    def log(line: str) -> None:
+        if not quiet:
+            click.echo(line, err=True)
+
+    log(f"waiting for {count or 'all'} agents")
+    capacity = pool.wait(count, Event(), log)
+    return ["=".join(pair) for pair in capacity.fit(path, pairs, trusted=True)]
 
 
 def _needs_burst(scenario: Scenario) -> bool:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import socket
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from itertools import chain
 from threading import Event
 from typing import Any, NamedTuple, TypeVar
 
@@ -22,6 +23,7 @@ from priomon_sim.runner.experiment import InterruptedRunError
 
 # Containers from a freshly built image take about 20 s to start.
 DISCOVERY_TIMEOUT_SECONDS = 60.0
+QUIET_SECONDS = 2.0  # agents that start together with the orchestrator are not worth a message
 RETRY_INTERVAL_SECONDS = 1.0
 REQUEST_TIMEOUT_SECONDS = 2.0
 MAX_PARALLEL_REQUESTS = 32
@@ -46,11 +48,20 @@ class Member(NamedTuple):
     has_key: bool = False
     greeting: Greeting | None = None  # None for an agent before release 0.8.0
     is_local: bool = False  # whether this process started it, so that it has the same clock
+    announced: Address | None = None  # its own choice of a gossip address, unless that is loopback
 
     @property
     def code(self) -> str:
         """The release and the hash of the agent's code."""
         return "a release before 0.8.0" if self.greeting is None else self.greeting.code
+
+
+class Roster(list[Member]):
+    """The agents that were found. `absent` has each named host that lacks one, with the reason."""
+
+    def __init__(self, members: Iterable[Member], absent: Sequence[str]) -> None:
+        super().__init__(members)
+        self.absent = absent
 
 
 def greet(client: Client) -> Greeting:
@@ -92,11 +103,27 @@ def find_agents(
     log: LogLine,
     stop: Event,
     timeout: float = DISCOVERY_TIMEOUT_SECONDS,
-) -> list[Member]:
-    """Wait for `count` agents to respond at `hosts`, and return the first `count` by name.
+) -> Roster:
+    """Return the first `count` agents of `wait_for_agents`, and log that choice."""
+    agents = wait_for_agents(hosts, token, count, log, stop, timeout)
+    used, total = agents[:count], len(agents) + len(agents.absent)
+    log(f"using {len(used)} of {total} agents, {used[0].name} to {used[-1].name}")
+    return Roster(used, agents.absent)
+
+
+def wait_for_agents(
+    hosts: Sequence[Address],
+    token: str,
+    count: int | None,
+    log: LogLine,
+    stop: Event,
+    timeout: float = DISCOVERY_TIMEOUT_SECONDS,
+) -> Roster:
+    """Wait for `count` agents to respond at `hosts`, and return all that do, sorted by name.
 
     A host name stands for all of its addresses. It is resolved again on every attempt. If `count`
     is None, wait for an agent at every address, and after `timeout` return those that responded.
+    `log` gets the hosts that keep it waiting.
 
     Raises:
         AgentError: Too few agents responded within `timeout` seconds.
@@ -104,63 +131,82 @@ def find_agents(
         InterruptedRunError: `stop` was set.
     """
     responding: dict[Address, Member] = {}
-    deadline = time.monotonic() + timeout
+    reported: set[str] = set()
+    began_at = time.monotonic()
     while True:
-        agents, errors = _query_hosts(hosts, token, responding)
-        is_complete = len(agents) >= count if count else len(agents) >= MIN_AGENTS and not errors
-        if is_complete or time.monotonic() > deadline or stop.wait(RETRY_INTERVAL_SECONDS):
+        agents = _query_hosts(hosts, token, responding)
+        waited = time.monotonic() - began_at
+        has_enough = len(agents) >= (count or MIN_AGENTS)
+        if (has_enough and (count or not agents.absent)) or waited > timeout:
             break
-    count = count or max(len(agents), MIN_AGENTS)
+        if waited >= QUIET_SECONDS:
+            for host in agents.absent:
+                if host not in reported:
+                    log(f"waiting up to {timeout:g} s for {host}")
+            reported.update(agents.absent)
+        if stop.wait(RETRY_INTERVAL_SECONDS):
+            break
+    found = f"{len(agents)} of {count or max(len(agents) + len(agents.absent), MIN_AGENTS)}"
     if stop.is_set():
         raise InterruptedRunError(
-            f"stopped while waiting for agents ({len(agents)} of {count} found); nothing was run"
+            f"stopped while waiting for agents ({found} found); nothing was run"
         )
-    if len(agents) < count:
-        details = ", ".join(errors) or f"start more agents, or set nodes={len(agents)}"
-        raise AgentError(
-            f"{len(agents)} of {count} agents responded within {timeout:g} s; {details}"
-        )
-    log(f"using {count} of {len(agents)} agents, {agents[0].name} to {agents[count - 1].name}")
-    return agents[:count]
+    if not has_enough:
+        details = "; ".join(agents.absent) or f"start more agents, or set nodes={len(agents)}"
+        raise AgentError(f"{found} agents responded within {timeout:g} s; {details}")
+    return agents
 
 
 def survey_agents(hosts: Sequence[Address], token: str) -> list[Member]:
     """Return the agents that respond at `hosts` now, sorted by name. Raises `PriomonError`."""
-    return _query_hosts(hosts, token, {})[0]
+    return _query_hosts(hosts, token, {})
 
 
-def _query_hosts(
-    hosts: Sequence[Address], token: str, responding: dict[Address, Member]
-) -> tuple[list[Member], list[str]]:
-    """Add new agents to `responding`. Return all of them, and the errors of other addresses."""
-    addresses, errors = _resolve(hosts)
-    pending = [address for address in addresses if address not in responding]
+def _query_hosts(hosts: Sequence[Address], token: str, responding: dict[Address, Member]) -> Roster:
+    """Add new agents to `responding`, and return all of them."""
+    absent: list[str] = []
+    resolved: dict[Address, list[Address]] = {}
+    errors: dict[Address, str] = {}
     with ThreadPoolExecutor(MAX_PARALLEL_REQUESTS) as threads:
+        for host, lookup in {host: threads.submit(_resolve, host) for host in hosts}.items():
+            try:
+                resolved[host] = lookup.result()
+            except (OSError, UnicodeError) as error:
+                reason = getattr(error, "strerror", None) or error
+                absent.append(f"{host.host}: cannot resolve this name ({reason})")
+        addresses = dict.fromkeys(chain.from_iterable(resolved.values()))
+        pending = [address for address in addresses if address not in responding]
         results = threads.map(lambda address: _query_agent(address, token), pending)
         for address, result in zip(pending, results, strict=True):
             if isinstance(result, Member):
                 responding[address] = result
             else:
-                errors.append(result)
+                errors[address] = result
+    for host, own_addresses in resolved.items():
+        absent += _describe_absent(host.host, own_addresses, errors)
     # Several addresses may belong to the same agent. The first one counts.
     agents: dict[str | Address, Member] = {}
     for agent in responding.values():
         agents.setdefault(agent.greeting.instance if agent.greeting else agent.gossip, agent)
-    return sorted(agents.values(), key=lambda agent: (agent.name, agent.gossip)), errors
+    return Roster(sorted(agents.values(), key=lambda agent: (agent.name, agent.gossip)), absent)
 
 
-def _resolve(hosts: Sequence[Address]) -> tuple[list[Address], list[str]]:
-    """Return all addresses of the `hosts`, and an error message for each unknown host."""
-    resolved: dict[Address, None] = {}
-    errors = []
-    for host in hosts:
-        try:
-            entries = socket.getaddrinfo(host.host, host.port, type=socket.SOCK_STREAM)
-        except (OSError, UnicodeError) as error:
-            errors.append(f"cannot resolve {host} ({getattr(error, 'strerror', None) or error})")
-        else:
-            resolved |= {Address(str(address[0]), host.port): None for *_, address in entries}
-    return list(resolved), errors
+def _resolve(host: Address) -> list[Address]:
+    entries = socket.getaddrinfo(host.host, host.port, type=socket.SOCK_STREAM)
+    return list(dict.fromkeys(Address(str(address[0]), host.port) for *_, address in entries))
+
+
+def _describe_absent(
+    name: str, addresses: Sequence[Address], errors: Mapping[Address, str]
+) -> Iterator[str]:
+    """Yield the agents that a name still lacks, given the `errors` of all silent addresses."""
+    silent = [address for address in addresses if address in errors]
+    answering_families = {family(address) for address in addresses if address not in errors}
+    if not answering_families:
+        yield f"{name}: {format_names([errors[address] for address in silent])}"
+    # If one family is complete and the other silent, the agents listen on IPv4 or IPv6 only.
+    elif not answering_families.isdisjoint(map(family, silent)):
+        yield from (f"one address of {name}: {errors[address]}" for address in silent)
 
 
 def _query_agent(address: Address, token: str) -> Member | str:
@@ -172,9 +218,15 @@ def _query_agent(address: Address, token: str) -> Member | str:
     try:
         status = client.request("GET", "/v1/status", "name", timeout=REQUEST_TIMEOUT_SECONDS)
         greeting = _greet_if_possible(client)
-        gossip = _choose_gossip_address(address, parse_address(status["address"]), greeting)
-        has_key = bool(status.get("keys"))
-        return Member(str(status["name"]), gossip, client, has_key=has_key, greeting=greeting)
+        announced = parse_address(status["address"])
+        return Member(
+            str(status["name"]),
+            _choose_gossip_address(address, announced, greeting),
+            client,
+            has_key=bool(status.get("keys")),
+            greeting=greeting,
+            announced=None if is_loopback(announced.host) else announced,
+        )
     except UnreachableError as error:
         return str(error)
     except (ReleaseError, TypeError, SettingError) as error:
@@ -201,7 +253,7 @@ def _choose_gossip_address(
     """Prefer the host by which the user named an agent, if it listens on all of its addresses.
 
     The agent itself can only guess, and announces the address of its default route. On a testbed,
-    that is often the control network.
+    that is often the control network. `inspect_testbed` tries both if the named one fails.
     """
     if greeting is None or greeting.wildcard is None or is_loopback(named.host):
         return announced

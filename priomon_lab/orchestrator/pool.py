@@ -10,7 +10,13 @@ from threading import Event
 
 from priomon_core.errors import SettingError
 from priomon_core.state.identity import Address
-from priomon_lab.orchestrator.agents import LogLine, Member, find_agents, survey_agents
+from priomon_lab.orchestrator.agents import (
+    LogLine,
+    Member,
+    find_agents,
+    survey_agents,
+    wait_for_agents,
+)
 from priomon_lab.orchestrator.fleet import check_size
 from priomon_node.network.tokens import read_token
 from priomon_sim.scenario.document import Scenario, load
@@ -84,10 +90,10 @@ class AgentPool:
         """Return the number of agents that a run waits for, or None for all."""
         return None if self.uses_all and "nodes" not in dict(overrides) else scenario.nodes
 
-    def wait(self, count: int | None, stop: Event) -> Capacity:
-        """Wait for `count` agents, or for all. Raises `PriomonError`."""
+    def wait(self, count: int | None, stop: Event, log: LogLine = lambda line: None) -> Capacity:
+        """Wait for `count` agents, or for all, and `log` the missing. Raises `PriomonError`."""
         token = read_token(self.token_file)
-        return Capacity(find_agents(self.hosts, token, count, lambda line: None, stop))
+        return Capacity(wait_for_agents(self.hosts, token, count, log, stop)[:count])
 
     @contextmanager
     def provide(self, scenario: Scenario, log: LogLine, stop: Event) -> Iterator[Sequence[Member]]:

@@ -130,7 +130,8 @@ class RunManager:
         folder = self._results / scenario.name
         try:
             if self.pool is not None:
-                capacity = self.pool.wait(self.pool.wanted(scenario, overrides), self._stop)
+                count = self.pool.wanted(scenario, overrides)
+                capacity = self.pool.wait(count, self._stop, self._log)
                 overrides = capacity.fit(path, overrides)
                 scenario = load(path, overrides, trusted=False)
                 capacity.check(scenario)

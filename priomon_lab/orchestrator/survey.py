@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from copy import copy
 from hashlib import blake2b
 from itertools import combinations, combinations_with_replacement
 from pathlib import Path
 from random import Random
+
+import networkx as nx
 
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
@@ -33,8 +36,8 @@ NEGLIGIBLE_LOSS = 0.01
 NEGLIGIBLE_DELAY_MS = 2
 NEGLIGIBLE_SHARE_OF_DELAY = 0.1
 NOT_MEASURED = (
-    "Not measured: bandwidth (unlimited in the simulation), bursts of loss, differences between "
-    "the two directions, and changes during the run."
+    "Not measured: bandwidth (unlimited in the simulation), the MTU, bursts of loss, differences "
+    "between the two directions, and changes during the run."
 )
 UNREACHABLE_ADVICE = (
     "check that UDP can reach these addresses and that all agents have the same key, "
@@ -69,6 +72,23 @@ class Survey:
         paths = answer["paths"]
         return {peer: decode_path(paths[str(at)]) for at, peer in peers.items() if str(at) in paths}
 
+    def select(self, names: Sequence[str]) -> Survey:
+        """Return the part between the first members, whose nodes now have these `names`."""
+        renamed = dict(zip(self._members, names, strict=False))
+        part = copy(self)
+        part._members, part._peers, part._paths = {}, {}, {}
+        for old, new in renamed.items():
+            part._members[new] = self._members[old]
+            part._peers[new] = [renamed[peer] for peer in self._peers[old] if peer in renamed]
+            paths = self._paths[old].items()
+            part._paths[new] = {renamed[peer]: path for peer, path in paths if peer in renamed}
+        part._network = MeasuredNetwork(part._paths)
+        return part
+
+    def count_unreached(self) -> int:
+        """Return the number of probed peers that never answered, summed over all agents."""
+        return sum(len(self._peers[name]) - len(self._paths[name]) for name in self._members)
+
     def check_connected(self) -> None:
         """Raise `AgentError` if an agent is cut off from all others."""
         if problem := self._describe_isolated():
@@ -86,10 +106,19 @@ class Survey:
 
     def describe(self) -> str:
         """Return a phrase such as "round trips of 81 ms and 10% packet loss"."""
-        round_trips = sorted(path["round_trip_seconds"] for path in self._list_paths())
+        paths = list(self._list_paths())
+        round_trips = sorted(path["round_trip_seconds"] for path in paths)
         ends = dict.fromkeys(format_number(1000 * round_trips[end]) for end in (0, -1))
-        loss = format_percent(round(self._network.mean_loss(), 3))
-        return f"round trips of {' to '.join(ends)} ms and {loss} packet loss"
+        paths.sort(key=lambda path: path["loss"])
+        losses = dict.fromkeys(format_percent(round(paths[end]["loss"], 3)) for end in (0, -1))
+        phrase = f"round trips of {' to '.join(ends)} ms and {' to '.join(losses)} packet loss"
+        if len(losses) == 1:
+            return phrase
+        larger, smaller = (
+            self._name_agents(self._network.named_sites[site]) for site in paths[-1]["sites"]
+        )
+        place = f"between {larger}" if larger == smaller else f"from {smaller} to {larger} and back"
+        return f"{phrase} (highest {place})"
 
     def summarise(self) -> Json:
         """Return the measurements for the summary of a run."""
@@ -107,32 +136,42 @@ class Survey:
             f"The agents used their real network, with {self.describe()}. In the simulation, "
             f"it replaces the scenario's section `network`. {NOT_MEASURED}"
         )
+
+    def list_gaps(self) -> Iterator[str]:
+        """Yield a warning if the network is split, or if some pairs cannot reach each other."""
+        graph = nx.Graph({name: list(paths) for name, paths in self._paths.items()})
+        groups = [self._name_agents(group) for group in nx.connected_components(graph)]
         silent = [
             f"{self._members[a].name} with {self._members[b].name}"
             for a, b in combinations(self._members, 2)
-            if (b in self._peers[a] or a in self._peers[b])
-            and not (b in self._paths[a] or a in self._paths[b])
+            if (b in self._peers[a] or a in self._peers[b]) and not graph.has_edge(a, b)
         ]
-        if silent:
-            yield (
-                f"No probe connected {format_names(silent)}, but in the simulation all nodes "
-                "reach each other."
-            )
+        if len(groups) > 1:
+            problem = f"the network is split into {len(groups)} groups ({'; '.join(groups)})"
+        elif silent:
+            problem = f"no probe connected {format_names(silent)}"
+        else:
+            return
+        yield f"{problem}, but in the simulation all nodes reach each other; {UNREACHABLE_ADVICE}"
 
     def list_warnings(self, scenario: Scenario) -> Iterator[str]:
         """Yield the warnings for a run that emulates the scenario's network on top of this one."""
         if problem := self._describe_isolated():
             yield problem
             return
+        yield from self.list_gaps()
         latency = tuple(map(float, create_plan(scenario).network.default.latency))
         emulated_ms = delay_quantile(latency, 0.5) / 1e6
         real_ms = max(1000 * path["round_trip_seconds"] / 2 for path in self._list_paths())
         is_slow = real_ms > max(NEGLIGIBLE_DELAY_MS, NEGLIGIBLE_SHARE_OF_DELAY * emulated_ms)
-        if is_slow or self._network.mean_loss() > NEGLIGIBLE_LOSS:
+        if is_slow or max(path["loss"] for path in self._list_paths()) > NEGLIGIBLE_LOSS:
             yield (
                 f"the agents' real network has {self.describe()}, which add to the scenario's "
                 "and are missing from the simulation; use --network real"
             )
+
+    def _name_agents(self, nodes: Iterable[str]) -> str:
+        return format_names(sorted(self._members[node].name for node in nodes))
 
     def _list_paths(self) -> Iterator[Json]:
         network, is_uniform = self._network, self._network.has_uniform_loss()

@@ -5,17 +5,16 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
 from pathlib import Path
 from threading import Event
 from typing import Any
 
 from priomon_core.config import SECOND
-from priomon_lab.orchestrator.agents import LogLine, Member, check_code
+from priomon_lab.orchestrator.agents import LogLine, Member
 from priomon_lab.orchestrator.live import LiveRun
 from priomon_lab.orchestrator.records import create_record_folder, write_record
 from priomon_lab.orchestrator.supported import check_live_scenario
-from priomon_lab.orchestrator.survey import BRIEF_SECONDS, FULL_SECONDS, Survey
+from priomon_lab.orchestrator.testbed import Testbed, inspect_testbed
 from priomon_lab.seeds import with_fixed_faults, with_following_seeds
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.live_runs import STRICT, compared_runs
@@ -52,14 +51,6 @@ KERNEL_NOTE = (
 AgentProvider = Callable[[Scenario], AbstractContextManager[Sequence[Member]]]
 # Takes the scenario and the mode, "live" or "simulated".
 ProgressReporter = Callable[[Scenario, str], AbstractContextManager[Progress]]
-
-
-@dataclass(frozen=True, slots=True)
-class _Testbed:
-    """The findings on the agents before a run. `network` is set if they use their real network."""
-
-    notes: Sequence[str] = ()
-    network: Survey | None = None
 
 
 def expand_seeds(scenario: Scenario) -> list[Scenario]:
@@ -109,15 +100,15 @@ def validate(
     database = folder / f"{scenarios[0].name}.db"
     pairs, live_runs, as_played = [], [], scenarios[0]
     has_new_faults = False
-    testbed: _Testbed | None = None
+    testbed: Testbed | None = None
     with Store(database) as store:
-        write_scenario(scenarios[0], folder / "scenario.yaml")
         for scenario in scenarios:
             with agents(scenario) as members:
                 # All seeds need the same network, or they could not be compared together.
-                testbed = testbed or _inspect_testbed(scenario, members, real, log)
+                testbed = testbed or inspect_testbed(scenario, members, real, log)
                 if testbed.network is not None:
                     scenario = as_played = testbed.network.apply(scenario, folder)
+                if not pairs:  # not earlier, because busy agents may be running the folder's file
                     write_scenario(scenario, folder / "scenario.yaml")
                 with report_progress(scenario, "live") as progress:
                     live_id, live, series, played = _play(
@@ -168,25 +159,6 @@ def format_command(path: Path, options: Sequence[str], strict: bool) -> list[str
     """Return the words of the command that runs a scenario file on agents."""
     verdict = ["--strict"] if strict else []
     return ["python", "-m", "priomon_lab", "cluster", str(path), *options, *verdict]
-
-
-def _inspect_testbed(
-    scenario: Scenario, members: Sequence[Member], real: bool, log: LogLine
-) -> _Testbed:
-    """Check the agents' code, and measure their network. Raises `PriomonError`."""
-    warnings = check_code(members, must_match=real)
-    names = scenario.node_names()
-    if real:
-        log(f"measuring the network for {FULL_SECONDS} s")
-        network = Survey(members, names, FULL_SECONDS)
-        network.check_connected()
-        log(f"the network has {network.describe()}")
-        return _Testbed(list(network.list_notes()), network)
-    if members and all(member.greeting and not member.is_local for member in members):
-        warnings += Survey(members, names, BRIEF_SECONDS).list_warnings(scenario)
-    for warning in warnings:
-        log(f"warning: {warning}")
-    return _Testbed(warnings)
 
 
 def _depends_on_timing(scenario: Scenario) -> bool:
@@ -247,7 +219,7 @@ def execute_live(
     workload.
     """
     arguments = scenario, members, store, progress, stop, on_start
-    return _play(*arguments, False, False, _Testbed(), lambda line: None)[:3]
+    return _play(*arguments, False, False, Testbed(), lambda line: None)[:3]
 
 
 def _play(
@@ -259,7 +231,7 @@ def _play(
     on_start: Callable[[LiveRun], None],
     is_one_of_several: bool,
     strict: bool,
-    testbed: _Testbed,
+    testbed: Testbed,
     log: LogLine,
 ) -> tuple[int, Summary, Series | None, Scenario]:
     """Do the work of `execute_live`, and also return the scenario with the faults that happened.
@@ -267,6 +239,7 @@ def _play(
     Several seeds keep the hash of their common scenario, so that they are compared together.
     """
     started_at = time.monotonic()
+    members = testbed.choose_addresses(members)
     plan = plan_cluster(scenario)
     notes = [*plan.notes, *testbed.notes]
     if any(each.network for each in members):

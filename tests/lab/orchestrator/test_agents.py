@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Event, Thread
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -22,6 +23,7 @@ from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS
 
 TOKEN = "s3cret"
+NEVER = float("inf")
 Serve = Callable[..., Address]
 
 
@@ -119,19 +121,89 @@ def test_error_names_unreachable_agents(agent: Serve, monkeypatch: pytest.Monkey
     message = str(failure.value)
     assert message.startswith("1 of 3 agents responded within 0 s; ")
     assert f"no agent is responding at http://{unreachable} (Connection refused)" in message
-    assert "cannot resolve nowhere:7947 (Name or service not known)" in message
+    assert "nowhere: cannot resolve this name (Name or service not known)" in message
 
 
 def test_host_name_is_resolved_on_every_attempt(
     agent: Serve, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     hosts = [agent("a", 1), agent("b", 2)]
-    resolutions: list[list[Address]] = [[], hosts[:1], hosts]
-    monkeypatch.setattr(module, "_resolve", lambda names: (resolutions.pop(0), []))
+    resolutions: list[list[Address]] = [[unused_address()], hosts[:1], hosts]
+    monkeypatch.setattr(module, "_resolve", lambda name: resolutions.pop(0))
     monkeypatch.setattr(module, "RETRY_INTERVAL_SECONDS", 0.001)
     members = find_agents([Address("node", 7947)], TOKEN, 2, print, Event())
     assert [member.gossip.port for member in members] == [1, 2]
     assert resolutions == []
+
+
+@pytest.fixture
+def find_all(monkeypatch):
+    """Return a function that waits for all agents in virtual time.
+
+    It takes the addresses of each name, with the second from which an agent answers there. It
+    returns the agents, and the log's lines with their seconds.
+    """
+
+    def find(**names):
+        clock, log = [0], []
+        starts = {host: start for hosts in names.values() for host, start in hosts.items()}
+
+        def resolve(name):
+            if not names[name.host]:
+                raise socket.gaierror(-2, "unknown")
+            return [Address(host, 7947) for host in names[name.host]]
+
+        def query(address, token):
+            is_up = starts[address.host] <= clock[-1]
+            return Member(address.host, address, None) if is_up else f"{address.host} is silent"
+
+        monkeypatch.setattr(module, "_resolve", resolve)
+        monkeypatch.setattr(module, "_query_agent", query)
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: clock[-1]))
+        stop = SimpleNamespace(wait=lambda step: clock.append(clock[-1] + step), is_set=bool)
+        hosts = [Address(name, 7947) for name in names]
+        agents = find_agents(hosts, TOKEN, None, lambda line: log.append((clock[-1], line)), stop)
+        return agents, log
+
+    return find
+
+
+def test_missing_hosts_are_named_soon_and_awaited(find_all):
+    off = {"10.0.0.3": NEVER, "fd00::3": NEVER}
+    agents, log = find_all(a={"10.0.0.1": 1}, late={"10.0.0.2": 30}, typo={}, off=off)
+    assert agents.absent == [
+        "typo: cannot resolve this name (unknown)",
+        "off: 10.0.0.3 is silent and fd00::3 is silent",
+    ]
+    assert log == [
+        (2, f"waiting up to 60 s for {agents.absent[0]}"),
+        (2, "waiting up to 60 s for late: 10.0.0.2 is silent"),
+        (2, f"waiting up to 60 s for {agents.absent[1]}"),
+        (61, "using 2 of 4 agents, 10.0.0.1 to 10.0.0.2"),
+    ]
+
+
+def test_error_counts_every_named_host(find_all):
+    with pytest.raises(AgentError, match=r"^0 of 3 agents responded within 60 s; a: .*; c: "):
+        find_all(a={}, b={}, c={})
+
+
+@pytest.mark.parametrize(
+    ("ipv4", "ipv6", "count", "seconds"),
+    [
+        ([0, 0], [NEVER, NEVER], 2, 0),
+        ([NEVER, NEVER], [0, 0], 2, 0),
+        ([0, 0, 20], [], 3, 20),
+        ([0, 0, 20], [NEVER] * 3, 3, 20),
+        ([0, 0], [0, 20], 4, 20),
+    ],
+)
+def test_name_stands_for_its_late_agents_but_not_for_an_unused_family(
+    find_all, ipv4, ipv6, count, seconds
+):
+    starts = {f"10.0.0.{n}": start for n, start in enumerate(ipv4, 1)}
+    agents, log = find_all(node=starts | {f"fd00::{n}": start for n, start in enumerate(ipv6, 1)})
+    assert (len(agents), agents.absent, log[-1][0]) == (count, [], seconds)
 
 
 def test_rejected_token_fails_immediately(agent: Serve) -> None:
@@ -186,6 +258,7 @@ def test_wildcard_agent_gossips_at_the_address_by_which_it_was_named(
     with serving({"name": "a", "address": "10.88.0.1:7946"}, greeting(wildcard=wildcard)) as host:
         [member] = find_agents([host], TOKEN, 1, print, Event())
     assert str(member.gossip) == expected
+    assert member.announced == (None if is_tunnel else Address("10.88.0.1", 7946))
 
 
 def test_agents_are_identified_by_their_process_and_not_by_what_they_announce():

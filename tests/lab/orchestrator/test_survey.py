@@ -1,6 +1,7 @@
 """Tests what a run makes of its agents' probes. The test invents their results."""
 
 import asyncio
+from itertools import permutations
 from types import SimpleNamespace
 
 import pytest
@@ -29,6 +30,8 @@ def small_scenario(**settings):
 def create_members(round_trip_ms, lost=0):
     """Return four agents. `round_trip_ms` takes two indexes, and returns None if they are cut."""
 
+    count_lost = lost if callable(lost) else lambda a, b: lost
+
     def create_client(source):
         failures = [UnreachableError("did not respond in time")]
 
@@ -36,7 +39,11 @@ def create_members(round_trip_ms, lost=0):
             if failures:
                 raise failures.pop()
             paths = {
-                f"{host}:{port}": {"round_trips_ms": [delay] * 9, "counted": 100, "lost": lost}
+                f"{host}:{port}": {
+                    "round_trips_ms": [delay] * 9,
+                    "counted": 100,
+                    "lost": count_lost(source, port - 1),
+                }
                 for host, port in document["peers"]
                 if (delay := round_trip_ms(source, port - 1))
             }
@@ -82,13 +89,23 @@ def test_emulating_run_warns_unless_the_real_network_is_negligible(
     assert ["use --network real" in each for each in warnings] == [True] * warns
 
 
+def test_bad_host_is_named_and_keeps_its_loss_in_the_simulation(tmp_path):
+    found = survey(lambda a, b: 1, lost=lambda a, b: 36 if 1 in (a, b) else 0)
+    assert "0% to 20% packet loss (highest from pi1 to pi0, pi2 and pi3" in found.describe()
+    for scenario in (small_scenario(), sim.load(nodes=3, duration=4)):
+        part = found.select(scenario.node_names())
+        network = plan_cluster(part.apply(scenario, tmp_path)).network
+        for pair in permutations(range(scenario.nodes), 2):
+            assert network.model(pair).loss.usual == pytest.approx(0.2 if 1 in pair else 0)
+
+
 def test_agents_that_cannot_reach_each_other_are_named():
     cut_off = survey(lambda a, b: None if 2 in (a, b) else 1)
     with pytest.raises(AgentError, match=r"no other agent could reach pi2 at 10\.0\.0\.1:3; "):
         cut_off.check_connected()
     assert "could reach pi2" in next(cut_off.list_warnings(small_scenario()))
-    _, note = survey(lambda a, b: None if {a, b} == {1, 3} else 1).list_notes()
-    assert note.startswith("No probe connected pi1 with pi3,")
+    [note] = survey(lambda a, b: None if {a, b} == {1, 3} else 1).list_gaps()
+    assert note.startswith("no probe connected pi1 with pi3,")
 
 
 def test_real_network_has_no_underlay():
