@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
 from typing import Any, Literal, NamedTuple
 
 from priomon_core.formatting import format_names
 from priomon_results.schema import RunHeader
+from priomon_results.settings import flatten_settings
 from priomon_results.sweep.store import Sweep
 
 # These settings label a run or choose its seed, and do not describe the cluster.
@@ -134,12 +135,3 @@ def differing_paths(all_settings: Sequence[Mapping[str, Any]], ignored: Sequence
         if path not in ignored and any(value != values[0] for value in values):
             differing.append(path)
     return differing
-
-
-def flatten_settings(settings: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
-    """Yield the dotted path and the value of every setting."""
-    for key, value in settings.items():
-        if isinstance(value, Mapping):
-            yield from flatten_settings(value, f"{prefix}{key}.")
-        else:
-            yield prefix + key, value

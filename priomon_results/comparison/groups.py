@@ -11,13 +11,14 @@ from itertools import combinations
 from typing import Any
 
 from priomon_core.errors import PriomonError
-from priomon_results.comparison.changes import differing_paths, flatten_settings
+from priomon_results.comparison.changes import differing_paths
 from priomon_results.comparison.tolerances import (
     INDEPENDENT_NETWORKS,
 )
 from priomon_results.comparison.trade import Trade, weigh_change
 from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.schema import Run
+from priomon_results.settings import flatten_settings
 
 Group = list[Run]
 # Durations may differ by this fraction, because a live run ends slightly late.

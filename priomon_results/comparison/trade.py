@@ -1,7 +1,8 @@
 """Says what a difference gained, what it cost, and what may be chance.
 
 `judge_difference` gives these labels for two runs, two groups of seeds, two sweeps and the live
-page. They never decide an exit code.
+page. They never decide an exit code. Each label rests on one test, and one of a dozen tests often
+succeeds by chance, so the concluding sentences are corrected for their number.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from dataclasses import dataclass, replace
 from statistics import fmean
 from typing import Any, Literal, NamedTuple
 
+from priomon_results.alarm_interval import note_different_checks
 from priomon_results.comparison.changes import Changes, OtherChange, SettingChange, find_changes
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_factor, format_number
 from priomon_results.measure.catalog import describe_yardstick
@@ -34,9 +36,11 @@ from priomon_results.measure.headlines import (
     read_figures,
 )
 from priomon_results.schema import Run
+from priomon_results.settings import flatten_settings
 from priomon_results.stats.quantiles import finite_or_none, median
 from priomon_results.stats.significance import (
     SIGNIFICANCE_LEVEL,
+    holm_correction,
     paired_p_value,
     relative_difference,
     welch_p_value,
@@ -106,11 +110,15 @@ class TradeRow(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Trade:
-    """Everything that differs between two sides, and the effect on each headline."""
+    """Everything that differs between two sides, and the effect on each headline.
+
+    `doubtful` has the headlines that are better or worse only if each is tested alone.
+    """
 
     causes: Changes
     rows: Sequence[TradeRow]
     notes: Sequence[str]
+    doubtful: Sequence[Headline] = ()
 
     @property
     def changes(self) -> list[SettingChange | OtherChange]:
@@ -127,8 +135,9 @@ class Trade:
     def sentences(self) -> list[str]:
         """Return one sentence about the gains, and one about the costs."""
         sentences = []
+        rows = [row for row in self.rows if row.headline not in self.doubtful]
         for effect in ("better", "worse"):
-            labels = ", ".join(row.headline.label for row in self.rows if row.effect == effect)
+            labels = ", ".join(row.headline.label for row in rows if row.effect == effect)
             sentences.append(f"{effect.capitalize()}: {labels or 'nothing beyond chance'}.")
         return sentences
 
@@ -144,6 +153,7 @@ class Trade:
                     "before": before and finite_or_none(before.median),
                     "after": after and finite_or_none(after.median),
                     "effect": effect,
+                    "doubtful": headline in self.doubtful,
                 }
                 for headline, before, after, effect, _ in self.rows
             ],
@@ -181,6 +191,10 @@ def judge_difference(before: Side, after: Side) -> Trade:
     has_baseline = not any(map(OVERLOADED.applies, before.summaries))
     rows, notes = [], changes.describe_doubts()
     notes += note_different_speeds(before.source.parameters, after.source.parameters)
+    notes += note_different_checks(
+        (dict(flatten_settings(side.source.parameters)), side.source.code_version)
+        for side in (before, after)
+    )
     for headline in max(old, new, key=len) | old | new:
         a, b = old.get(headline), new.get(headline)
         redefining = find_redefining(headline.name, paths)
@@ -195,8 +209,32 @@ def judge_difference(before: Side, after: Side) -> Trade:
         notes.append("Reaction time and accuracy are measured against the samples.")
     notes += describe_caveats(before.summaries, "before the change")
     notes += describe_caveats(after.summaries, "after the change")
+    if doubtful := _find_doubtful(rows, factors):
+        labels = ", ".join(headline.label for headline in doubtful)
+        notes.append(f"Among this many measures, chance may explain the label of: {labels}.")
     notes.append(_describe_method(before, after, is_paired))
-    return Trade(changes, rows, notes)
+    return Trade(changes, rows, notes, doubtful)
+
+
+def _find_doubtful(rows: Sequence[TradeRow], factors: Mapping[str, float]) -> list[Headline]:
+    """Return the better or worse headlines that are not significant after Holm's correction.
+
+    Two or three seeds can hardly pass that, so a difference that would count between single runs
+    is never doubtful.
+    """
+    tests = []
+    for headline, before, after, effect, pairs in rows:
+        if not before or not after or effect in ("same", "not comparable"):
+            continue
+        if (p_value := _find_p_value(before, after, pairs)) is not None:
+            is_large = _misses_differ(before, after) or not _is_small(before, after, factors)
+            tests.append((p_value, headline, effect != "may be chance" and not is_large))
+    corrected = holm_correction([p_value for p_value, _, _ in tests])
+    return [
+        headline
+        for p_value, (_, headline, rests_on_test) in zip(corrected, tests, strict=True)
+        if rests_on_test and p_value > SIGNIFICANCE_LEVEL
+    ]
 
 
 def _can_pair(before: Side, after: Side) -> bool:
@@ -247,9 +285,8 @@ def _format_side(figure: Figure | None) -> str:
 
 
 def _judge(before: Figure, after: Figure, pairs: Pairs, factors: Mapping[str, float]) -> Effect:
-    more_missed = after.missed - before.missed
-    if abs(more_missed) > CHANCE_MISSED_SHARE and not (before.is_scarce and after.is_scarce):
-        return "worse" if more_missed > 0 else "better"
+    if _misses_differ(before, after):
+        return "worse" if after.missed > before.missed else "better"
     kind, compared = before.headline.kind, pairs or [(before.median, after.median)]
     if all(_are_same(kind, *pair) for pair in compared):
         return "same"
@@ -257,6 +294,11 @@ def _judge(before: Figure, after: Figure, pairs: Pairs, factors: Mapping[str, fl
         return "may be chance"
     has_risen = _mean_difference(compared) > 0
     return "better" if has_risen == (kind in HIGHER_IS_BETTER) else "worse"
+
+
+def _misses_differ(before: Figure, after: Figure) -> bool:
+    is_scarce = before.is_scarce and after.is_scarce
+    return abs(after.missed - before.missed) > CHANCE_MISSED_SHARE and not is_scarce
 
 
 def _are_same(kind: str, a: float, b: float) -> bool:
@@ -272,11 +314,19 @@ def _mean_difference(pairs: Pairs) -> float:
 def _may_be_chance(
     before: Figure, after: Figure, pairs: Pairs, factors: Mapping[str, float]
 ) -> bool:
+    p_value = _find_p_value(before, after, pairs)
+    return _is_small(before, after, factors) if p_value is None else p_value > SIGNIFICANCE_LEVEL
+
+
+def _find_p_value(before: Figure, after: Figure, pairs: Pairs) -> float | None:
     p_value = paired_p_value([relative_difference(*pair) for pair in pairs])
     if p_value is None and math.inf not in (*before.values, *after.values):
         p_value = welch_p_value(before.values, after.values)
-    if p_value is not None:
-        return p_value > SIGNIFICANCE_LEVEL
+    return p_value
+
+
+def _is_small(before: Figure, after: Figure, factors: Mapping[str, float]) -> bool:
+    """Return whether the medians differ no more than two runs of one scenario usually do."""
     kind = before.headline.kind
     low, high = sorted((before.median, after.median))
     margins = 3 if before.is_scarce or after.is_scarce else 1

@@ -7,6 +7,7 @@ import math
 import sys
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import combinations
 from typing import Any, NamedTuple
@@ -15,6 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.formatting import format_names
+from priomon_results.alarm_interval import note_different_checks
 from priomon_results.formatting import (
     NO_CHANGES,
     PLACEHOLDER,
@@ -32,6 +34,7 @@ from priomon_results.measure.caveats import CAVEATS, Caveat
 from priomon_results.measure.definitions import explain_redefinition, find_redefining
 from priomon_results.measure.headlines import select_headlines
 from priomon_results.measure.names import DETECTION_TIME, SHARE_MEASURES, measure_label
+from priomon_results.settings import flatten_settings
 from priomon_results.stats.quantiles import (
     MIN_VALUES_FOR_INTERVAL,
     Estimate,
@@ -157,6 +160,8 @@ class SweepTable:
 
     def label(self, path: str, value: Value | None) -> str:
         """Format a value of a setting."""
+        if path == DESCRIPTION and isinstance(value, str):
+            return value
         if is_number(value) and self.is_percent(path):
             return f"{float(value or 0) * 100:.6g}%"
         return format_level(value)
@@ -164,7 +169,7 @@ class SweepTable:
     def legend(self, path: str, value: Value) -> str:
         """Return the legend entry for one value of a setting, such as "20% loss" or "tree"."""
         if path in ("gossip.strategy", DESCRIPTION):
-            return format_level(value)
+            return self.label(path, value)
         if self.is_percent(path) and not path.endswith(".loss"):
             value = self.label(path, value)
         return format_setting(path, value, self.sweep.units[path])
@@ -318,8 +323,9 @@ def format_level(value: Value | None) -> str:
         return PLACEHOLDER
     if is_number(value):
         return f"{value:,.12g}"
-    if isinstance(value, str) and value[:1] in "{[":
-        return _format_structure(json.loads(value))
+    if isinstance(value, str) and value.startswith(("{", "[")):
+        with suppress(json.JSONDecodeError):  # text, such as a description, may start like JSON
+            return _format_structure(json.loads(value))
     return short_class_name(str(value))
 
 
@@ -415,6 +421,11 @@ def list_sweep_warnings(table: SweepTable) -> list[str]:
             labels[explain_redefinition(name, path)].append(measure_label(name))
     for reason, names in labels.items():
         warnings.append(f"The points are not comparable in {format_names(names)}: {reason}.")
+    if "alarm_every" not in table.paths:
+        settings = dict(flatten_settings(table.sweep.parameters))
+        axes = {row.point: row.axes for row in table.rows}.values()
+        version = table.sweep.code_version
+        warnings += note_different_checks(({**settings, **each}, version) for each in axes)
     return warnings
 
 

@@ -3,6 +3,7 @@
 import json
 from copy import deepcopy
 from dataclasses import asdict, replace
+from random import Random
 
 import pytest
 
@@ -216,3 +217,42 @@ def test_strict_verdict_allows_the_measured_processing_delay(vary, latency, dela
     runs = {path: 0.018}, {path: latency, "processing_seconds": delay}
     assert judge(vary, *runs, strict=True).inside is passes
     assert judge(vary, *runs, strict=False).inside  # it allows at least 15 ms
+
+
+@pytest.mark.essential
+def test_concluding_sentences_rarely_take_noise_for_a_difference(vary):
+    base, random = vary({}), Random(1)
+
+    def draw(seed, traffic):
+        def add_noise(value):
+            if isinstance(value, dict):
+                return {key: add_noise(inner) for key, inner in value.items()}
+            return value * random.gauss(0.9, 0.02) if isinstance(value, float) else value
+
+        summary = add_noise(base.summary)
+        summary[TRAFFIC] *= traffic
+        return replace(base, seed=seed, summary=summary)
+
+    runs = [draw(seed, 1) for seed in range(100)]
+    groups = (random.sample(runs, 12) for _ in range(100))
+    trades = [weigh_change(each[:6], each[6:]) for each in groups]
+    assert sum(bool({"better", "worse"} & {*effects(each).values()}) for each in trades) > 25
+    assert sum(" ".join(each.sentences()).count("nothing") < 2 for each in trades) < 10
+    cheaper = [draw(seed, 0.9) for seed in range(100, 106)]
+    assert "traffic" in weigh_change(runs[:6], cheaper).sentences()[0]
+
+
+@pytest.mark.parametrize(
+    ("version", "sample_every", "expected"),
+    [
+        ("0.7.0+a", "period", "`alarm_every` is none before release 0.8.0, and 250 ms by default"),
+        ("0.8.0+a", "1 s", "`alarm_every` is none where `sample_every` is a duration, and 250 ms"),
+        ("0.8.0+a", "period", ""),
+    ],
+)
+def test_differing_default_of_alarm_every_is_named(vary, version, sample_every, expected):
+    before = set_setting(vary({}, code_version=version), "sample_every", sample_every)
+    after = set_setting(vary({}), "sample_every", "period")
+    notes = " ".join(weigh_change([before], [after]).notes)
+    assert expected in notes
+    assert ("alarm_every" in notes) == bool(expected)
