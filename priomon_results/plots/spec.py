@@ -12,6 +12,7 @@ from typing import Any, Literal, SupportsFloat
 
 from priomon_core.errors import PriomonError, SettingError
 from priomon_results.formatting import short_class_name
+from priomon_results.measure.names import measure_label
 from priomon_results.plots.chart import Axis, Chart, Floats, Panel, share_axes
 from priomon_results.plots.render import save_chart
 
@@ -104,6 +105,9 @@ class PlotSpec:
             replacements[old] = replacements[short_class_name(old)] = new
             if (last := old.rpartition(".")[2]).isidentifier():  # legends shorten a setting's path
                 replacements.setdefault(last, new)
+            # A measure's name, with or without a unit, stands for the label that it has now.
+            name, bracket, unit = old.partition(" (")
+            replacements.setdefault(measure_label(name) + bracket + unit, new)
         choices = "|".join(map(re.escape, sorted(replacements, key=len, reverse=True)))
         pattern = rf"(?<![\w.])(?:{choices})(?![\w.])"
         return re.sub(pattern, lambda match: replacements[match[0]], text).strip()

@@ -28,6 +28,7 @@ from priomon_sim.scenario.errors import Problem, ScenarioError, ScenarioWarning
 from priomon_sim.scenario.examples import TAG_KEYS
 from priomon_sim.scenario.model import Scenario as Scenario
 from priomon_sim.scenario.model import find_source_file as find_source_file
+from priomon_sim.scenario.overridden_list import drop_overridden_list
 from priomon_sim.scenario.repairs import PLACEHOLDERS, add_models
 from priomon_sim.scenario.yaml_source import Source, format_path, parse_scalar, read_yaml
 from priomon_sim.shipped import locate_scenario
@@ -128,6 +129,7 @@ def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = 
     problems = list(problems)
     data = source.data
     expand_bare_words(data)
+    drop_overridden_list(source)
     invalid_keys: set[str] = set()
     # Drop invalid top-level keys until the rest is valid, so that it can be checked for conflicts.
     while True:

@@ -1,0 +1,58 @@
+"""Sweeps that scripts for earlier releases ask for, and the defaults that differ between points."""
+
+from pathlib import Path
+
+import pytest
+
+import priomon_sim as sim
+from priomon_results.alarm_interval import find_alarm_interval
+from priomon_results.sweep.table import format_level
+from priomon_sim.scenario.errors import ScenarioError, ScenarioWarning
+from priomon_sim.sweeps.plan import load_plan
+
+SMALL = {"nodes": 3, "duration": "6 s", "seeds": 1, "quiet": True}
+QUERIES = Path("scenarios/queries.yaml")
+
+
+def test_former_label_applies_and_any_text_describes_a_point(tmp_path):
+    descriptions = ["[12] push", "[13]", "{ours}"]
+    sweep = sim.sweep(grid={"network.loss": ["0%", "10%"], "description": descriptions}, **SMALL)
+    former = "high reaction time p50"
+    figure = sweep.plot("network.loss", former, by="description", labels={former: "Delay of CPU"})
+    figure.save(tmp_path / "plot.svg")
+    picture = (tmp_path / "plot.svg").read_text("utf-8")
+    assert [text for text in ["Delay of CPU", *descriptions] if text not in picture] == []
+    assert [format_level(text) for text in ("[12] push", "")] == ["[12] push", ""]
+
+
+def test_grid_replaces_the_list_of_a_file_that_varies_the_same_setting():
+    grid = {"queries.level": ["from(3)", "majority"]}
+    with pytest.warns(ScenarioWarning, match="left out, because your grid varies queries.level"):
+        scenario = sim.load(QUERIES, sweep={"grid": grid})
+    assert (scenario.sweep.size(), scenario.plots["success"].by) == (20, "queries.level")
+    with pytest.warns(ScenarioWarning):
+        assert len(load_plan(QUERIES, [("sweep.grid", str(grid))]).points) == 2
+    assert sim.load(QUERIES, sweep={"grid": {"nodes": [10, 20]}}).sweep.size() == 60
+    with pytest.raises(ScenarioError, match="in two parts"):
+        sim.load(QUERIES, sweep={"grid": grid, "list": [{"queries.level": "majority"}]})
+
+
+@pytest.mark.parametrize(
+    ("settings", "is_named"),
+    [
+        ({"metrics": {"memory": {"alarm": 80}}}, True),
+        ({"metrics": {"memory": {"alarm": 80}}, "alarm_every": "100 ms"}, False),
+        ({}, False),
+    ],
+)
+def test_sweep_names_alarm_every_if_sample_every_switches_it(settings, is_named):
+    grid = {"sample_every": ["1 s", "period"]}
+    assert ("alarm_every" in str(sim.sweep(grid=grid, **settings, **SMALL))) == is_named
+
+
+@pytest.mark.parametrize("alarm_every", ["auto", "none", "100 ms"])
+@pytest.mark.parametrize("sample_every", ["period", "1 s"])
+def test_stored_settings_give_the_interval_that_the_run_used(sample_every, alarm_every):
+    scenario = sim.load(nodes=2, duration="2 s", sample_every=sample_every, alarm_every=alarm_every)
+    interval, _ = find_alarm_interval(scenario.dump(), "0.10.0")
+    assert sim.load(scenario, alarm_every=interval).alarm_interval == scenario.alarm_interval
