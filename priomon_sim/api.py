@@ -225,13 +225,13 @@ class Sweep:
     as a `sqlite_utils.Database`.
     """
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: Store, sweep: int | None = None) -> None:
         self._store = MemoryStore(store)
         self.db = self._store.db
-        self._results = read_table(store)
+        self._results = read_table(store, sweep)
         self._notes = read_notes(store, self._results.sweep.id)
         self.table: Frame = to_data_frame(table_columns(self._results))
-        self.runs: Frame = to_data_frame(read_runs(store))
+        self.runs: Frame = to_data_frame(read_runs(store, sweep))
 
     def __repr__(self) -> str:
         points = format_count(len(self._results.points()), "point")
@@ -408,15 +408,15 @@ def _run_sweep(plan: Plan, jobs: int, folder: str | Path | None, quiet: bool) ->
         return Sweep(store)
 
 
-def reopen(path: str | Path) -> Run | Sweep:
+def reopen(path: str | Path, *, sweep: int | None = None) -> Run | Sweep:
     """Load results from a database that `run`, `sweep` or the command line wrote.
 
-    Returns the latest sweep if there is one, and otherwise the latest complete run. Raises
-    `StoreError`.
+    Returns the latest sweep if there is one, and otherwise the latest complete run. `sweep` is the
+    ID of another sweep, such as the one from before a sweep started over. Raises `PriomonError`.
     """
     with Store(path, readonly=True) as store:
-        if store.query("SELECT 1 FROM sweep"):
-            return Sweep(store)
+        if sweep is not None or store.query("SELECT 1 FROM sweep"):
+            return Sweep(store, sweep)
         return _load_run(store, store.run().id)
 
 

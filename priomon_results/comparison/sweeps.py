@@ -22,6 +22,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
+from pathlib import Path
 from statistics import fmean
 from typing import NamedTuple
 
@@ -45,7 +46,13 @@ from priomon_results.stats.significance import (
     sum_of_squares,
 )
 from priomon_results.store import Store
-from priomon_results.sweep.store import FILE_HASHES_KEY, Sweep, find_sweep, parse_axes
+from priomon_results.sweep.store import (
+    FILE_HASHES_KEY,
+    Sweep,
+    find_sweep,
+    list_sweeps_with_results,
+    parse_axes,
+)
 from priomon_results.sweep.table import format_level
 
 # Tuned on sweeps that differed only in their seeds: a higher weight flags noisy points too often.
@@ -202,17 +209,40 @@ def is_sweep_store(store: Store) -> bool:
     return bool(store.query("SELECT 1 FROM sweep WHERE NOT EXISTS (SELECT 1 FROM run) LIMIT 1"))
 
 
-def compare_sweeps(first: Store, second: Store) -> SweepComparison:
-    """Compare the most recently started sweep of each store.
+def compare_stored_sweeps(first: Path, second: Path | None) -> SweepComparison | None:
+    """Compare the sweeps of two databases, or the two latest of one.
+
+    Returns None if there are runs to compare instead. Raises the same errors as `compare_sweeps`.
+    """
+    with Store(first, readonly=True) as a:
+        if second is not None:
+            with Store(second, readonly=True) as b:
+                return compare_sweeps(a, b) if is_sweep_store(a) and is_sweep_store(b) else None
+        ids = list_sweeps_with_results(a)
+        if not ids or a.query("SELECT 1 FROM run WHERE status = 'complete' LIMIT 1"):
+            return None
+        if len(ids) == 1:
+            raise CompareError(
+                f"{first}: there is only one sweep with results; "
+                "repeat it with another setting, or name a second store"
+            )
+        return compare_sweeps(a, a, ids[-2:])
+
+
+def compare_sweeps(
+    first: Store, second: Store, ids: Sequence[int | None] = (None, None)
+) -> SweepComparison:
+    """Compare one sweep of each store: that in `ids`, or else the most recently started.
 
     Raises `CompareError` if they share no runs, `SweepError` or `StoreError`.
     """
-    a, b = find_sweep(first), find_sweep(second)
+    a, b = find_sweep(first, ids[0]), find_sweep(second, ids[1])
     values_a, values_b = _load_values(first, a.id), _load_values(second, b.id)
     shared = values_a.keys() & values_b.keys()
     if not shared:
+        where = first.path if first is second else f"{first.path} and {second.path}"
         raise CompareError(
-            f"{first.path} and {second.path}: the sweeps have no run with the same settings and "
+            f"{where}: the sweeps have no run with the same settings and "
             f"seed (they vary {', '.join(a.units)} and {', '.join(b.units)}); "
             "compare sweeps of the same points"
         )

@@ -40,6 +40,7 @@ from priomon_results.store import Store
 PointStatus = Literal["pending", "complete", "failed"]
 # The key in a stored point's parameters that holds the hashes of the files that it uses.
 FILE_HASHES_KEY = "files"
+HAS_RESULTS = "id IN (SELECT sweep FROM point WHERE status = 'complete')"
 
 
 class SweepError(PriomonError):
@@ -297,6 +298,23 @@ def find_sweep(store: Store, number: int | None = None) -> Sweep:
     for name in ("units", "parameters", "machine", "inputs"):
         values[name] = json.loads(values[name])
     return Sweep(**values)
+
+
+def list_sweeps_with_results(store: Store) -> list[int]:
+    """Return the IDs of the sweeps that have a complete run, the most recently started last."""
+    return [row["id"] for row in store.select("sweep", HAS_RESULTS, order_by="started, id")]
+
+
+def has_attempted(store: Store, sweep: Sweep, points: Iterable[Point]) -> bool:
+    """Return whether `begin_sweep` would find one of these runs complete or failed."""
+    rows = store.query(
+        "SELECT point.parameters, seed FROM point JOIN sweep ON sweep.id = point.sweep"
+        " WHERE status != 'pending' AND (scenario_hash, paths, code_version) = (?, ?, ?)",
+        sweep.scenario_hash,
+        json.dumps([*sweep.units]),
+        sweep.code_version,
+    )
+    return not set(rows).isdisjoint((json.dumps(each.parameters), each.seed) for each in points)
 
 
 def planned_points(store: Store, sweep: int, statuses: Sequence[PointStatus]) -> list[Point]:

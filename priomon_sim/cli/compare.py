@@ -50,7 +50,7 @@ def compare(
     It then says what got better and what got worse.
 
     With one database, live runs are compared with simulated runs of the same scenario, if it has
-    both. Otherwise, the two latest scenarios or code versions are compared.
+    both. Otherwise, the two latest scenarios, code versions or sweeps are compared.
 
     With two databases, the latest scenario of each is compared. If both contain sweeps, their
     latest sweeps are compared in the same way, and other significant differences are listed.
@@ -70,16 +70,12 @@ def compare(
         )
     from priomon_results.comparison.groups import CompareError
     from priomon_results.comparison.runs import compare_stores
-    from priomon_results.comparison.sweeps import compare_sweeps, is_sweep_store
-    from priomon_results.store import Store
+    from priomon_results.comparison.sweeps import compare_stored_sweeps
     from priomon_sim.cli.tables import print_findings
 
-    if second is not None:
-        with Store(first, readonly=True) as a, Store(second, readonly=True) as b:
-            if is_sweep_store(a) and is_sweep_store(b):
-                sweeps = compare_sweeps(a, b)
-                print_findings(sweeps.findings(), as_json)
-                context.exit(EXIT_DIFFERENT if sweeps.significant else 0)
+    if not run_ids and (sweeps := compare_stored_sweeps(first, second)):
+        print_findings(sweeps.findings(), as_json)
+        context.exit(EXIT_DIFFERENT if sweeps.significant else 0)
     folder = output or first.parent / "compare"
     try:
         comparison = compare_stores(first, second, run_ids, folder, strict)

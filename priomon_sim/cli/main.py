@@ -313,7 +313,7 @@ def load_scenarios(path: Path, overrides: Sequence[str], seeds: str | None) -> l
 def validate(scenario: Path, overrides: tuple[str, ...]) -> None:
     """Check a scenario and its files without running it.
 
-    Also estimates how much memory the run needs.
+    Also estimates how much memory the run needs, and warns of a sweep's invalid points.
     """
     from priomon_sim.planning.cold_start import describe_cold_start
     from priomon_sim.runner.build import PROCESS_BYTES, plan_cluster
@@ -340,6 +340,19 @@ def validate(scenario: Path, overrides: tuple[str, ...]) -> None:
         )
     for note in notes:
         click.echo(f"note: {note}")
+    if loaded.sweep and loaded.sweep.paths():
+        _warn_of_invalid_points(scenario, overrides)
+
+
+def _warn_of_invalid_points(scenario: Path, overrides: tuple[str, ...]) -> None:
+    from priomon_sim.scenario.errors import ScenarioError
+    from priomon_sim.sweeps.plan import load_plan
+
+    try:
+        with warnings.catch_warnings(action="ignore"):  # loading the scenario has shown them
+            load_plan(scenario, parse_overrides(overrides))
+    except ScenarioError as error:
+        click.echo(f"warning: the scenario can run, but its sweep cannot:\n{error}", err=True)
 
 
 @main.command()

@@ -34,6 +34,10 @@ if TYPE_CHECKING:
     from priomon_results.sweep.table import SweepTable
     from priomon_sim.sweeps.plan import Plan
 
+NOTHING_TO_RETRY = (
+    "there is nothing to retry, because the stored runs have other settings, files or code. "
+    "They and their report are unchanged. To start over, leave out --only-failed."
+)
 EXIT_RUNS_FAILED = 3
 MAX_LISTED_POINTS = 20
 SWEEP_OPTION = click.option(
@@ -175,12 +179,26 @@ def _run_and_report(
         transpose_if_narrower,
     )
     from priomon_sim.sweeps.inputs import save_inputs
-    from priomon_sim.sweeps.run import describe_counts, describe_failures, run_plan
+    from priomon_sim.sweeps.run import describe_counts, describe_failures, find_displaced, run_plan
 
     subcommand = context.info_name
     report = folder / f"{subcommand}.html"
     is_users_sweep = subcommand != "saving"
     with Store(folder / database) as store:
+        document: dict[str, Any] = {
+            "sweep": find_displaced(plan, store) if only_failed else None,
+            "points": sum(not point.is_baseline for point in plan.points),
+            "runs": 0,
+            "reused": 0,
+            "failures": [],
+            "database": str(store.path),
+            "report": str(report),
+        }
+        if document["sweep"]:
+            click.echo(f"warning: {NOTHING_TO_RETRY}", err=True)
+            if as_json:
+                click.echo(json.dumps(document | {"warnings": [NOTHING_TO_RETRY], "notes": []}))
+            return
         if is_users_sweep:
             save_inputs(plan, folder)
         sweep_id, counts = run_plan(
@@ -205,16 +223,13 @@ def _run_and_report(
     if as_json or not quiet:
         from priomon_sim.cli.tables import print_findings
 
-        document = {
+        document |= {
             "sweep": sweep_id,
-            "points": sum(not point.is_baseline for point in plan.points),
             "runs": counts.total,
             "reused": counts.reused,
             "failures": [
                 {"axes": point.axes, "seed": point.seed, "error": point.error} for point in failures
             ],
-            "database": str(store.path),
-            "report": str(report),
             "warnings": notes,
         }
         sentences = [*findings.sentences, describe_counts(counts)]

@@ -11,6 +11,7 @@ from priomon_results.comparison.changes import find_changes
 from priomon_results.store import Store
 from priomon_results.sweep.store import (
     FILE_HASHES_KEY,
+    HAS_RESULTS,
     Sweep,
     find_sweep,
     planned_points,
@@ -21,7 +22,6 @@ from priomon_sim.sweeps.plan import Plan
 from priomon_sim.sweeps.worker import values_of
 
 MAX_LISTED_SETTINGS = 5
-HAS_RESULTS = "id IN (SELECT sweep FROM point WHERE status = 'complete')"
 
 
 def print_restart_note(plan: Plan, store: Store) -> None:

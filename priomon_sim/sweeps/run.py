@@ -164,6 +164,14 @@ def store_plan(plan: Plan, store: Store) -> int:
     return begin_sweep(store, *_describe_plan(plan))
 
 
+def find_displaced(plan: Plan, store: Store) -> int | None:
+    """Return the ID of the latest sweep with results, if none of a plan's runs was attempted."""
+    earlier = stored.list_sweeps_with_results(store)
+    if earlier and not stored.has_attempted(store, *_describe_plan(plan)):
+        return earlier[-1]
+    return None
+
+
 def _describe_plan(plan: Plan) -> tuple[Sweep, list[stored.Point]]:
     inputs = InputHashes(plan.base)
 
