@@ -29,7 +29,7 @@ services:
     deploy:
       mode: global
       resources:
-        limits: {memory: 256M}
+        limits: {memory: 384M}
       restart_policy: {condition: on-failure, delay: 5s}
       update_config: {parallelism: 1, delay: 10s}
 
