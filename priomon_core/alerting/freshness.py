@@ -53,6 +53,7 @@ class Freshness:
         self._registry = registry
         self._awake_at = started + CATCH_UP_NS
         self._rejoined_at = started
+        self._caught_up_at = started  # its stores, after it has regained a majority
         self._ticked_at: int | None = None
         self._arrived_at: dict[str, int] = {}  # by the name of each running peer
 
@@ -77,6 +78,7 @@ class Freshness:
                 self.lost_majority_at = now
         elif has_majority and self.isolated_since is not None:
             self._rejoined_at = now + min(now - self.lost_majority_at, MAX_QUIET_PERIODS * period)
+            self._caught_up_at = min(self._rejoined_at, now + CATCH_UP_NS)
             self.isolated_since = None
             self._node.stores.replicator.catch_up()
 
@@ -103,12 +105,12 @@ class Freshness:
         return self.isolated_since is None and now >= self._rejoined_at
 
     def is_in_sync(self, now: int) -> bool:
-        """Return whether the node is current, and has made its first comparisons with its peers.
+        """Return whether the node sees a majority, and has compared its stores with its peers'.
 
-        These take longer than `CATCH_UP_NS` if it finds its peers late, or has a long period.
+        That takes longer than `CATCH_UP_NS` if it finds its peers late.
         """
         stores = self._node.stores
-        if self.standing(now) != Standing.CURRENT:
+        if self.standing(now) in (Standing.WAKING, Standing.ISOLATED) or now < self._caught_up_at:
             return False
         if not stores.replicator.startup_comparisons:
             return True

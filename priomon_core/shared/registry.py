@@ -115,7 +115,7 @@ class Stores(Receiver):
         return self.timekeeper
 
     def start(self, comparisons: int) -> None:
-        """Sync the stores with peers in the next `comparisons` rounds, even if they are empty."""
+        """Sync the stores with peers `comparisons` times in a row, even if they are empty."""
         self.replicator.startup_comparisons = comparisons
         self.is_active = comparisons > 0 or any(self.all)
 

@@ -8,7 +8,8 @@ next round and go together to `BULK_FANOUT` peers.
 *Comparing* repairs what the pushes missed. A node sends one peer the hash of each store: in every
 round just after a change, and then less and less often. Where hashes differ, the two nodes split
 the range until it is small, list its entries, and send each other the ones that are missing. The
-cost grows with the difference, not with the store.
+cost grows with the difference, not with the store. A node that has just started or returned
+compares once a second, however long its period is.
 
 *Data budgets.* A node with a budget gets urgent entries like any other node, but no other
 pushes. It fetches the remaining entries by comparing, as far as its budget allows.
@@ -21,7 +22,7 @@ from contextlib import contextmanager
 from itertools import islice
 from random import Random
 
-from priomon_core.config import GossipSettings
+from priomon_core.config import SECOND, GossipSettings
 from priomon_core.data_budget import MONTH, PACKET_OVERHEAD_BYTES
 from priomon_core.shared.entry import Entry
 from priomon_core.shared.peers import PeerSampler
@@ -99,7 +100,7 @@ class Replicator:
         random: Random,
     ) -> None:
         self.startup_comparisons = 0
-        """For how many more rounds the node compares even with empty stores.
+        """How many more times the node compares even with empty stores.
 
         A new agent starts with `STARTUP_COMPARISONS`.
         """
@@ -118,6 +119,7 @@ class Replicator:
         self._roster = replica.roster
         self._position = AFTER_OTHER_CHANGE  # an index into COMPARE_INTERVALS
         self._countdown = 1  # rounds until the next comparison
+        self._catch_up_ticks = 0  # this many more ticks count as rounds
         self._routine_at = 0  # when a node with a data budget next compares without a change (ns)
         self._answers_left = MAX_BURSTS_PER_ROUND * settings.burst  # datagrams in this round
         self._bulk_queue: set[tuple[int, str]] = set()  # pairs of store number and key
@@ -220,6 +222,18 @@ class Replicator:
         if self._roster != self._replica.roster:  # a node has joined, or a partition has healed
             self._roster = self._replica.roster
             self._compare_soon(AFTER_OTHER_CHANGE)
+        self._compare_if_due(now)
+
+    def tick(self, now: int) -> None:
+        """Let this node and its peers catch up between long rounds. Call this once a second."""
+        if self._settings.period <= SECOND:
+            return
+        self._answers_left = MAX_BURSTS_PER_ROUND * self._settings.burst
+        if self.startup_comparisons or self._catch_up_ticks:
+            self._catch_up_ticks = max(0, self._catch_up_ticks - 1)
+            self._compare_if_due(now)
+
+    def _compare_if_due(self, now: int) -> None:
         self._countdown -= 1
         if not self._is_comparison_due(now):
             return
@@ -253,7 +267,8 @@ class Replicator:
             self._routine_at = now + self._countdown * self._settings.period
 
     def catch_up(self) -> None:
-        """Sync the stores with peers in the next rounds, as this node may have missed a change."""
+        """Sync the stores with peers soon, as this node may have missed a change."""
+        self._catch_up_ticks = STARTUP_COMPARISONS
         self._compare_soon(AFTER_URGENT_CHANGE)
 
     def send_clock(self, peer: Peer, now: int) -> None:

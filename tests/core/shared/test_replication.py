@@ -20,11 +20,15 @@ BUDGET = 50_000_000  # bytes per month
 class Node:
     """The stores of a node that has been idle for so long that it has just compared them."""
 
-    def __init__(self, peers=20, budget=0):
+    def __init__(self, peers=20, budget=0, period=SECOND):
         self.replica, self.keys = replica_with_peers(peers, budget=budget)
         self.outbox = []
         self.stores = Stores(
-            self.replica, self.outbox, self.replica.peer_of, GossipSettings(), Random(1)
+            self.replica,
+            self.outbox,
+            self.replica.peer_of,
+            GossipSettings(period=period),
+            Random(1),
         )
         self.now = 0
         self.comparisons(86)
@@ -149,3 +153,20 @@ def test_node_answers_at_most_four_bursts_per_round_and_skips_leases_and_unknown
         assert sum(len(node.receive(ranges=question)) for _ in range(40)) == answers
     node.round()
     assert node.receive(ranges=question, entries=entry(store=7))
+
+
+@pytest.mark.parametrize(("period", "budget", "count"), [(60, 0, 8), (60, BUDGET, 1), (1, 0, 0)])
+def test_node_catches_up_between_long_rounds_within_its_budget(period, budget, count):
+    node = Node(budget=budget, period=period * SECOND)
+    node.stores.replicator.catch_up()
+    for second in range(50):
+        node.stores.replicator.tick(node.now + second * SECOND)
+    assert len(node.sent()) == count
+
+
+def test_node_answers_comparisons_again_after_a_tick():
+    node = Node(period=60 * SECOND)
+    question = (RangeItem(CONFIG, Step.HASH, Range(), (1,)),)
+    assert not all(node.receive(ranges=question) for _ in range(1000))
+    node.stores.replicator.tick(node.now)
+    assert node.receive(ranges=question)
