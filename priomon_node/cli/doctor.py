@@ -257,14 +257,14 @@ def _check_paths(status: Json, alive: Sequence[Json]) -> Iterator[Finding]:
 
 
 def _check_reachability(status: Json, alive: Sequence[Json], agent: Client) -> Iterator[Finding]:
-    """Ask a few other machines whether they can reach this one, and compare clocks with them."""
+    """Ask a few other machines whether they reach this one, and compare clocks and periods."""
     responders = []
     has_problems = False
     for peer in sample(alive, min(len(alive), PEERS_TO_ASK)):
         problems = _ask_peer(peer, status, agent)
         if problems is not None:
             responders.append(peer["name"])
-            has_problems |= bool(problems)
+            has_problems |= any(problem.fine is False for problem in problems)
             yield from problems
 
     if not responders:
@@ -305,10 +305,11 @@ def _ask_peer(peer: Json, status: Json, agent: Client) -> list[Finding] | None:
     keys = load_local_keys(os.environ)
     ticket = sign_ticket(keys[0]) if keys else None
     client = Client(f"{own_url.scheme}://{Address(host, port)}", ticket, agent.ca_file)
-    is_reached = None
+    answer: Json = {}
     with closing(client), suppress(PriomonError):
         path = f"/v1/reach/{quote(status['name'], safe='')}"
-        is_reached = client.request("GET", path, "reached")["reached"]
+        answer = client.request("GET", path, "reached")
+    is_reached = answer.get("reached")
 
     # The offset is known even if the peer rejected the ticket, as it does when clocks are far
     # apart.
@@ -325,7 +326,18 @@ def _ask_peer(peer: Json, status: Json, agent: Client) -> list[Finding] | None:
         return None
     if is_reached is False and not status.get("behind"):
         problems.append(_firewall_finding(peer["name"], status["address"]))
-    return problems
+    return [*problems, *_compare_periods(status, peer["name"], answer)]
+
+
+def _compare_periods(status: Json, peer_name: str, answer: Json) -> Iterator[Finding]:
+    own, other = status.get("period_seconds"), answer.get("period_seconds")  # new in 0.9.0
+    if own and other and own != other:
+        text = f"The gossip period is {own:g} s here, but {other:g} s on {peer_name}"
+        advice = (
+            "different periods work together, but a shorter one causes traffic on all machines; "
+            "unless you intend that, set the same `period` everywhere"
+        )
+        yield Finding(None, text, advice)
 
 
 def _firewall_finding(peer_name: str, own_address: str) -> Finding:

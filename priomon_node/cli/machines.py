@@ -13,7 +13,7 @@ from urllib.parse import quote, urlencode
 
 import click
 
-from priomon_core.formatting import format_names, format_quantity, round_outward
+from priomon_core.formatting import format_duration, format_names, format_quantity, round_outward
 from priomon_core.metrics import CHECK_UNIT
 from priomon_core.state.identity import is_plain_name
 from priomon_node.cli import examples
@@ -42,6 +42,7 @@ if TYPE_CHECKING:
 QUERY_MARGIN_SECONDS = 5.0  # added to a query's deadline to get the HTTP timeout
 READING_COLUMNS = ("metric", "value", "between", "age")
 SETTING_COLUMNS = ("bound", "priority")
+STATE_TEXTS = {"suspect": "is not responding", "dead": "is down", "left": "was stopped"}
 
 
 @click.command(epilog=examples("priomon nodes", "priomon nodes --json | jq '.nodes[].name'"))
@@ -120,12 +121,15 @@ def show(agent: Client, node: str | None, as_json: bool) -> None:
 
     rows = [("node", *READING_COLUMNS)]
     for machine in machines:
+        mark = f" ({machine['state']})" if machine.get("state") in STATE_TEXTS else ""
         for metric, reading in machine["metrics"].items():
-            value, *others = _reading_cells(metric, reading)[1:]
+            value, interval, age = _reading_cells(metric, reading)[1:]
             if reading["value"] is not None:
                 value = f"{value} {describe_capacity(metric, machine.get('facts'))}".rstrip()
-            rows.append((machine["name"], metric, value, *others))
+            rows.append((machine["name"], metric, value, interval, age + mark))
     click.echo(format_columns(rows))
+    if absences := _describe_absences(machines):
+        click.echo("\n".join(["", *absences]))
     if settings := _list_metric_settings(machines):
         click.echo("\n" + format_columns([("metric", *SETTING_COLUMNS, "on"), *settings]))
 
@@ -134,6 +138,18 @@ def show(agent: Client, node: str | None, as_json: bool) -> None:
         if feature.show_sections:
             for section in load(feature.show_sections)(agent, machines, node):
                 _print_section(section)
+
+
+def _describe_absences(machines: Sequence[Json]) -> list[str]:
+    """Return a line for each machine that is not alive."""
+    lines = []
+    for machine in machines:
+        if (state := machine.get("state")) in STATE_TEXTS:
+            line = f"{machine['name']} {STATE_TEXTS[state]}"
+            if machine["state_seconds"] is not None:
+                line += f" (marked {state} {format_duration(machine['state_seconds'])} ago)"
+            lines.append(line + ("; its values are the last known." if machine["metrics"] else "."))
+    return lines
 
 
 def _list_metric_settings(machines: Sequence[Json]) -> list[tuple[str, ...]]:
@@ -231,6 +247,9 @@ def query(agent: Client, node: str, level: str, deadline: float, as_json: bool) 
     parameters = urlencode({"level": level, "deadline": deadline})
     path = f"/v1/query/{quote(node, safe='')}?{parameters}"
     result = agent.request("GET", path, "query", timeout=deadline + QUERY_MARGIN_SECONDS)["query"]
+    if "state" not in result:  # an agent before 0.9.0
+        machine = agent.request("GET", f"/v1/nodes/{quote(node, safe='')}", "nodes")["nodes"][-1]
+        result |= {key: machine.get(key) for key in ("state", "state_seconds")}
 
     readings = [_reading_cells(metric, reading) for metric, reading in result["metrics"].items()]
     responders = [
@@ -242,6 +261,7 @@ def query(agent: Client, node: str, level: str, deadline: float, as_json: bool) 
         format_columns([READING_COLUMNS, *readings]),
         f"version {result['version']}, from {result['from']}, after {milliseconds:.1f} ms",
         format_columns([("answered", "version", "age"), *responders]),
+        *_describe_absences([result]),
     ]
     print_result(as_json, result, "\n".join(parts))
     if result["partial"]:

@@ -76,8 +76,6 @@ def describe_machine(agent: Agent, machine: Machine, now: int) -> Json:
     These keys can be None: `release` if the node is too old to report it, `age_seconds` if it has
     no sample, `state` if failure detection is off, and `state_seconds` if its state never changed.
     """
-    since = machine.state_since_ns
-    has_state = agent.detection is not None or since is not None
     own = agent.identity
     return {
         "name": machine.name,
@@ -88,9 +86,19 @@ def describe_machine(agent: Agent, machine: Machine, now: int) -> Json:
         "release": machine.release,
         "version": machine.version,
         "age_seconds": (now - machine.sampled_at_ns) / SECOND if machine.version else None,
+        **_describe_state(agent, machine, now),
+        "self": machine.name == own.name and machine.generation == own.generation,
+    }
+
+
+def _describe_state(agent: Agent, machine: Machine | None, now: int) -> Json:
+    if machine is None:  # it has just been removed from the cluster
+        return {"state": "left", "state_seconds": None}
+    since = machine.state_since_ns
+    has_state = agent.detection is not None or since is not None
+    return {
         "state": machine.state.name.lower() if has_state else None,
         "state_seconds": None if since is None else (now - since) / SECOND,
-        "self": machine.name == own.name and machine.generation == own.generation,
     }
 
 
@@ -124,6 +132,7 @@ def describe_agent(agent: Agent) -> Json:
         "cluster": agent.cluster,
         "version": __version__,
         "uptime_seconds": (now - agent.started_ns) / SECOND,
+        "period_seconds": agent.period / SECOND,
         "nodes": len(collect_machines(agent)),
         "peers": len(agent.peers.list),
         "unresolved_seeds": [str(seed) for seed in agent.peers.unresolved],
@@ -197,8 +206,9 @@ def describe_query(agent: Agent, name: str, outcome: Outcome) -> Json:
     """Return the result of a quorum read, for /v1/query.
 
     `from` is the node that had the newest values. `responders` are listed in the order in which
-    they replied.
+    they replied. `state` and `state_seconds` are this agent's own view, as in `describe_machine`.
     """
+    machine = {each.name: each for each in list_machines(agent)}.get(name)  # the newest one
     replica = agent.replica
     result = outcome.result
     slot = replica.known(outcome.target)
@@ -226,6 +236,7 @@ def describe_query(agent: Agent, name: str, outcome: Outcome) -> Json:
     ]
     return {
         "name": name,
+        **_describe_state(agent, machine, agent.now_ns()),
         "level": str(outcome.level),
         "met": outcome.met,
         "partial": not outcome.met,

@@ -96,7 +96,8 @@ class MachinesApi:
         address = self._agent.routes.reached_at(target.address)
         is_behind_nat = nat_group_of(target.address.host) is not None
         is_reached = not is_behind_nat and await answers_ping(self._agent, address)
-        return {"reached": is_reached, "address": str(address)}
+        period = self._agent.period / SECOND
+        return {"reached": is_reached, "address": str(address), "period_seconds": period}
 
     @endpoint("GET /v1/events")
     def stream_events(self, request: Request) -> Response:

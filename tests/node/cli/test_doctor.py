@@ -392,3 +392,14 @@ def test_without_failure_detection_doctor_warns_and_calls_no_machine_alive(run_d
     findings = run_doctor({"/v1/overview": {"nodes": nodes, "notices": []}})
     assert [fine for fine, text in findings if "Failure detection is off" in text] == [None]
     assert not any("alive" in text for _, text in findings)
+
+
+@pytest.mark.parametrize(("period", "count"), [(60.0, 2), (1.0, 0), (None, 0)])
+def test_different_period_is_only_a_note(run_doctor, period, count):
+    findings = run_doctor(
+        {"/v1/status": HEALTHY | {"period_seconds": 1.0}},
+        {"/v1/reach/me": {"reached": True, "period_seconds": period}},
+    )
+    notes = [(fine, "is 1 s here, but 60 s on" in text) for fine, text in findings if not fine]
+    assert notes == [(None, True)] * count
+    assert "clocks agree" in findings[-1][1]
