@@ -21,6 +21,7 @@ from ipaddress import ip_address
 from random import Random
 from typing import TYPE_CHECKING, Any, cast
 
+from priomon_core.alarm_checks import Reading
 from priomon_core.cluster.members import MemberRegistry
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.conflicts import ConflictResolver
@@ -69,7 +70,7 @@ MAX_FORMER_NAMES = 2048
 
 Report = Callable[..., None]  # called as report(event_name, **fields); see `Log.report`
 # Called with the indexes of some metrics and the time. Returns their readings by index.
-QuickReader = Callable[[Sequence[int], int], Mapping[int, float]]
+QuickReader = Callable[[Sequence[int], int], Mapping[int, Reading]]
 
 
 def _is_ping(message: Message) -> bool:
@@ -658,7 +659,7 @@ class Agent(asyncio.DatagramProtocol):
         try:
             offered = values = self._sample(now)
             checks = self.node.checks
-            if checks.published:
+            if checks.needs_reconciling:
                 offered = checks.reconcile(values, self._read_checked(now))
             for tracer in self.tracers:
                 tracer.on_offer(dict(enumerate(offered)), True)
@@ -676,7 +677,7 @@ class Agent(asyncio.DatagramProtocol):
             tracer.on_sample(values, now)
             tracer.on_step()
 
-    def _read_checked(self, now: int) -> Mapping[int, float]:
+    def _read_checked(self, now: int) -> Mapping[int, Reading]:
         try:
             return self._check(self.node.checks.indexes, now)
         except Exception as error:  # a broken sensor must not stop the gossip rounds

@@ -20,6 +20,7 @@ from importlib import import_module
 from random import SystemRandom
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
+from priomon_core.alarm_checks import Reading
 from priomon_core.config import SEAL_OVERHEAD
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.nat_addresses import local_address_of
@@ -222,7 +223,7 @@ class Program:
         agent.before_sampling = MetricUpdater(agent, lambda: self.samples.settings).poll
         return agent
 
-    def _read_checked(self, indexes: Sequence[int], now: int) -> dict[int, float]:
+    def _read_checked(self, indexes: Sequence[int], now: int) -> dict[int, Reading]:
         return self.samples.check({index: self.agent.metrics[index].name for index in indexes}, now)
 
     async def _restore_agent(self) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from random import Random
 from typing import TYPE_CHECKING, Any
 
+from priomon_core.alarm_checks import Reading
 from priomon_core.config import UDP_IPV4_HEADERS
 from priomon_core.events import Event
 from priomon_core.state.description import format_description
@@ -136,7 +137,7 @@ class TracedAgent(Tracer):
             self._trace.append(["sampled", _to_json_values(sample)])
         return sample
 
-    def _check(self, indexes: Sequence[int], now: int) -> dict[int, float]:
+    def _check(self, indexes: Sequence[int], now: int) -> dict[int, Reading]:
         run_time, rows = self._time_reading(now), self._assignment.samples
         row = self._assignment.row_at(run_time)
         if rows is None:

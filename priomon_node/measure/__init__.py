@@ -18,13 +18,16 @@ import math
 import os
 import re
 import sys
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from functools import cache
 from pathlib import Path
 from typing import ClassVar, Protocol, TypeVar
 
+from priomon_core.alarm_checks import Mean
 from priomon_core.config import SECOND
 from priomon_core.metrics import Metric
+from priomon_node.measure.sliding_mean import SlidingMean
 from priomon_node.runtime.concurrency import now_ns
 
 ROOT = Path("/")
@@ -88,6 +91,7 @@ class Collector:
         self._limits = limits
         self._interfaces = interfaces
         self._is_linux = is_linux()
+        self._sliding_means: defaultdict[str, SlidingMean] = defaultdict(SlidingMean)
         self.prepare()
 
     @classmethod
@@ -123,6 +127,11 @@ class Collector:
         Besides metrics, the result may name individual devices, such as one disk.
         """
         raise NotImplementedError
+
+    def average(self, name: str, value: float, now: int) -> Mean:
+        """Return the means for an alarm check, given each `value` that `read` has returned."""
+        self._sliding_means[name].add(value, now)
+        return self._sliding_means[name].read()
 
 
 def is_linux() -> bool:

@@ -21,7 +21,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from priomon_core.alarm_checks import MEAN_METRICS
+from priomon_core.alarm_checks import MEAN_METRICS, Reading
 from priomon_core.errors import SampleError, SettingError
 from priomon_core.filter import MetricRule
 from priomon_core.formatting import format_names
@@ -41,7 +41,6 @@ from priomon_node.measure import (
 from priomon_node.measure.checks import LocalCheckRunner
 from priomon_node.measure.custom import MetricSource
 from priomon_node.measure.gpu import Nvidia
-from priomon_node.measure.sliding_mean import SlidingMean
 from priomon_node.measure.storage import ROOT_METRIC, FileSystem, Storage, extra_storage_metrics
 from priomon_node.runtime.concurrency import TimedWorker, Worker, now_ns
 from priomon_node.runtime.logs import Log
@@ -91,7 +90,6 @@ class Machine:
         self._readings: dict[type[Collector], Mapping[str, Value]] = {}
         self._collectors: dict[type[Collector], Collector] = {}
         self._second_collectors: dict[type[Collector], Collector] = {}
-        self._sliding_means = {name: SlidingMean() for name in MEAN_METRICS}
         self.scan()
 
     def scan(self) -> Sequence[Collector]:
@@ -179,17 +177,18 @@ class Machine:
             if quick in (None, cls.is_quick) and not cls.names().isdisjoint(wanted):
                 self._readings[cls] = self._read_collector(collector, now)
 
-    def check(self, now: int, wanted: set[str]) -> dict[str, float]:
+    def check(self, now: int, wanted: set[str]) -> dict[str, Reading]:
         """Return the `wanted` metrics that are quick to read, with NaN for those that fail."""
-        values = {}
+        values: dict[str, Reading] = {}
         for cls in self._collectors:
             if cls.is_quick and (names := cls.names() & wanted):
-                readings = self._read_collector(self._find_check_collector(cls), now)
+                collector = self._find_check_collector(cls)
+                readings = self._read_collector(collector, now)
                 for name in names:
                     reading = readings.get(name, math.nan)
-                    values[name] = math.nan if isinstance(reading, str) else reading
-                    if name in self._sliding_means:
-                        values[name] = self._sliding_means[name].add(values[name], now)
+                    value = math.nan if isinstance(reading, str) else reading
+                    is_mean = name in MEAN_METRICS
+                    values[name] = collector.average(name, value, now) if is_mean else value
         return values
 
     def _find_check_collector(self, cls: type[Collector]) -> Collector:
@@ -470,7 +469,7 @@ class Sampler:
             self._measured = measured
         return sample
 
-    def check(self, names: Mapping[int, str], now: int) -> dict[int, float]:
+    def check(self, names: Mapping[int, str], now: int) -> dict[int, Reading]:
         """Read metrics between samples, keyed like `names`. Slow and custom ones are left out."""
         wanted = self._enabled.intersection(names.values()).difference(self._sources)
         values = self.machine.check(now, wanted)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import deque
 
-from priomon_core.alarm_checks import CHECK_WINDOW_NS
+from priomon_core.alarm_checks import CHECK_WINDOW_NS, LATEST_WINDOW_DIVISOR, Mean
 
 
 class SlidingMean:
@@ -15,17 +15,28 @@ class SlidingMean:
         self._intervals: deque[tuple[int, int, float]] = deque()  # start, end and mean
         self._read_at: int | None = None
 
-    def add(self, mean: float, now: int) -> float:
-        """Add the mean since the last call. Return NaN until a whole window has values."""
-        intervals, start = self._intervals, now - CHECK_WINDOW_NS
-        if self._read_at is None or not math.isfinite(mean):
-            intervals.clear()
-        else:
-            intervals.append((self._read_at, now, mean))
+    def add(self, mean: float, now: int, since: int | None = None) -> None:
+        """Add the mean since the last call, or replace the means `since` an earlier call."""
+        intervals = self._intervals
+        start = self._read_at if since is None else since
         self._read_at = now
-        while intervals and intervals[0][1] <= start:
+        if start is None or not math.isfinite(mean):
+            intervals.clear()
+            return
+        while intervals and intervals[-1][1] > start:
+            intervals.pop()
+        intervals.append((start, now, mean))
+        while intervals[0][1] <= now - CHECK_WINDOW_NS:
             intervals.popleft()
+
+    def read(self) -> Mean:
+        """Return the means up to the last `add`. Each is NaN until its whole window has values."""
+        latest = self._average(CHECK_WINDOW_NS // LATEST_WINDOW_DIVISOR)
+        return Mean(self._average(CHECK_WINDOW_NS), latest)
+
+    def _average(self, window: int) -> float:
+        intervals, start = self._intervals, (self._read_at or 0) - window
         if not intervals or intervals[0][0] > start:
             return math.nan
-        total = sum((end - max(begin, start)) * value for begin, end, value in intervals)
-        return total / CHECK_WINDOW_NS
+        total = sum(max(0, end - max(begin, start)) * value for begin, end, value in intervals)
+        return total / window

@@ -12,6 +12,7 @@ from random import Random
 import numpy as np
 from numpy.typing import NDArray
 
+from priomon_core.alarm_checks import Reading
 from priomon_sim.faults.spikes import Spike, Spikes
 from priomon_sim.inputs.row_means import Averaging, RowMeans
 
@@ -77,10 +78,10 @@ class TrueValues:
             self.spikes[node].apply(values, now)
         return values
 
-    def check(self, node: int, metrics: Iterable[int], now: int) -> dict[int, float]:
+    def check(self, node: int, metrics: Iterable[int], now: int) -> dict[int, Reading]:
         """Read some of a node's metrics between two samples, without affecting those."""
         rows, row = self.series[node], (now + self.phases[node]) // self.step
-        readings = {}
+        readings: dict[int, Reading] = {}
         for metric in metrics:
             readings[metric] = rows.item(row % len(rows), metric)
         if self._means:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
+from priomon_core.alarm_checks import Reading
 from priomon_core.config import NEVER
 
 
@@ -75,7 +76,7 @@ class Spikes:
             if spike.start <= now:
                 sample[spike.metric] = spike.value
 
-    def apply_to_check(self, readings: dict[int, float], now: int) -> None:
+    def apply_to_check(self, readings: dict[int, Reading], now: int) -> None:
         """Replace the spiking values in the readings of a check, which never ends a spike."""
         for index in self._current:
             spike = self.all[index]

@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from math import fsum, isfinite
 from typing import TYPE_CHECKING, Any
 
+from priomon_core.alarm_checks import LATEST_WINDOW_DIVISOR, Mean, Reading
+
 if TYPE_CHECKING:
     from numpy.typing import NDArray
 
@@ -31,6 +33,7 @@ class RowMeans:
             metric: [float(row[metric]) for row in rows] for metric in averaging.metrics
         }
         self._sampled_row: int | None = None
+        self._checked_row = -1
 
     def note_restart(self) -> None:
         """Let the next sample read only its own row."""
@@ -43,11 +46,18 @@ class RowMeans:
         for metric, column in self._columns.items():
             sample[metric] = average_rows(column, first, row)
 
-    def apply_to_check(self, readings: dict[int, float], row: int) -> None:
-        """Replace readings of `row` by their means over the window of a check."""
-        first = max(0, row + 1 - self._averaging.check_rows)
+    def apply_to_check(self, readings: dict[int, Reading], row: int) -> None:
+        """Replace readings of `row` by their means over the window of a check, and its end."""
+        rows = self._averaging.check_rows
+        latest_rows = min(rows, max(1, rows // LATEST_WINDOW_DIVISOR, row - self._checked_row))
+        self._checked_row = row
         for metric in readings.keys() & self._columns.keys():
-            readings[metric] = average_rows(self._columns[metric], first, row)
+            column = self._columns[metric]
+            readings[metric] = Mean(
+                average_rows(column, max(0, row + 1 - rows), row),
+                average_rows(column, max(0, row + 1 - latest_rows), row),
+                is_exact=latest_rows == 1,
+            )
 
 
 def average_rows(column: Sequence[float] | NDArray[Any], first: int, last: int) -> float:

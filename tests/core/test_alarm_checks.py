@@ -9,6 +9,7 @@ from priomon_core.alarm_checks import (
     SLIGHT_CROSSING_BURST,
     SLIGHT_CROSSING_INTERVAL_NS,
     AlarmChecks,
+    Mean,
     select_checked,
 )
 from priomon_core.config import SECOND
@@ -99,7 +100,7 @@ def test_samples_and_clear_crossings_are_never_damped():
 )
 def test_mean_does_not_take_back_a_crossing_that_still_holds(mean, reading, sample):
     _, checks = start(replace(CPU, alarm=80.0), 20)
-    assert checks.select({0: 100}, SECOND) and checks.published == {0}
+    assert checks.select({0: 100}, SECOND) and checks.published == {0: 100}
     assert checks.reconcile([mean], {0: reading}) == [sample]
 
 
@@ -109,3 +110,45 @@ def test_mean_crosses_as_usual_if_only_another_metric_was_published_by_a_check()
     checks = AlarmChecks(publisher.gates, [0, 1])
     assert checks.select({0: 20, 1: 90}, SECOND)
     assert checks.reconcile([85, 90], {0: 20, 1: 90}) == [85, 90]
+
+
+@pytest.mark.parametrize(
+    ("first", "means", "shown"),
+    [
+        pytest.param(5, [(95, 100), (85, 40)], [100, 5], id="reading covers the end of a burst"),
+        pytest.param(100, [(85, 40), (91, 92)], [40, 100], id="reading covers the end of a dip"),
+        pytest.param(5, [(95, 100), (92, 70), (85, 70)], [100, 100, 70], id="new level"),
+        pytest.param(5, [(70, 100), (95, 80)], [5, 95], id="only the mean decides"),
+        pytest.param(5, [(95, 100), (85, 40, True)], [100, 40], id="exact reading"),
+        pytest.param(5, [(95, 1e300)], [95], id="invalid reading"),
+    ],
+)
+def test_crossing_of_a_mean_publishes_the_present_value(first, means, shown):
+    publisher, checks = start(replace(CPU, alarm=90.0), first)
+    for mean, value in zip(means, shown, strict=True):
+        checks.select({0: Mean(*mean)}, SECOND)
+        assert CPU.value(publisher.gates[0].held) == value
+
+
+def test_noisy_readings_do_not_make_a_slight_crossing_clear():
+    _, checks = start(replace(CPU, alarm=80.0))
+    means = [Mean(81, 100), Mean(79, 50)] * 20
+    assert sum(len(checks.select({0: mean}, SECOND)) for mean in means) == SLIGHT_CROSSING_BURST
+
+
+@pytest.mark.parametrize(("mean", "sample"), [((60, 20), 20), ((60, 90), 60), ((81, 20), 85)])
+def test_sample_does_not_cross_if_the_next_check_would_take_that_back(mean, sample):
+    _, checks = start(replace(CPU, alarm=80.0), 20)
+    assert not checks.select({0: Mean(20, 20)}, SECOND) and checks.needs_reconciling
+    assert checks.reconcile([85], {0: Mean(*mean)}) == [sample]
+
+
+def test_sample_does_not_show_a_published_burst_again():
+    _, checks = start(replace(CPU, alarm=80.0), 5)
+    for mean in [(90, 100), (100, 100), (75, 5), (50, 10), (math.nan, math.nan), (30, 20)]:
+        checks.select({0: Mean(*mean)}, SECOND)
+    assert checks.reconcile([45], {0: Mean(15, 20)}) == [15]
+    assert checks.reconcile([45], {0: Mean(85, 100)}) == [100]
+    assert checks.reconcile([math.inf], {0: Mean(15, 20)}) == [math.inf]
+    checks.note_sample()
+    assert checks.reconcile([45], {0: Mean(15, 20)}) == [45]

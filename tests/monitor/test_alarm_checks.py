@@ -2,6 +2,7 @@
 
 import math
 import time
+from statistics import fmean
 
 import pytest
 
@@ -9,6 +10,7 @@ from priomon_core.config import SECOND
 from priomon_core.metrics import CPU, NETWORK
 from priomon_node.measure import Collector, samples
 from priomon_node.measure.system import Memory
+from tests.support import bursts
 from tests.support.programs import Cluster
 
 MEMORY_ALARM = {"memory": {"alarm": 80}}
@@ -23,6 +25,29 @@ def record_samples(host):
     seen = []
     host.agent.after_sampling = lambda values, now: seen.append(values)
     return seen
+
+
+def read_published(host, metric):
+    [gate] = [each for each in host.agent.publisher.gates if each.rule.metric.name == metric.name]
+    return metric.value(gate.held)
+
+
+def wait_for_sample(cluster, host, offset=0):
+    cluster.wait((host.agent.node.sample_due - host.call(host.agent.now_ns)) / SECOND + offset)
+
+
+def set_cpu(cluster, integrate):
+    """Give all hosts the CPU load whose integral up to a Unix time is `integrate(time)`."""
+
+    class Load(Collector):
+        measures, is_quick, read_at = (CPU, NETWORK), True, 0.0
+
+        def read(self, now):
+            start, self.read_at = min(self.read_at, time.time() - 0.01), time.time()
+            mean = (integrate(self.read_at) - integrate(start)) / (self.read_at - start)
+            return {"cpu": min(round(mean, 2), 100), "network": 0.0}
+
+    cluster.replace(samples, "collector_classes", lambda: [Load, Memory, samples.Storage])
 
 
 def test_peers_know_of_a_crossing_within_a_second_at_a_period_of_ten():
@@ -67,31 +92,63 @@ def test_failing_checks_delay_no_round():
         assert cluster["a"].call(agent.now_ns) - agent.last_round <= 2 * SECOND
 
 
-@pytest.mark.parametrize("delay", [2, 5, 8])
+@pytest.mark.parametrize("delay", [8, 5, 2])
 def test_cpu_is_checked_over_a_second_and_its_sample_keeps_its_window(delay):
     busy_from = math.inf
-
-    class StepLoad(Collector):
-        """The mean since the previous reading, of a load that rises from 20% to 100%."""
-
-        measures, is_quick, read_at = (CPU, NETWORK), True, 0.0
-
-        def read(self, now):
-            start, self.read_at = self.read_at, time.time()
-            busy = max(0, self.read_at - max(start, busy_from))
-            return {"cpu": 20 + 80 * busy / (self.read_at - start or 1), "network": 0.0}
-
     with Cluster([], period=10, metrics={"cpu": {"alarm": 70}}) as cluster:
-        classes = [StepLoad, Memory, samples.Storage]
-        cluster.replace(samples, "collector_classes", lambda: classes)
+        set_cpu(cluster, lambda time: 20 * time + 80 * max(0, time - busy_from))
         cluster.start("a")
         cluster.wait(40)
         host = cluster["a"]
-        cluster.wait((host.agent.node.sample_due - host.call(host.agent.now_ns)) / SECOND + delay)
+        wait_for_sample(cluster, host, delay)
         seen, busy_from = record_samples(host), host.call(time.time)
         cluster.wait(0.5)
         assert view(cluster, "a", "a", "cpu") == 20
-        for _ in range(10):
-            cluster.wait(1)
-            assert view(cluster, "a", "a", "cpu") >= 70
+        cluster.wait(0.4)
+        for _ in range(90):  # a check would repair a false crossing within 0.25 s
+            cluster.wait(0.11)
+            assert read_published(host, CPU) >= 70
         assert seen[0][0] == pytest.approx(100 - 8 * delay, abs=0.5)
+
+
+@pytest.mark.parametrize(("period", "cpu"), bursts.CASES, ids=str)
+def test_alarm_does_not_distort_a_load_with_short_bursts(period, cpu):
+    with Cluster([], period=period) as cluster:
+        set_cpu(cluster, cpu.integrate)
+        cluster.start("plain")
+        cluster.start("alarm", metrics={"cpu": {"alarm": cpu.alarm}})
+        cluster.wait(2 * period)
+        errors = {"plain": [], "alarm": []}
+        for _ in range(401):
+            cluster.wait(10 * bursts.EVERY / 401)
+            true = cpu.value_at(cluster["plain"].call(time.time))
+            for name, found in errors.items():
+                found.append(read_published(cluster[name], CPU) - true)
+    assert abs(fmean(errors["alarm"])) < 7  # the mean lags by up to 1 s per burst
+    assert fmean(map(abs, errors["alarm"])) < fmean(map(abs, errors["plain"])) + 1
+
+
+def test_only_the_first_sample_after_a_crossing_needs_a_second_reading():
+    with Cluster([], period=10, metrics=MEMORY_ALARM) as cluster:
+        cluster.start("a")
+        host, checks = cluster["a"], cluster["a"].agent.node.checks
+        host.hardware.set_memory(90)
+        cluster.wait(1)
+        assert checks.published and checks.needs_reconciling
+        wait_for_sample(cluster, host, 1)
+        assert not checks.published and not checks.needs_reconciling
+
+
+def test_agent_without_checks_wakes_up_for_the_alarms_that_it_has_held_back():
+    with Cluster([], period=60, alarm_every="off", metrics=MEMORY_ALARM) as cluster:
+        cluster.start("a", "b", "c")
+        cluster.wait(600)
+        leaf, other, hub = sorted(cluster.running, key=lambda x: len(x.agent.node.strategy.links))
+        wait_for_sample(cluster, hub, 7)
+        for percent in (90, 40, 90, 40, 96):
+            leaf.hardware.set_memory(percent)
+            leaf.agent.node.sample_due = 0
+            leaf.call(leaf.agent.schedule)
+            cluster.wait(0.01)
+        cluster.wait(0.3)
+        assert view(cluster, other.name, leaf.name, "memory") == 96

@@ -13,7 +13,10 @@ from priomon_node.settings.values import SettingsError
 def test_sliding_mean_weights_uneven_intervals_and_needs_a_whole_second():
     mean = SlidingMean()
     readings = [(0, 5), (0.5, 10), (1, 20), (1.25, 40), (1.5, math.nan), (2, 1), (4, 7)]
-    means = [mean.add(value, round(seconds * SECOND)) for seconds, value in readings]
+    means = []
+    for seconds, value in readings:
+        mean.add(value, round(seconds * SECOND))
+        means.append(mean.read().window)
     nan = math.nan
     assert means == pytest.approx([nan, nan, 15, 22.5, nan, nan, 7], nan_ok=True)
 

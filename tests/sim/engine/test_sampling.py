@@ -15,6 +15,7 @@ from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.runner.build import build_simulation, plan_cluster
 from priomon_sim.runner.lean_build import Samples
 from priomon_sim.scenario.errors import ScenarioError
+from tests.support import bursts
 
 AVERAGED = {"cpu": {"average": True}, "network": {"average": True}}
 
@@ -115,6 +116,27 @@ def test_mean_publishes_no_false_crossing_after_a_check(tmp_path, value):
         assert step_at - 1 <= crossed_at <= step_at + 0.25
 
 
+@pytest.mark.parametrize(("period", "cpu"), bursts.CASES, ids=str)
+def test_alarm_does_not_make_short_bursts_less_accurate(tmp_path, period, cpu):
+    path = tmp_path / "bursts.csv"
+    times = np.arange(0.025, bursts.EVERY, 0.05)
+    path.write_text("time_s,cpu_percent\n" + "".join(f"{t:.3f},{cpu.value_at(t)}\n" for t in times))
+    off = {name: {"enabled": False} for name in ("memory", "network", "storage")}
+
+    def measure_error(**alarm):
+        scenario = load(
+            nodes=2,
+            period=period,
+            duration=2 * period + 131,
+            measure={"every": 61, "after": 2 * period},
+            metrics={"cpu": {"average": True, **alarm}, **off},
+            workload={"kind": "trace", "path": str(path), "every": "recorded"},
+        )
+        return run(scenario)["truth"]["metrics"]["cpu"]["error"]["mean"]
+
+    assert measure_error(alarm=cpu.alarm) < measure_error() + 1
+
+
 @pytest.mark.parametrize("seed", range(10))
 def test_means_agree_with_the_differences_of_a_counter(seed):
     random = Random(seed)
@@ -124,7 +146,7 @@ def test_means_agree_with_the_differences_of_a_counter(seed):
     sampled = [5, *sorted(random.sample(range(6, 100), 10))]
     assert workload.sample(0, 55) == rows[5].tolist()
     for previous, row in pairwise(sampled):
-        assert workload.check(0, [0], row * 10)[0] == pytest.approx(
+        assert workload.check(0, [0], row * 10)[0].window == pytest.approx(
             (counter[row + 1] - counter[row - 2]) / 3
         )
         mean = (counter[row + 1] - counter[previous + 1]) / (row - previous)
