@@ -23,6 +23,7 @@ from priomon_results.measure.overload import describe_lateness, is_overloaded
 from priomon_results.measure.summary import Summary
 from priomon_results.schema import Run, Status
 from priomon_results.store import Store
+from priomon_sim.planning.default_notes import note_simulator_defaults
 from priomon_sim.runner.build import Series, plan_cluster
 from priomon_sim.runner.experiment import (
     InterruptedRunError,
@@ -241,7 +242,7 @@ def _play(
     started_at = time.monotonic()
     members = testbed.choose_addresses(members)
     plan = plan_cluster(scenario)
-    notes = [*plan.notes, *testbed.notes]
+    notes = [*plan.notes, *note_simulator_defaults(scenario), *testbed.notes]
     if any(each.network for each in members):
         notes.append(KERNEL_NOTE)
     with store.begin(run_header(scenario, "live", notes)) as writer:

@@ -37,6 +37,7 @@ from priomon_results.store import RunWriter, Store
 from priomon_results.workload_speed import note_different_speeds
 from priomon_sim.engine.workload import find_implied_step
 from priomon_sim.network.topology import layout
+from priomon_sim.planning.default_notes import note_simulator_defaults
 from priomon_sim.runner import probes
 from priomon_sim.runner.build import Series, Simulation, build_simulation
 from priomon_sim.runner.garbage import gc_disabled, watch_for_garbage
@@ -191,6 +192,7 @@ def execute(
     else:
         simulation = build_lean_simulation(scenario)
     notes = [*chain(simulation.plan.notes, *map(describe_mistakes, scenario.classes.values()))]
+    notes += note_simulator_defaults(scenario)
     header = (describe or run_header)(known_as or scenario, "sim", notes)
     if processes is not None:
         header = _mark_processes(header, processes)

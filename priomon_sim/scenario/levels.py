@@ -22,6 +22,9 @@ ARRAY_FAULTS = ("crash", "leave", "restart", "churn", "partition")
 
 def find_unsupported(scenario: Scenario) -> Iterator[YamlPath]:
     """Yield the paths of the settings that a protocol without replicas cannot honour."""
+    if scenario.defaults == "agent":
+        yield ("defaults",)  # instead of the settings that it stands for
+        return
     is_set = {
         "filter": scenario.filter not in ("weighted", "bounded"),
         "data": scenario.data is not None,

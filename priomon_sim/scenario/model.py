@@ -13,7 +13,14 @@ from pathlib import Path
 from random import Random
 from typing import Annotated, Any, Literal
 
-from pydantic import Field, GetPydanticSchema, PrivateAttr, ValidationInfo, field_validator
+from pydantic import (
+    Field,
+    GetPydanticSchema,
+    PrivateAttr,
+    ValidationInfo,
+    field_validator,
+    model_validator,
+)
 
 from priomon_core.alarm_checks import DEFAULT_ALARM_EVERY_NS
 from priomon_core.config import DETECTORS, FILTERS, SECOND
@@ -22,6 +29,7 @@ from priomon_core.metrics import DEFAULT_FILTER, Metric
 from priomon_core.subclassing import is_built_in
 from priomon_sim.faults.targets import NumberedNames, parse_targets
 from priomon_sim.network.links import MAX_LEAN_NODES
+from priomon_sim.scenario.agent_defaults import add_agent_defaults
 from priomon_sim.scenario.budget import DataOrBudget
 from priomon_sim.scenario.faults import Faults, Queries
 from priomon_sim.scenario.fields import (
@@ -102,6 +110,14 @@ class Scenario(Settings):
     """
     duration: PositiveDuration
     """The virtual time to simulate. No default."""
+    # Dumps and the hash have the settings that this one stands for.
+    defaults: Literal["simulator", "agent"] = Field(default="simulator", exclude=True)
+    """The values of omitted settings. simulator: the defaults in this reference; agent: those of an
+    installed agent, with encryption, failure detection, its samples and filters, and a workload
+    whose speed does not follow the gossip period.
+
+    Default: simulator.
+    """
     filter: Filter = DEFAULT_FILTER
     """The filter that decides which samples are published, unless a metric sets its own. bounded:
     samples that differ from the last published value by more than the error bound; weighted: the
@@ -213,6 +229,12 @@ class Scenario(Settings):
     )
     _folder: Path = PrivateAttr(default=Path())
     _origin: _Origin = PrivateAttr(default=_Origin(Source({}), {}))
+
+    @model_validator(mode="before")
+    @classmethod
+    def _apply_defaults(cls, given: Any) -> Any:
+        is_agent = isinstance(given, dict) and given.get("defaults") == "agent"
+        return add_agent_defaults(given) if is_agent else given
 
     @field_validator("metrics", mode="before")
     @classmethod

@@ -87,6 +87,19 @@ def test_model_matches_the_cluster_and_predicts_a_narrower_bound(tmp_path_factor
     assert predicted == pytest.approx(after, rel=0.2)
 
 
+@pytest.mark.essential
+def test_agent_defaults_of_a_scenario_are_what_default_agents_export(cluster):
+    cluster.start("a1", "a2")
+    export(cluster, "5s")
+    exported = load(SCENARIO)
+    workload = {"kind": "trace", "path": "mine/samples.csv"}
+    plain = sim.load(nodes=2, duration="1 min", defaults="agent", workload=workload)
+    for name in ("gossip", "detection", "sample_interval", "alarm_interval", "data"):
+        assert getattr(plain, name) == getattr(exported, name)
+    assert plain.workload.every == exported.workload.every
+    assert plain.metrics == {name: exported.metrics[name] for name in plain.metrics}
+
+
 def test_every_sample_is_written_and_the_agents_keep_nothing(cluster):
     cluster.start("a1", "a2")
     export(cluster)

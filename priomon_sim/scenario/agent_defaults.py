@@ -1,0 +1,58 @@
+"""The settings that `defaults: agent` stands for.
+
+The simulator cannot import the agent, so a test compares them with a default agent's export.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from priomon_core.alarm_checks import MEAN_METRICS
+from priomon_core.config import DetectionSettings
+from priomon_core.metrics import MEMORY, NETWORK, STORAGE
+
+NETWORK_LASTING_ERROR = "3 s"
+WATCHED_METRICS = (MEMORY.name, STORAGE.name)  # agents do not delay what an alert rule watches
+SYNTHETIC_STEP = "1 s"
+
+
+def add_agent_defaults(given: dict[str, Any]) -> dict[str, Any]:
+    """Return a scenario's settings, which may be invalid, with the agents' for the omitted keys."""
+    defaults = {
+        "gossip": {"sealed": True},
+        "detection": {"detector": DetectionSettings().detector},
+        "metrics": _choose_metric_defaults(given),
+        "workload": _choose_workload_defaults(given),
+    }
+    return _merge(defaults, given)
+
+
+def _choose_metric_defaults(given: dict[str, Any]) -> dict[str, Any]:
+    metrics: dict[str, Any] = {name: {"average": True} for name in MEAN_METRICS}
+    if _look_up(given, "metrics", NETWORK.name, "scale") != "linear":
+        metrics[NETWORK.name]["lasting_error"] = NETWORK_LASTING_ERROR
+    if "filter" not in given:
+        metrics |= {name: {"filter": "bounded"} for name in WATCHED_METRICS}
+    return metrics
+
+
+def _choose_workload_defaults(given: dict[str, Any]) -> dict[str, str]:
+    """Give the workload a speed of its own, because real machines do not follow the period."""
+    if "workload" not in given:
+        return {"kind": "synthetic", "every": SYNTHETIC_STEP}
+    is_trace = _look_up(given, "workload", "kind") == "trace"
+    return {"every": "recorded" if is_trace else SYNTHETIC_STEP}
+
+
+def _look_up(value: Any, *keys: str) -> Any:
+    for key in keys:
+        value = value.get(key) if isinstance(value, dict) else None
+    return value
+
+
+def _merge(defaults: dict[str, Any], given: dict[str, Any]) -> dict[str, Any]:
+    merged = defaults | given
+    for key, default in defaults.items():
+        if isinstance(default, dict) and isinstance(given.get(key), dict):
+            merged[key] = _merge(default, given[key])
+    return merged

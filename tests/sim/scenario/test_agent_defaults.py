@@ -1,0 +1,83 @@
+"""The setting `defaults: agent`. test_export_scenario.py compares it with real agents."""
+
+import pytest
+
+import priomon_sim as sim
+from priomon_core import ROOT
+from priomon_core.config import SECOND
+from priomon_sim.runner.build import plan_cluster
+from priomon_sim.scenario.errors import ScenarioError
+
+SMALL = {"nodes": 4, "duration": "2 min"}
+TRACE = ROOT / "scenarios/traces/workstation.csv.gz"
+UNDONE = {
+    "gossip": {"sealed": False},
+    "detection": {"detector": "none"},
+    "filter": "weighted",
+    "metrics": {"cpu": {"average": False}, "network": {"average": False, "lasting_error": "none"}},
+    "workload": {"every": "sample"},
+}
+
+
+def load(**settings):
+    return sim.load(**SMALL, defaults="agent", **settings)
+
+
+def test_explicit_keys_undo_all_of_it():
+    assert load(**UNDONE).hash == sim.load(**SMALL).hash != load().hash
+
+
+@pytest.mark.parametrize("settings", [{}, UNDONE])
+def test_saved_scenario_has_the_same_effective_settings(settings):
+    assert sim.load(**load(**settings).dump()).hash == load(**settings).hash
+
+
+def test_top_level_filter_replaces_the_agents_but_not_a_metrics_own():
+    scenario = load(filter="none", metrics={"memory": {"filter": "schedule"}})
+    filters = [metric.filter for metric in scenario.enabled_metrics()]
+    assert filters == ["none", "schedule", "none", "none"]
+
+
+def test_linear_network_has_no_lasting_error():
+    assert load(metrics={"network": {"scale": "linear"}}).metrics["network"].lasting_error is None
+
+
+@pytest.mark.parametrize(
+    "workload", ["", "workload: synthetic", f"workload: {{kind: trace, path: {TRACE}}}"]
+)
+def test_machines_keep_their_speed_at_a_long_period(tmp_path, workload):
+    (tmp_path / "slow.yaml").write_text(f"defaults: agent\ngossip: {{period: 60 s}}\n{workload}")
+    plan = plan_cluster(sim.load(tmp_path / "slow.yaml", **SMALL))
+    assert plan.step == pytest.approx(SECOND, rel=0.01)
+    assert plan.averaging.metrics == (0, 2)
+
+
+@pytest.mark.parametrize(
+    ("settings", "blamed"),
+    [
+        ({"metrics": 3}, "metrics: "),
+        ({"gossip": {"strategy": "priomon_sim.protocols:Cyclon"}}, "defaults: .* remove it"),
+    ],
+)
+def test_error_names_only_what_the_user_wrote(settings, blamed):
+    with pytest.raises(ScenarioError, match=blamed) as raised:
+        load(**settings)
+    assert len(raised.value.problems) == 1
+
+
+@pytest.mark.parametrize(
+    ("settings", "is_noted"),
+    [
+        ({}, True),
+        ({"gossip": {"strategy": "scuttlebutt"}}, True),
+        ({"defaults": "agent"}, False),
+        ({"defaults": "simulator"}, False),
+        ({"gossip": {"sealed": False}}, False),
+        ({"detection": {"detector": "none"}}, False),
+        ({"gossip": {"strategy": "demon"}}, False),
+        ({"gossip": {"strategy": "priomon_sim.protocols:Cyclon"}}, False),
+    ],
+)
+def test_run_that_chose_neither_encryption_nor_a_detector_says_so(capsys, settings, is_noted):
+    sim.run(nodes=4, duration="1 s", **settings)
+    assert capsys.readouterr().err.count("no encryption or failure detection") == is_noted
