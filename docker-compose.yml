@@ -46,13 +46,13 @@ services:
     security_opt: ["no-new-privileges:true"]
 
   # Starts as root only to switch to the owner of ./results, so that this user owns the output.
-  orchestrator:
+  orchestrator: &orchestrator
     image: priomon
     pull_policy: never
     entrypoint:
       - sh
       - -c
-      - exec setpriv --reuid "$$(stat -c %u results)" --regid "$$(stat -c %g results)" --clear-groups python -m priomon_lab "$$@"
+      - &as-owner exec setpriv --reuid "$$(stat -c %u results)" --regid "$$(stat -c %g results)" --clear-groups python -m priomon_lab "$$@"
       - orchestrator
     command: [orchestrate, scenarios/live-alarms.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --all-agents, --strict, --token-file, /etc/priomon/orchestrator.token]
     user: root
@@ -68,6 +68,15 @@ services:
     cap_drop: [ALL]
     cap_add: [SETGID, SETUID]
     security_opt: ["no-new-privileges:true"]
+
+  # `docker compose run --rm sweep [FILE]` runs a sweep on the agents. `up` leaves it out.
+  sweep:
+    <<: *orchestrator
+    profiles: [sweep]
+    entrypoint: [sh, -c, *as-owner, sweep, sweep, --agents, "node:7947", --token-file, /etc/priomon/orchestrator.token]
+    command: [scenarios/live-grid.yaml]
+    healthcheck: {disable: true}
+    ports: []
 
 volumes:
   secrets:

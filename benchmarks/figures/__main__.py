@@ -91,6 +91,7 @@ GROUPS: dict[str, dict[str, Part]] = {
     },
     "live": {
         "live-alarms": live.alarms,
+        "live-sweep": live.sweep,
         "live-verdict": table_from("live_verdict"),
         "sockets": live.sockets,
     },

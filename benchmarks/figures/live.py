@@ -9,6 +9,10 @@ from benchmarks.figures.commands import VERDICTS, run_python
 from benchmarks.figures.pages import publish_picture
 from benchmarks.tables import format_table
 from priomon_results.comparison.runs import compare_stores
+from priomon_results.measure.built_in import BYTES_KEY
+from priomon_results.store import Store
+from priomon_results.sweep.live import compare_modes
+from priomon_results.sweep.table import read_table
 
 SEEDS = "--seeds 601..603"  # do not tune the protocol or the model on these
 HEADINGS = ("Measure", "Simulated", "Live", "Difference", "Accepted", "Verdict")
@@ -35,6 +39,22 @@ def alarms(folder: Path) -> str:
     text = compare("live-alarms", "--strict", folder)
     publish_picture(folder / "compare/reaction.png", "simulated-against-live")
     return text
+
+
+def sweep(folder: Path) -> str:
+    """Run the example of a live sweep, and draw its chart."""
+    command = "-m priomon_lab sweep scenarios/live-grid.yaml"
+    run_python(f"{command} -o .", folder, VERDICTS)
+    publish_picture(folder / "plots/sweep-live.png", "live-sweep")
+    with Store(folder / "live-grid-lab-sweep.db", readonly=True) as store:
+        findings = compare_modes(store, read_table(store))
+    [section] = findings.sections
+    pairs = [run[BYTES_KEY] for run in findings.document["live"]]
+    close = sum(abs((pair["live"] or 0) / pair["simulated"] - 1) <= 0.1 for pair in pairs)
+    return (
+        f"```console\n$ python {command}\n```\n\n{format_table(section.headings, section.rows)}\n\n"
+        f"Result: at {close} of {len(pairs)} points, the traffic is within 10% of the simulated."
+    )
 
 
 def priorities(folder: Path) -> str:

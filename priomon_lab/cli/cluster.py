@@ -3,29 +3,30 @@
 from __future__ import annotations
 
 import json
-import signal
 import sys
-from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
-from threading import Event, Thread, current_thread, main_thread
+from threading import Event
 from typing import TYPE_CHECKING
 
 import click
 
-from priomon_core.errors import PriomonError
-from priomon_lab.cli.options import AGENTS_OPTION, ALL_AGENTS_OPTION, parse_agents
+from priomon_lab.cli.options import parse_agents, testbed_options
+from priomon_lab.cli.process import (
+    EXIT_FAILED,
+    EXIT_INCONCLUSIVE,
+    exiting_on_errors,
+    isolate_process,
+    noting_interrupts,
+)
 from priomon_sim.cli.options import STRICT_OPTION, parse_overrides
-from priomon_sim.suggestions import label_error
 
 if TYPE_CHECKING:
     from priomon_lab.orchestrator.agents import Member
     from priomon_lab.orchestrator.pool import AgentPool
     from priomon_sim.runner.experiment import Progress
     from priomon_sim.scenario.document import Scenario
-
-EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_INTERRUPTED = 1, 3, 130
-SMALLEST_BURST = "network.burst=1500B"  # one packet
 
 
 @click.command(
@@ -48,21 +49,7 @@ Examples:
 @click.option(
     "--seeds", metavar="FIRST..LAST", help="Run once for each seed of a range, such as 1..5."
 )
-@AGENTS_OPTION
-@ALL_AGENTS_OPTION
-@click.option(
-    "--token-file", type=click.Path(path_type=Path), help="File with the agents' command token."
-)
-@click.option(
-    "--network",
-    type=click.Choice(["emulated", "kernel", "real"]),
-    default="emulated",
-    show_default=True,
-    help=(
-        "What limits and drops packets: the agents, Linux with tc and nftables, "
-        "or the real network between --agents."
-    ),
-)
+@testbed_options
 @click.option("--details", is_flag=True, help="Print all measures.")
 @STRICT_OPTION
 @click.option(
@@ -117,17 +104,23 @@ def cluster(
     hosts = parse_agents(agents, token_file, all_agents, network)
     kernel = network == "kernel"
     if kernel:
-        _isolate_process()
+        isolate_process()
     try:
         from priomon_sim.cli.install import allow_imports_from_current_folder
-        from priomon_sim.cli.main import EXIT_CODES, load_scenarios
+        from priomon_sim.cli.main import load_scenarios
     except ImportError as error:
         raise click.ClickException(
             f"{error}; install the simulator from a clone of PrioMon: pip install '.[sim]'"
         ) from None
     allow_imports_from_current_folder()
-    try:
+    with exiting_on_errors(context, "interrupted" + ("" if hosts else "; all agents were stopped")):
         scenarios = load_scenarios(scenario, overrides, seeds)
+        from priomon_lab.orchestrator.fleet import SMALLEST_BURST, needs_burst
+        from priomon_lab.orchestrator.validation import expand_seeds, note_ignored_sweep
+
+        if not quiet:
+            for line in note_ignored_sweep(scenarios[0], scenario):
+                click.echo(line, err=True)
         pool = None
         if hosts and token_file:
             from priomon_lab.orchestrator.pool import AgentPool
@@ -135,33 +128,14 @@ def cluster(
             pool = AgentPool(hosts, token_file, all_agents, network == "real")
             fitted = _fit_to_agents(pool, scenario, scenarios[0], overrides, quiet)
             scenarios = load_scenarios(scenario, fitted, seeds)
-        if kernel and scenarios[0].level == "replica" and _needs_burst(scenarios[0]):
-            scenarios = load_scenarios(scenario, [*overrides, SMALLEST_BURST], seeds)
+        if kernel and scenarios[0].level == "replica" and needs_burst(scenarios[0]):
+            burst = "=".join(SMALLEST_BURST)
+            scenarios = load_scenarios(scenario, [*overrides, burst], seeds)
             if not quiet:
-                click.echo(f"note: tc needs a burst, so all runs use {SMALLEST_BURST}", err=True)
-
-        from priomon_lab.orchestrator.validation import expand_seeds
-
+                click.echo(f"note: tc needs a burst, so all runs use {burst}", err=True)
         scenarios = scenarios if seeds else expand_seeds(scenarios[0])
         exit_code = _run(scenarios, kernel, pool, output, details, as_json, quiet, strict)
-    except PriomonError as error:
-        click.echo(label_error(str(error)), err=True)
-        context.exit(EXIT_CODES.get(type(error).__name__, EXIT_FAILED))
-    except KeyboardInterrupt:
-        click.echo("interrupted" if hosts else "interrupted; all agents were stopped", err=True)
-        context.exit(EXIT_INTERRUPTED)
     context.exit(exit_code)
-
-
-def _isolate_process() -> None:
-    """Leave the host's network. This must happen before any library starts a thread."""
-    from priomon_lab.kernel.namespaces import KernelError, leave_host_network
-
-    try:
-        leave_host_network()
-    except KernelError as error:
-        raise click.ClickException(str(error)) from None
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
 
 
 def _fit_to_agents(
@@ -181,39 +155,6 @@ def _fit_to_agents(
     log(f"waiting for {count or 'all'} agents")
     capacity = pool.wait(count, Event(), log)
     return ["=".join(pair) for pair in capacity.fit(path, pairs, trusted=True)]
-
-
-def _needs_burst(scenario: Scenario) -> bool:
-    """Return whether the scenario limits a bandwidth without a burst. Raises `SettingError`."""
-    from priomon_lab.kernel.layout import Layout
-    from priomon_lab.orchestrator.fleet import check_size
-    from priomon_sim.runner.build import plan_cluster
-
-    check_size(scenario)
-    return bool(Layout(plan_cluster(scenario)).shaped_edges) and scenario.network.burst is None
-
-
-@contextmanager
-def _noting_interrupts() -> Iterator[Event]:
-    """Yield an event that is set whenever a signal raises `KeyboardInterrupt`.
-
-    Python discards the exception if it is raised in a finalizer, and the run would then go on.
-    """
-    stop = Event()
-
-    def interrupt(*_: object) -> None:
-        Thread(target=stop.set).start()  # the interrupted thread may hold the event's lock
-        raise KeyboardInterrupt
-
-    candidates = (signal.SIGINT, signal.SIGTERM) if current_thread() is main_thread() else ()
-    numbers = [each for each in candidates if signal.getsignal(each) is signal.default_int_handler]
-    for number in numbers:
-        signal.signal(number, interrupt)
-    try:
-        yield stop
-    finally:
-        for number in numbers:
-            signal.signal(number, signal.default_int_handler)
 
 
 def _run(
@@ -259,7 +200,7 @@ def _run(
     make_folder(folder)
     command = ["python", "-m", "priomon_lab", *sys.argv[1:]]
     if has_agents:
-        with _noting_interrupts() as stop:
+        with noting_interrupts() as stop:
             pairs, comparison = validate(
                 scenarios,
                 provide_agents,

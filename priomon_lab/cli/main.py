@@ -11,6 +11,7 @@ from priomon_lab.cli.agent import agent
 from priomon_lab.cli.cluster import cluster
 from priomon_lab.cli.orchestrate import orchestrate
 from priomon_lab.cli.record import record
+from priomon_lab.cli.sweep import sweep
 from priomon_sim.cli.install import SimulatorGroup
 
 
@@ -19,5 +20,5 @@ def main() -> None:
     """Run experiments with real agents, and record a machine's metrics."""
 
 
-for _command in (agent, cluster, orchestrate, record):
+for _command in (agent, cluster, orchestrate, record, sweep):
     main.add_command(_command)

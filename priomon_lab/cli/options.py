@@ -1,8 +1,8 @@
-"""Defines the options with which `cluster` and `orchestrate` use agents that run elsewhere."""
+"""Defines the options that choose the agents of a live run, and their network."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import click
@@ -25,6 +25,24 @@ ALL_AGENTS_OPTION = click.option(
     is_flag=True,
     help="Run scenarios on all agents that --agents finds, unless a run sets its number of nodes.",
 )
+
+
+def testbed_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options that `parse_agents` checks."""
+    token_file = click.option(
+        "--token-file", type=click.Path(path_type=Path), help="File with the agents' command token."
+    )
+    network = click.option(
+        "--network",
+        type=click.Choice(["emulated", "kernel", "real"]),
+        default="emulated",
+        show_default=True,
+        help=(
+            "What limits and drops packets: the agents, Linux with tc and nftables, "
+            "or the real network between --agents."
+        ),
+    )
+    return AGENTS_OPTION(ALL_AGENTS_OPTION(token_file(network(command))))
 
 
 def parse_agents(

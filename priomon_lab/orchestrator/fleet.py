@@ -37,6 +37,7 @@ START_TIMEOUT_SECONDS = 60.0  # for the first agent to become ready, and then fo
 STOP_TIMEOUT_SECONDS = 5.0
 MAX_LOG_LINES = 20
 ANY_PORT = ("--bind", "127.0.0.1:0", "--http", "127.0.0.1:0")
+SMALLEST_BURST = ("network.burst", "1500B")  # one packet
 MAX_AGENTS = 200  # per machine; each needs 20 to 40 MB
 
 
@@ -198,6 +199,12 @@ def check_size(scenario: Scenario) -> None:
             f"nodes: found {scenario.nodes}, but one machine can run at most {MAX_AGENTS} agents; "
             "use fewer, or simulate them with `python -m priomon_sim`"
         )
+
+
+def needs_burst(scenario: Scenario) -> bool:
+    """Return whether tc would have to limit a bandwidth without a burst. Raises `SettingError`."""
+    check_size(scenario)
+    return bool(Layout(plan_cluster(scenario)).shaped_edges) and scenario.network.burst is None
 
 
 @contextmanager

@@ -23,7 +23,12 @@ from priomon_lab.orchestrator.pool import AgentPool, Overrides
 from priomon_lab.orchestrator.progress import Phase, Progress
 from priomon_lab.orchestrator.records import describe_latest
 from priomon_lab.orchestrator.supported import check_live_scenario
-from priomon_lab.orchestrator.validation import expand_seeds, format_command, validate
+from priomon_lab.orchestrator.validation import (
+    expand_seeds,
+    format_command,
+    note_ignored_sweep,
+    validate,
+)
 from priomon_results.files import OutputError
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario, load
@@ -135,6 +140,8 @@ class RunManager:
                 overrides = capacity.fit(path, overrides)
                 scenario = load(path, overrides, trusted=False)
                 capacity.check(scenario)
+            for line in note_ignored_sweep(scenario, path):
+                self._log(line)
             scenarios = [scenario] if "seed" in dict(overrides) else expand_seeds(scenario)
             settings = [word for setting in overrides for word in ("--set", "=".join(setting))]
             agent_options = self.pool.format_options() if self.pool else []

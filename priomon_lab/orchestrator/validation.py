@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
@@ -10,6 +11,7 @@ from threading import Event
 from typing import Any
 
 from priomon_core.config import SECOND
+from priomon_core.formatting import format_names
 from priomon_lab.orchestrator.agents import LogLine, Member
 from priomon_lab.orchestrator.live import LiveRun
 from priomon_lab.orchestrator.records import create_record_folder, write_record
@@ -38,6 +40,7 @@ from priomon_sim.scenario.document import Scenario
 
 RANGE_SEEDS = 20  # the number of simulations with which a single live run is compared
 MAX_EXTRA_SEEDS = 20  # more simulations, while the live run is outside their range
+UNINSPECTED = Testbed()
 CHANGED_NOTE = "The faults include actions during the run, and agents that stopped responding."
 KILLED_NOTE = (
     "An agent stopped responding, so the detection time is not judged. The closed port of a killed "
@@ -62,6 +65,15 @@ def expand_seeds(scenario: Scenario) -> list[Scenario]:
         scenario.model_copy(update={"seed": scenario.seed + offset})
         for offset in range(scenario.sweep.seeds)
     ]
+
+
+def note_ignored_sweep(scenario: Scenario, path: Path) -> list[str]:
+    """Return a line for the log if the scenario has a sweep over more than its seed."""
+    if scenario.sweep is None or not scenario.sweep.paths():
+        return []
+    varied = format_names([*dict.fromkeys(scenario.sweep.paths())])
+    command = shlex.join(["priomon", "lab", "sweep", str(path)])
+    return [f"note: this run leaves out the sweep over {varied}; for that, use `{command}`"]
 
 
 def validate(
@@ -95,8 +107,8 @@ def validate(
     for scenario in scenarios:
         check_live_scenario(scenario, kernel, real)
         plan_cluster(scenario)  # report a missing workload file before starting agents
-    needs_range = len(scenarios) == 1 and (kernel or real or _depends_on_timing(scenarios[0]))
-    if needs_range:
+    uses_range = len(scenarios) == 1 and needs_range(scenarios[0], kernel or real)
+    if uses_range:
         scenarios = [with_fixed_faults(scenarios[0])]
     database = folder / f"{scenarios[0].name}.db"
     pairs, live_runs, as_played = [], [], scenarios[0]
@@ -112,7 +124,7 @@ def validate(
                 if not pairs:  # not earlier, because busy agents may be running the folder's file
                     write_scenario(scenario, folder / "scenario.yaml")
                 with report_progress(scenario, "live") as progress:
-                    live_id, live, series, played = _play(
+                    live_id, live, series, played = play(
                         scenario,
                         members,
                         store,
@@ -129,28 +141,20 @@ def validate(
                 has_new_faults = True
                 write_scenario(played, folder / "scenario.yaml")
             with report_progress(scenario, "simulated") as progress:
-                simulated = _with_same_warmup(played, live)
-                simulated_id, simulated_summary = execute(
-                    simulated,
-                    store,
-                    progress,
-                    series=series,
-                    recorder=ReplayRecorder(),
-                    known_as=scenario,
-                    for_live_run=True,
-                )
-                if needs_range and is_overloaded(live.get("timers")):
+                twin = simulate_twin(played, live, series, store, progress, scenario)
+                if uses_range and is_overloaded(live.get("timers")):
                     log("no further seeds are simulated, because the run is inconclusive")
-                elif needs_range:
-                    _simulate_more_seeds(scenario, live_id, simulated_id, series, store, progress)
-            pairs.append((live, simulated_summary))
+                elif uses_range:
+                    live_run = store.run(live_id)
+                    simulate_range(scenario, live_run, twin, series, store, progress, RANGE_SEEDS)
+            pairs.append((live, dict(twin.summary)))
             live_runs.append(store.run(live_id))
         kept = create_record_folder(folder)
         write_scenario(as_played, kept / "scenario.yaml")
         if has_new_faults:
             options = ["--network", "kernel"] if kernel else agent_options
             command = format_command(kept / "scenario.yaml", options, strict)
-        shown, compared = [simulated_id, live_id], compared_runs(store, live_id)
+        shown, compared = [twin.id, live_id], compared_runs(store, live_id)
         comparison = write_compared_outputs(store, shown, compared, folder, command)
         write_record(folder, kept, live_runs, comparison)
         return pairs, comparison
@@ -162,34 +166,60 @@ def format_command(path: Path, options: Sequence[str], strict: bool) -> list[str
     return ["python", "-m", "priomon_lab", "cluster", str(path), *options, *verdict]
 
 
-def _depends_on_timing(scenario: Scenario) -> bool:
-    """Return whether agents diverge from their simulation despite the same random numbers.
+def needs_range(scenario: Scenario, has_own_network: bool) -> bool:
+    """Return whether agents diverge from the simulation with their seed.
 
-    The shape of a tree, for example, depends on which of two datagrams arrives first.
+    A kernel network or a real one has other random numbers. And the shape of a tree, for example,
+    depends on which of two datagrams arrives first.
     """
-    return scenario.gossip.strategy != "scuttlebutt"
+    return has_own_network or scenario.gossip.strategy != "scuttlebutt"
 
 
-def _simulate_more_seeds(
-    scenario: Scenario,
-    live_id: int,
-    simulated_id: int,
+def simulate_twin(
+    played: Scenario,
+    live: Mapping[str, Any],
     series: Series | None,
     store: Store,
     progress: Progress,
-) -> None:
-    """Simulate the following seeds, to show how much runs of the scenario differ by chance.
+    known_as: Scenario | None = None,
+) -> Run:
+    """Simulate a live run with its seed, warm-up and samples, and return the stored run."""
+    number, _ = execute(
+        _with_same_warmup(played, live),
+        store,
+        progress,
+        series=series,
+        recorder=ReplayRecorder(),
+        known_as=known_as or played,
+        for_live_run=True,
+    )
+    return store.run(number)
+
+
+def simulate_range(
+    scenario: Scenario,
+    live: Run,
+    twin: Run,
+    series: Series | None,
+    store: Store,
+    progress: Progress,
+    min_seeds: int,
+) -> list[Run]:
+    """Return `twin` and runs of the following seeds, which show how much runs differ by chance.
 
     The first seeds may all lack a rare outcome that the live run had, such as a slow recovery from
     a crash. More seeds can only widen the range, so they are needed only while the run is outside.
     """
-    live, simulated = store.run(live_id), [store.run(simulated_id)]
+    simulated = [twin]
     for other in with_following_seeds(scenario, RANGE_SEEDS + MAX_EXTRA_SEEDS - 1):
-        if len(simulated) >= RANGE_SEEDS and _is_inside(live, simulated):
-            return
-        twin = _with_same_warmup(other, live.summary)
-        number, _ = execute(twin, store, progress, series=series, known_as=other, for_live_run=True)
+        if len(simulated) >= min_seeds and _is_inside(live, simulated):
+            break
+        alike = _with_same_warmup(other, live.summary)
+        number, _ = execute(
+            alike, store, progress, series=series, known_as=other, for_live_run=True
+        )
         simulated.append(store.run(number))
+    return simulated
 
 
 def _is_inside(live: Run, simulated: list[Run]) -> bool:
@@ -199,6 +229,8 @@ def _is_inside(live: Run, simulated: list[Run]) -> bool:
 
 def _with_same_warmup(scenario: Scenario, live: Mapping[str, Any]) -> Scenario:
     """Return the scenario with the live run's warm-up length, so the two runs are comparable."""
+    if scenario.level != "replica":
+        return scenario  # its warm-up is fixed
     start = live["start_up"]
     after = 0 if start is None else round(start["seconds"] * SECOND)
     return scenario.model_copy(
@@ -219,21 +251,20 @@ def execute_live(
     Returns the ID of the stored run, its summary, and the nodes' samples if there is no
     workload.
     """
-    arguments = scenario, members, store, progress, stop, on_start
-    return _play(*arguments, False, False, Testbed(), lambda line: None)[:3]
+    return play(scenario, members, store, progress, stop, on_start)[:3]
 
 
-def _play(
+def play(
     scenario: Scenario,
     members: Sequence[Member],
     store: Store,
     progress: Progress,
     stop: Event,
-    on_start: Callable[[LiveRun], None],
-    is_one_of_several: bool,
-    strict: bool,
-    testbed: Testbed,
-    log: LogLine,
+    on_start: Callable[[LiveRun], None] = lambda run: None,
+    is_one_of_several: bool = False,
+    strict: bool = False,
+    testbed: Testbed = UNINSPECTED,
+    log: LogLine = lambda line: None,
 ) -> tuple[int, Summary, Series | None, Scenario]:
     """Do the work of `execute_live`, and also return the scenario with the faults that happened.
 

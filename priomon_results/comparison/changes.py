@@ -95,6 +95,9 @@ def find_changes(before: RunHeader | Sweep, after: RunHeader | Sweep) -> Changes
         others.append(OtherChange("release", "PrioMon", before.code_version, after.code_version))
     if isinstance(before, RunHeader) and isinstance(after, RunHeader) and before.mode != after.mode:
         others.append(OtherChange("mode", "the mode", before.mode, after.mode))
+    was_on, is_on = (side.machine.get("testbed", "none") for side in (before, after))
+    if was_on != is_on:
+        others.append(OtherChange("mode", "the testbed", was_on, is_on))
     for name in {**before.inputs, **after.inputs}:
         first, second = before.inputs.get(name), after.inputs.get(name)
         if first is None or second is None:

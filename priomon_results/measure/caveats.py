@@ -14,6 +14,7 @@ from priomon_results.measure.entry import Summary
 from priomon_results.measure.overload import is_overloaded
 
 MIN_COVERAGE = 0.5  # below this, most nodes have not even received each other's first update
+VERDICT_KEY = "against_simulation"  # of a live run in a sweep; None until that is simulated
 
 
 class Caveat(NamedTuple):
@@ -45,6 +46,15 @@ def _has_false_deaths(summary: Summary) -> bool:
     return bool(detection and any(detection["false_deaths"].values()))
 
 
+def _disagrees(summary: Summary) -> bool:
+    verdict = summary.get(VERDICT_KEY)
+    return bool(verdict and verdict["outside"]) and not is_overloaded(summary.get("timers"))
+
+
+def _has_violation(summary: Summary) -> bool:
+    return VERDICT_KEY in summary and bool((summary.get("examination") or {}).get("finding"))
+
+
 NOT_CONVERGED = Caveat("not converged", "the cluster did not converge", _lacks_convergence)
 UNDELIVERED = Caveat(
     "undelivered", "most updates never arrived, so there is no saving", _loses_most_updates
@@ -67,7 +77,15 @@ OVERLOADED = Caveat(
     "the host was overloaded, so the result is inconclusive",
     lambda summary: is_overloaded(summary.get("timers")),
 )
-CAVEATS = (NOT_CONVERGED, UNDELIVERED, FALSE_DEATHS, SATURATED, TOO_SHORT, OVERLOADED)
+DISAGREES = Caveat("disagrees", "a live run is outside a tolerance of its simulation", _disagrees)
+VIOLATION = Caveat("violation", "a live run violated an invariant of the protocol", _has_violation)
+NOT_COMPARED = Caveat(
+    "not compared",
+    "a live run has not been simulated yet",
+    lambda summary: VERDICT_KEY in summary and summary[VERDICT_KEY] is None,
+)
+LIVE_CAVEATS = (VIOLATION, NOT_COMPARED, OVERLOADED, DISAGREES)  # the first names a run's outcome
+CAVEATS = (NOT_CONVERGED, UNDELIVERED, FALSE_DEATHS, SATURATED, TOO_SHORT, *LIVE_CAVEATS)
 WITHOUT_SAVING = (SATURATED, UNDELIVERED)
 
 

@@ -67,6 +67,7 @@ class Shape(NamedTuple):
     dash: str = ""  # lengths of strokes and gaps in px
     opacity: float = 1.0
     marker: tuple[int, int] | None = None
+    outline: float = 0.0  # the stroke width of a hollow marker
 
     def place(self, x: Floats, y: Floats) -> Shape:
         """Return the shape at the given pixel coordinates, with its markers as polygons."""
@@ -75,10 +76,10 @@ class Shape(NamedTuple):
         corners, rotation = self.marker
         sector = math.tau / corners
         radius = self.width / 2 * math.sqrt(sector / math.sin(sector))  # gives equal areas
-        angles = math.radians(rotation) + sector * np.arange(corners)
+        angles = math.radians(rotation) + sector * np.arange(corners + bool(self.outline))
         x_corners = x.reshape(-1, 1) + radius * np.sin(angles)
         y_corners = y.reshape(-1, 1) - radius * np.cos(angles)
-        return Shape(x_corners, y_corners, self.colour, self.label)
+        return Shape(x_corners, y_corners, self.colour, self.label, self.outline)
 
 
 class Text(NamedTuple):
@@ -218,6 +219,14 @@ class Panel:
         """Draw points in a colour of the palette, with the marker of that colour."""
         x, y = np.asarray(x, np.float64)[:, None], np.asarray(y, np.float64)[:, None]
         self.shapes.append(Shape(x, y, colour, label, width, marker=MARKERS[colour]))
+
+    def outlines(
+        self, x: ArrayLike, y: ArrayLike, colour: str, label: str = "", width: float = 8.0
+    ) -> None:
+        """Draw hollow markers. They are circles, unless the colour has a marker of its own."""
+        x, y = np.asarray(x, np.float64)[:, None], np.asarray(y, np.float64)[:, None]
+        marker = MARKERS.get(colour, MARKERS[PALETTE[0]])
+        self.shapes.append(Shape(x, y, colour, label, width, marker=marker, outline=1.6))
 
     def steps(
         self,

@@ -2,7 +2,7 @@
 
 One setting goes on the x axis and a second one selects the colour. If both have many values, the
 plot is a heat map. With more than two settings, each gets its own panel, which combines the points
-that share a value.
+that share a value. The live points of a live sweep are drawn over its simulated lines.
 """
 
 from __future__ import annotations
@@ -10,12 +10,13 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from itertools import product
 
 import numpy as np
 
 from priomon_results.formatting import format_count, format_number, with_unit
 from priomon_results.measure.catalog import resolve_measure_name
-from priomon_results.measure.caveats import CAVEATS
+from priomon_results.measure.caveats import CAVEATS, LIVE_CAVEATS, Caveat
 from priomon_results.measure.definitions import find_redefining
 from priomon_results.measure.names import (
     DETECTION_TIME,
@@ -34,7 +35,12 @@ from priomon_results.plots.chart import (
 )
 from priomon_results.plots.colours import assign_colours
 from priomon_results.stats.quantiles import interval_name
-from priomon_results.sweep.store import SweepError
+from priomon_results.sweep.live_marks import (
+    add_modes_to_legend,
+    draw_live_point,
+    explain_live_points,
+)
+from priomon_results.sweep.store import LIVE, MODE, SIMULATED, SweepError
 from priomon_results.sweep.table import (
     ASKED_MEASURES,
     SweepRow,
@@ -71,11 +77,19 @@ def plot_overview(table: SweepTable) -> Chart:
 def plot_headlines(table: SweepTable) -> Chart:
     """Plot the few measures with which a report leads, in at most `MAX_LEAD_PANELS` panels."""
     measures = _choose_lead_measures(table)
-    paths = table.dimensions()
+    paths = _list_dimensions(table)
     if len(paths) <= 2 or not measures:
         return _plot_measures(table, measures)
-    strongest = {effect.measure: effect.path for effect in reversed(sensitivities(table))}
+    effects = [effect for effect in sensitivities(table) if effect.path in paths]
+    strongest = {effect.measure: effect.path for effect in reversed(effects)}
     return plot_lines(table, [(strongest.get(measure, paths[0]), measure) for measure in measures])
+
+
+def _list_dimensions(table: SweepTable) -> list[str]:
+    """Return the settings that need an axis or a colour. The mode needs neither."""
+    if not table.has_modes:
+        return table.dimensions()
+    return [path for path in table.dimensions() if path != MODE] or table.paths[:1]
 
 
 def _choose_lead_measures(table: SweepTable) -> list[str]:
@@ -95,7 +109,7 @@ def _choose_lead_measures(table: SweepTable) -> list[str]:
 
 
 def _plot_measures(table: SweepTable, measures: Sequence[str]) -> Chart:
-    paths = table.dimensions()
+    paths = _list_dimensions(table)
     if not measures or not paths:
         return sweep_chart(table, [], reason="No measure varies between complete points.")
     if len(paths) > 2:
@@ -119,8 +133,8 @@ def plot_lines(
     """Plot one panel per (setting, measure), with a colour for each value of the setting `by`."""
     drawn = [line_panel(table, table.rows_of(measure), x, by) for x, measure in panels]
     note = describe_points(table)
-    shown_settings = {panels[0][0], by} - {None}
-    if len(table.dimensions()) > len(shown_settings):
+    shown_settings = {panels[0][0], by} - {None, MODE}
+    if len(_list_dimensions(table)) > len(shown_settings):
         note = "point: median of the points with this value, bar: their quartiles"
     note += explain_marks(table, [measure for _, measure in panels])
     return sweep_chart(table, drawn, note, columns)
@@ -131,14 +145,14 @@ def explain_marks(table: SweepTable, measures: Sequence[str]) -> str:
     text = ""
     if any(_count_finished(table.rows_of(measure)) for measure in measures):
         text += f" · {FINISHED_NOTE}"
-    if marks := _list_marks(table):
+    if marks := _list_marks(table, LIVE_CAVEATS):
         text += f" · {CAVEAT_MARK}: {marks}"
-    return text
+    return text + explain_live_points(table, measures)
 
 
-def _list_marks(table: SweepTable) -> str:
+def _list_marks(table: SweepTable, omitted: Sequence[Caveat] = ()) -> str:
     """Return the marks of the caveats that only some points have, such as "too short"."""
-    marks = mark_points(table)
+    marks = mark_points(table, omitted)
     points = {row.point for row in table.rows if not row.is_baseline}
     return " or ".join(dict.fromkeys(mark for point in sorted(points) for mark in marks[point]))
 
@@ -172,11 +186,11 @@ def line_panel(table: SweepTable, rows: Sequence[SweepRow], x: str, by: str | No
         x_axis = _category_axis(table, x, levels)
     panel = Panel(x_axis, fit_measure_axis(rows))
 
-    marks = mark_points(table)
+    marks = mark_points(table, LIVE_CAVEATS)
     groups = table.levels(by) if by else [None]
     for index, (group, colour) in enumerate(assign_colours(groups).items()):
         group_rows = [row for row in rows if by is None or row.axes.get(by) == group]
-        estimates = group_estimates(group_rows, [x])
+        estimates = group_estimates((row for row in group_rows if not row.is_live), [x])
         points = []
         for level in levels:
             level_rows = [row for row in group_rows if row.axes.get(x) == level]
@@ -189,14 +203,27 @@ def line_panel(table: SweepTable, rows: Sequence[SweepRow], x: str, by: str | No
         if not group_rows:
             continue
         at, low, median, high = np.reshape(points, (-1, 4)).T
+        offset = 0 if numeric else CATEGORY_OFFSET * (index - (len(groups) - 1) / 2)
+        at += offset
         if numeric:
             panel.series(at, median, colour, width=1.2)
-        else:
-            at += CATEGORY_OFFSET * (index - (len(groups) - 1) / 2)
         panel.line(np.column_stack([at, at]), np.column_stack([low, high]), colour, width=2)
         legend = table.legend(by, group) if by and group is not None else ""
         panel.markers(at, median, colour, legend, width=7)
+        for level in levels:
+            live = [row for row in group_rows if row.is_live and row.axes.get(x) == level]
+            _draw_live_rows(panel, positions[level] + offset, live, colour)
+    if table.has_modes:
+        add_modes_to_legend(panel)
     return panel
+
+
+def _draw_live_rows(panel: Panel, x: float, rows: Sequence[SweepRow], colour: str) -> None:
+    estimate = group_estimates(rows, []).get(())
+    if estimate is not None and math.isfinite(estimate.median):
+        if estimate.low < estimate.high:
+            panel.line([x, x], [estimate.low, estimate.high], colour, width=1)
+        draw_live_point(panel, x, estimate.median, colour, rows)
 
 
 def _count_finished(rows: Sequence[SweepRow]) -> str:
@@ -206,22 +233,24 @@ def _count_finished(rows: Sequence[SweepRow]) -> str:
 
 
 def plot_heat_map(table: SweepTable, x: str, y: str, measures: Sequence[str]) -> Chart:
-    """Plot one heat map per measure, over the settings `x` and `y`."""
+    """Plot one heat map per measure and mode, over the settings `x` and `y`."""
     x_levels, y_levels = table.levels(x), table.levels(y)
     panels, marks = [], mark_points(table)
-    for measure in measures:
-        rows = table.rows_of(measure)
+    modes = (SIMULATED, LIVE) if table.has_modes else (None,)
+    for measure, mode in product(measures, modes):
+        rows = [row for row in table.rows_of(measure) if row.axes.get(MODE) == mode]
         marked = {(row.axes.get(x), row.axes.get(y)) for row in rows if marks[row.point]}
         factor = 100 if measure in SHARE_MEASURES else 1
         panel = Panel(
             _category_axis(table, x, x_levels),
             _category_axis(table, y, y_levels),
-            table.heading(measure),
+            table.heading(measure) + (f", {mode}" if mode else ""),
         )
         if finished := _count_finished(rows):
             panel.title += f": {finished} runs have a value"
         values = {key: estimate.median for key, estimate in group_estimates(rows, [x, y]).items()}
-        known = [value for value in values.values() if math.isfinite(value)]
+        cells = group_estimates(table.rows_of(measure), [x, y, MODE] if mode else [x, y])
+        known = [cell.median for cell in cells.values() if math.isfinite(cell.median)]
         low, high = min(known, default=0.0), max(known, default=0.0)
         for (x_level, y_level), value in values.items():
             column, row = x_levels.index(x_level), y_levels.index(y_level)
@@ -346,7 +375,7 @@ def sweep_chart(
     """Return a chart whose title and caption describe the sweep."""
     rows = [row for row in table.rows if not row.is_baseline]
     caption = [
-        format_count(len({row.point for row in rows}), "point"),
+        format_count(table.count_points(), "point"),
         format_count(table.seeds, "seed"),
         f"PrioMon {table.sweep.code_version}",
         note.removeprefix(" · "),

@@ -91,7 +91,7 @@ def _summary_sentences(
     table: SweepTable, effects: Sequence[Sensitivity], pending: int, failed: int
 ) -> list[str]:
     """Summarise the sweep in a few sentences."""
-    points = len({row.point for row in table.rows if not row.is_baseline})
+    points = table.count_points()
     result = [f"{format_count(points, 'point')}, each with {format_count(table.seeds, 'seed')}."]
     if pending:
         result.append(f"{format_count(pending, 'run')} still to do; repeat the command to resume.")

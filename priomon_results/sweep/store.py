@@ -40,6 +40,8 @@ from priomon_results.store import Store
 PointStatus = Literal["pending", "complete", "failed"]
 # The key in a stored point's parameters that holds the hashes of the files that it uses.
 FILE_HASHES_KEY = "files"
+# The extra axis of a live sweep, and its values. A live point's simulation has the next number.
+MODE, LIVE, SIMULATED = "mode", "live", "simulated"
 HAS_RESULTS = "id IN (SELECT sweep FROM point WHERE status = 'complete')"
 
 
@@ -237,6 +239,14 @@ def parse_axes(text: str) -> dict[str, Any]:
 
     axes: dict[str, Any] = json.loads(text, parse_float=parse_number)
     return axes
+
+
+def read_summary(store: Store, sweep: int, number: int, seed: int) -> tuple[int, dict[str, Any]]:
+    """Return the `Point.id` of a planned run, and its summary, which is empty until complete."""
+    [(point, summary)] = store.query(
+        "SELECT id, summary FROM point WHERE (sweep, number, seed) = (?, ?, ?)", sweep, number, seed
+    )
+    return point, json.loads(summary)
 
 
 def read_curves(store: Store, point: int) -> list[MeasureCurve]:

@@ -45,7 +45,14 @@ from priomon_results.stats.quantiles import (
 )
 from priomon_results.store import Store
 from priomon_results.sweep.notes import read_caveats
-from priomon_results.sweep.store import Sweep, custom_measure_names, find_sweep, parse_axes
+from priomon_results.sweep.store import (
+    LIVE,
+    MODE,
+    Sweep,
+    custom_measure_names,
+    find_sweep,
+    parse_axes,
+)
 
 Value = float | str | bool
 Key = tuple[Value, ...]
@@ -88,6 +95,11 @@ class SweepRow:
     caveats: Sequence[Caveat] = ()
     lacks_changes: bool = False
 
+    @property
+    def is_live(self) -> bool:
+        """Whether the point ran on real nodes."""
+        return self.axes.get(MODE) == LIVE
+
     def __str__(self) -> str:
         if self.lacks_changes:
             return NO_CHANGES
@@ -115,6 +127,15 @@ class SweepTable:
     def paths(self) -> list[str]:
         """The dotted paths of the settings that vary, in the order that the sweep lists them."""
         return [*self.sweep.units]
+
+    @property
+    def has_modes(self) -> bool:
+        """Whether this is a live sweep, which has each point twice: live and simulated."""
+        return MODE in self.sweep.units
+
+    def count_points(self) -> int:
+        """Return the number of points, without baselines. Both modes of a point count as one."""
+        return len({row.point + row.is_live for row in self.rows if not row.is_baseline})
 
     @property
     def measures(self) -> dict[str, str]:
@@ -168,7 +189,7 @@ class SweepTable:
 
     def legend(self, path: str, value: Value) -> str:
         """Return the legend entry for one value of a setting, such as "20% loss" or "tree"."""
-        if path in ("gossip.strategy", DESCRIPTION):
+        if path in ("gossip.strategy", DESCRIPTION, MODE):
             return self.label(path, value)
         if self.is_percent(path) and not path.endswith(".loss"):
             value = self.label(path, value)
@@ -429,12 +450,12 @@ def list_sweep_warnings(table: SweepTable) -> list[str]:
     return warnings
 
 
-def mark_points(table: SweepTable) -> dict[int, list[str]]:
+def mark_points(table: SweepTable, omitted: Sequence[Caveat] = ()) -> dict[int, list[str]]:
     """Return the marks of each point's caveats, except for the caveats that all points share."""
     points = {row.point: row.caveats for row in table.rows}
     shared = [each for each in CAVEATS if all(each in caveats for caveats in points.values())]
     return {
-        point: [caveat.mark for caveat in caveats if caveat not in shared]
+        point: [caveat.mark for caveat in caveats if caveat not in (*shared, *omitted)]
         for point, caveats in points.items()
     }
 

@@ -11,6 +11,11 @@ from priomon_results.formatting import format_count
 from priomon_results.measure.catalog import resolve_measure_name
 from priomon_results.plots.chart import PALETTE, Chart, Panel
 from priomon_results.plots.colours import assign_colours
+from priomon_results.sweep.live_marks import (
+    add_modes_to_legend,
+    draw_live_point,
+    explain_live_points,
+)
 from priomon_results.sweep.plots import check_varied, describe_points, fit_measure_axis, sweep_chart
 from priomon_results.sweep.store import SweepError
 from priomon_results.sweep.table import SweepRow, SweepTable, Value
@@ -48,9 +53,15 @@ def plot_trade_off(table: SweepTable, x: str, y: str, by: str = "") -> Chart:
     panel = Panel(fit_measure_axis(table.rows_of(x)), fit_measure_axis(table.rows_of(y)))
     for value, colour in assign_colours(list(groups)).items():
         legend = "" if value is None else table.legend(by, value)
-        _draw_group(panel, table, groups[value], colour, legend)
+        if simulated := [pair for pair in groups[value] if not pair[0].is_live]:
+            _draw_group(panel, table, simulated, colour, legend)
+        for across, up in groups[value]:
+            if up.is_live:
+                draw_live_point(panel, across.median or 0, up.median or 0, colour, [up])
+    if table.has_modes:
+        add_modes_to_legend(panel)
 
-    note = describe_points(table)
+    note = describe_points(table) + explain_live_points(table, [x, y])
     points = {row.point for row in table.rows if not row.is_baseline}
     if omitted := len(points) - sum(map(len, groups.values())):
         note += f" · not shown: {format_count(omitted, 'point')} without a value"

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from priomon_results.plots.chart import Chart
     from priomon_results.store import Store
     from priomon_results.sweep.table import SweepTable
+    from priomon_sim.runner.progress import RunCounts
     from priomon_sim.sweeps.plan import Plan
 
 NOTHING_TO_RETRY = (
@@ -168,9 +169,58 @@ def _run_and_report(
         compile_if_quicker(plan.sample_variants, plan.count_runs(), quiet)
     folder = output or Path("results") / plan.scenario.name
     make_folder(folder)
-    from priomon_results.formatting import Findings, format_count
     from priomon_results.store import Store
+    from priomon_sim.sweeps.inputs import save_inputs
+    from priomon_sim.sweeps.run import find_displaced, run_plan
+
+    kind = context.info_name or "sweep"
+    with Store(folder / database) as store:
+        if only_failed and (displaced := find_displaced(plan, store)):
+            click.echo(f"warning: {NOTHING_TO_RETRY}", err=True)
+            if as_json:
+                document = _start_document(kind, plan, store, displaced)
+                click.echo(json.dumps(document | {"warnings": [NOTHING_TO_RETRY], "notes": []}))
+            return
+        if kind != "saving":
+            save_inputs(plan, folder)
+        number, counts = run_plan(
+            plan, store, on, count_workers(on, jobs), quiet=quiet, only_failed=only_failed
+        )
+        document = report_sweep(
+            kind, plan, store, number, counts, current_command(), as_json, quiet
+        )
+    if document["failures"]:
+        context.exit(EXIT_RUNS_FAILED)
+
+
+def _start_document(kind: str, plan: Plan, store: Store, sweep_id: int) -> dict[str, Any]:
+    """Return the JSON output of a sweep in which nothing has run."""
+    return {
+        "sweep": sweep_id,
+        "points": sum(not point.is_baseline for point in plan.points),
+        "runs": 0,
+        "reused": 0,
+        "failures": [],
+        "database": str(store.path),
+        "report": str(store.path.with_name(f"{kind}.html")),
+    }
+
+
+def report_sweep(
+    kind: str,
+    plan: Plan,
+    store: Store,
+    sweep_id: int,
+    counts: RunCounts,
+    command: str,
+    as_json: bool,
+    quiet: bool,
+) -> dict[str, Any]:
+    """Write the plots and the report `kind`.html, print the results, and return them as JSON."""
+    from priomon_results.formatting import Findings, format_count
+    from priomon_results.sweep.figures import plot_custom_curves, save_sweep_plots
     from priomon_results.sweep.notes import read_notes
+    from priomon_results.sweep.report import write_sweep_report
     from priomon_results.sweep.store import planned_points
     from priomon_results.sweep.table import (
         list_sweep_warnings,
@@ -178,60 +228,34 @@ def _run_and_report(
         read_table,
         transpose_if_narrower,
     )
-    from priomon_sim.sweeps.inputs import save_inputs
-    from priomon_sim.sweeps.run import describe_counts, describe_failures, find_displaced, run_plan
+    from priomon_sim.sweeps.run import describe_counts, describe_failures
 
-    subcommand = context.info_name
-    report = folder / f"{subcommand}.html"
-    is_users_sweep = subcommand != "saving"
-    with Store(folder / database) as store:
-        document: dict[str, Any] = {
-            "sweep": find_displaced(plan, store) if only_failed else None,
-            "points": sum(not point.is_baseline for point in plan.points),
-            "runs": 0,
-            "reused": 0,
-            "failures": [],
-            "database": str(store.path),
-            "report": str(report),
-        }
-        if document["sweep"]:
-            click.echo(f"warning: {NOTHING_TO_RETRY}", err=True)
-            if as_json:
-                click.echo(json.dumps(document | {"warnings": [NOTHING_TO_RETRY], "notes": []}))
-            return
-        if is_users_sweep:
-            save_inputs(plan, folder)
-        sweep_id, counts = run_plan(
-            plan, store, on, count_workers(on, jobs), quiet=quiet, only_failed=only_failed
-        )
-        # Imported after the runs, so that loading the plotting code does not delay their start.
-        from priomon_results.sweep.figures import plot_custom_curves, save_sweep_plots
-        from priomon_results.sweep.report import write_sweep_report
+    document = _start_document(kind, plan, store, sweep_id)
+    folder, report, is_users_sweep = store.path.parent, Path(document["report"]), kind != "saving"
+    table = read_table(store, sweep_id)
+    findings, charts = _analyse(kind, plan, store, table)
+    notes = [*plan.notes(), *(list_sweep_warnings(table) if is_users_sweep else ())]
+    findings = findings._replace(sentences=[*findings.sentences, *notes])
+    findings = findings.with_notes(read_notes(store, sweep_id))
+    failures = planned_points(store, sweep_id, ["failed"])
+    if curves := plot_custom_curves(store, table):
+        charts["curves"] = curves
+    make_folder(folder / "plots")
+    pictures = save_sweep_plots(store, table, folder / "plots") if is_users_sweep else []
+    write_sweep_report(store, table, report, command, findings, charts, pictures)
 
-        table = read_table(store, sweep_id)
-        findings, charts = _analyse(subcommand, plan, store, table)
-        notes = [*plan.notes(), *(list_sweep_warnings(table) if is_users_sweep else ())]
-        findings = findings._replace(sentences=[*findings.sentences, *notes])
-        findings = findings.with_notes(read_notes(store, sweep_id))
-        failures = planned_points(store, sweep_id, ["failed"])
-        if curves := plot_custom_curves(store, table):
-            charts["curves"] = curves
-        make_folder(folder / "plots")
-        pictures = save_sweep_plots(store, table, folder / "plots") if is_users_sweep else []
-        write_sweep_report(store, table, report, current_command(), findings, charts, pictures)
-
+    document |= {
+        "runs": counts.total,
+        "reused": counts.reused,
+        "failures": [
+            {"axes": point.axes, "seed": point.seed, "error": point.error} for point in failures
+        ],
+        "warnings": notes,
+        **findings.document,
+    }
     if as_json or not quiet:
         from priomon_sim.cli.tables import print_findings
 
-        document |= {
-            "sweep": sweep_id,
-            "runs": counts.total,
-            "reused": counts.reused,
-            "failures": [
-                {"axes": point.axes, "seed": point.seed, "error": point.error} for point in failures
-            ],
-            "warnings": notes,
-        }
         sentences = [*findings.sentences, describe_counts(counts)]
         sentences += [f"plot: {file}" for file in pictures if file.suffix != ".svg"]
         sentences.append(f"report: {report}")
@@ -239,19 +263,18 @@ def _run_and_report(
         if not sections:
             sections = [transpose_if_narrower(point_section(table, MAX_LISTED_POINTS))]
             sentences = [*filter(None, [sections[0].note, *sentences])]
-        print_findings(Findings(sentences, sections, document | findings.document), as_json)
+        print_findings(Findings(sentences, sections, document), as_json)
     if failures:
-        click.echo(
-            f"{format_count(len(failures), 'run')} failed; retry with --only-failed:", err=True
-        )
+        advice = "repeat the command to retry" if plan.testbed else "retry with --only-failed"
+        click.echo(f"{format_count(len(failures), 'run')} failed; {advice}:", err=True)
         click.echo("\n".join(describe_failures(failures)), err=True)
-        context.exit(EXIT_RUNS_FAILED)
+    return document
 
 
 def _analyse(
     subcommand: str | None, plan: Plan, store: Store, table: SweepTable
 ) -> tuple[Findings, dict[str, Chart]]:
-    """Return the findings and charts of a sweep that explains a saving or ranks gossip strategies.
+    """Return the findings and charts of a sweep that is live, explains a saving or is a ranking.
 
     Both are empty for any other kind of sweep.
     """
@@ -259,8 +282,11 @@ def _analyse(
     from priomon_results.measure.saving import find_saving, load_saving_runs, saving_findings
     from priomon_results.plots.saving import saving_chart
     from priomon_results.sweep.frontier import tournament_charts
+    from priomon_results.sweep.live import compare_modes
     from priomon_results.sweep.tournament import STRATEGY_PATH, rank_strategies
 
+    if table.has_modes:
+        return compare_modes(store, table), {}
     if subcommand == "saving":
         scenario = plan.scenario
         runs = load_saving_runs(store, scenario.hash, plan.base.code_version, scenario.seed)

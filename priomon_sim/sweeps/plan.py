@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
+from hashlib import blake2b
 from pathlib import Path
 from random import Random
 from typing import Any, TypeVar
@@ -146,11 +147,14 @@ class Plan:
     points: Sequence[Point]
     seeds: range
     goals: Sequence[Goal] = ()
+    testbed: str = ""  # of a live sweep: where its real nodes run
 
     @property
     def hash(self) -> str:
         """The hash under which the sweep is stored."""
-        return self.scenario.hash + "".join(map(hash_notebook_data, self.scenario.classes.values()))
+        data = "".join(map(hash_notebook_data, self.scenario.classes.values()))
+        testbed = self.testbed and blake2b(self.testbed.encode(), digest_size=4).hexdigest()
+        return self.scenario.hash + data + testbed
 
     def sample_variants(self) -> list[Scenario]:
         """Return the scenarios of all valid points, or of a sample if there are many."""

@@ -55,7 +55,7 @@ def describe_plan(plan: Plan) -> Sweep:
         code_version=plan.base.code_version,
         units=plan.units(),
         parameters=plan.scenario.dump(),
-        machine=machine_info(),
+        machine=machine_info() | ({"testbed": plan.testbed} if plan.testbed else {}),
         inputs=plan.scenario.hash_inputs(),
     )
 
@@ -79,8 +79,8 @@ def _differences(stored: Sweep, planned: Sweep) -> Iterator[str]:
     """Yield each difference between a stored sweep and a planned one."""
     changes = find_changes(stored, planned)
     for other in changes.others:
-        if other.kind == "release":
-            yield f"PrioMon has changed from {other.before} to {other.after}"
+        if other.kind in ("release", "mode"):
+            yield f"{other.name} has changed from {other.before} to {other.after}"
         else:
             yield f"{other} has changed"
     if [*stored.units] != [*planned.units]:

@@ -59,9 +59,6 @@ def run_point(base: BaseScenario, point: Point) -> Outcome:
                 "virtual time; raise sweep.time_limit or make the run smaller"
             )
 
-    def failure(message: str) -> Outcome:
-        return Outcome(point.id, "failed", time.perf_counter() - started, error=message)
-
     tables = _CurveTables()
     try:
         scenario = base.variant(values_of(point), point.seed)
@@ -70,17 +67,24 @@ def run_point(base: BaseScenario, point: Point) -> Outcome:
         )
     except InterruptedRunError:
         raise KeyboardInterrupt from None  # Ctrl-C interrupts the whole sweep, not only this run
-    except PriomonError as error:
-        return failure(str(error))
-    except MemoryError:
-        return failure("ran out of memory; use fewer workers (--jobs) or a larger machine")
     except Exception as error:
-        frame = traceback.extract_tb(error.__traceback__)[-1]
-        location = f"{Path(frame.filename).name}:{frame.lineno} ({frame.name})"
-        return failure(f"crashed in {location} with {type(error).__name__}: {error}")
+        return Outcome(
+            point.id, "failed", time.perf_counter() - started, error=describe_error(error)
+        )
     encoded = json.dumps({**summary, "notes": tables.notes}).encode()
     curves = all_curves(summary, tables.read)
     return Outcome(point.id, "complete", time.perf_counter() - started, encoded, curves=curves)
+
+
+def describe_error(error: Exception) -> str:
+    """Return the reason to store for a run that has raised an error."""
+    if isinstance(error, PriomonError):
+        return str(error)
+    if isinstance(error, MemoryError):
+        return "ran out of memory; use fewer workers (--jobs) or a larger machine"
+    frame = traceback.extract_tb(error.__traceback__)[-1]
+    location = f"{Path(frame.filename).name}:{frame.lineno} ({frame.name})"
+    return f"crashed in {location} with {type(error).__name__}: {error}"
 
 
 def _brief_header(scenario: Scenario, mode: Literal["sim"], notes: Sequence[str]) -> RunHeader:

@@ -102,7 +102,8 @@ def command_lines() -> list[tuple[str, str, list[str]]]:
                 (program,) = re.findall(
                     r"-m (\w+)", " ".join(service.get("entrypoint", ["-m priomon"]))
                 )
-                found.append((f"{name}: {title}", program, service["command"]))
+                fixed = service.get("entrypoint", [])[4:]  # after `sh -c SCRIPT NAME`
+                found.append((f"{name}: {title}", program, fixed + service["command"]))
             if "test" in service.get("healthcheck", {}):
                 found.append((f"{name}: {title}", *split(service["healthcheck"]["test"])))
     found.append(("systemd", *split(shlex.split(dict(unit())["ExecStart"]))))
@@ -246,6 +247,7 @@ def test_deployed_commands_and_options_exist(where: str, program: str, words: li
 def test_command_lines_are_found() -> None:
     assert {words[0] for *_, words in command_lines()} == {
         "run",
+        "sweep",
         "up",
         "agent",
         "cluster",
@@ -279,6 +281,8 @@ def test_compose_replicas_match_the_scenario() -> None:
         word for word in compose["orchestrator"]["command"] if word.startswith("scenarios/")
     )
     assert compose["node"]["deploy"]["replicas"] == read_yaml(scenario)["nodes"]
+    sizes = read_yaml(*compose["sweep"]["command"])["sweep"]["grid"]["nodes"]
+    assert compose["node"]["deploy"]["replicas"] == max(sizes)
 
 
 def test_compose_agents_have_one_address_to_announce() -> None:

@@ -39,6 +39,7 @@ ANSWERS = {
     "sim why": r"node\d+ .* protocol: ",
     "lab cluster": r"traffic .* (checkers, seed \d+: ok|sockets, seed).* report: ",
     "lab orchestrate": AGENTS_REQUESTED,
+    "lab sweep": AGENTS_REQUESTED,
     KERNEL: AGENTS_REQUESTED,
 }
 # The refusals that are justified and tell the user what to do, by the commands that may give them.
@@ -48,7 +49,7 @@ REFUSALS = {
         "is the baseline for savings; choose another strategy",
         "a data budget limits the traffic by itself; .* remove",
     ],
-    "sim (sweep|tournament)": ["found nothing to vary, expected a sweep such as"],
+    "(sim|lab) (sweep|tournament)": ["found nothing to vary, expected a sweep such as"],
     "sim tournament": ["at least two strategies; list them in the sweep"],
     "sim why": ["detection is off; set detection.detector", "is down at .*; choose another node"],
     "lab .*": [
@@ -57,7 +58,7 @@ REFUSALS = {
         "cannot emulate routers; remove this setting",
         "an ArrayProtocol.*; (write it as a Protocol|simulate it with)",
     ],
-    "lab (cluster|orchestrate)": ["use `cluster --network kernel`"],
+    "lab (cluster|orchestrate|sweep)": ["use `cluster --network kernel`"],
     "lab orchestrate": ["run it on real sockets with `python -m priomon_lab cluster`"],
     KERNEL: ["run a Protocol without this option", "is not a tree; use kind: sites"],
 }
@@ -79,7 +80,9 @@ def command(request, monkeypatch):
     if ANSWERS[request.param] == AGENTS_REQUESTED:
         for name in ("start_agents", "start_kernel_agents"):
             monkeypatch.setattr(fleet, name, Mock(side_effect=fleet.StartError(AGENTS_REQUESTED)))
-        monkeypatch.setattr("priomon_lab.cli.cluster._isolate_process", Mock())
+        monkeypatch.setattr("priomon_lab.cli.cluster.isolate_process", Mock())
+        stopped = Mock(side_effect=fleet.StartError(AGENTS_REQUESTED))
+        monkeypatch.setattr("priomon_lab.sweep.run.run_sweep", stopped)
         monkeypatch.setattr("priomon_node.web.server.serve", AsyncMock())
     monkeypatch.setattr("priomon_lab.orchestrator.validation.RANGE_SEEDS", 3)
     monkeypatch.setattr("priomon_lab.orchestrator.validation.MAX_EXTRA_SEEDS", 0)

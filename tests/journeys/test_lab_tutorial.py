@@ -19,6 +19,7 @@ def test_tutorial(clone, kernel_network):
         on_one_switch(clone, ["laptop"]) as (laptop,),
     ):
         commands.leave_out(r"python -m priomon_lab cluster \S+$")  # see test_every_scenario.py
+        commands.leave_out(r"python -m \w+ sweep")  # see test_live_sweep.py
         for line in Commands("README.md").remaining:
             commands.leave_out(f"{re.escape(line)}$")
 

@@ -47,7 +47,7 @@ def test_seeds_with_different_warmups_are_compared(
             connection.execute("UPDATE run SET mode = 'live' WHERE id = ?", (number,))
         return number, summary | {"start_up": {"seconds": warmups[scenario.seed]}}, None, scenario
 
-    monkeypatch.setattr(validation, "_play", fake_play)
+    monkeypatch.setattr(validation, "play", fake_play)
     scenarios = [load(path, [("seed", str(seed))]) for seed in warmups]
     pairs, comparison = validation.validate(
         scenarios,
@@ -74,7 +74,7 @@ def test_every_live_run_keeps_its_row_and_its_report(tmp_path, monkeypatch):
             scenario,
         )
 
-    monkeypatch.setattr(validation, "_play", play)
+    monkeypatch.setattr(validation, "play", play)
     path, folder = tmp_path / "brief.yaml", tmp_path / "brief"
     path.write_text(SCENARIO)
     folder.mkdir()
@@ -113,7 +113,7 @@ def test_more_seeds_are_simulated_only_for_a_punctual_run_outside_the_range(
         timers = {"late_share": late_share, "longest_delay_seconds": 0}
         return number, summary | {"timers": timers}, None, scenario
 
-    monkeypatch.setattr(validation, "_play", play)
+    monkeypatch.setattr(validation, "play", play)
     monkeypatch.setattr(validation, "RANGE_SEEDS", 3)
     monkeypatch.setattr(validation, "MAX_EXTRA_SEEDS", 2)
     path = tmp_path / "brief.yaml"

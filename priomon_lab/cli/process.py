@@ -1,0 +1,64 @@
+"""Handles the network, the signals and the exit code of a command that runs real agents."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Iterator
+from contextlib import contextmanager
+from threading import Event, Thread, current_thread, main_thread
+
+import click
+
+from priomon_core.errors import PriomonError
+from priomon_sim.suggestions import label_error
+
+EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_INTERRUPTED = 1, 3, 130
+
+
+def isolate_process() -> None:
+    """Leave the host's network. This must happen before any library starts a thread."""
+    from priomon_lab.kernel.namespaces import KernelError, leave_host_network
+
+    try:
+        leave_host_network()
+    except KernelError as error:
+        raise click.ClickException(str(error)) from None
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+
+@contextmanager
+def noting_interrupts() -> Iterator[Event]:
+    """Yield an event that is set whenever a signal raises `KeyboardInterrupt`.
+
+    Python discards the exception if it is raised in a finalizer, and the run would then go on.
+    """
+    stop = Event()
+
+    def interrupt(*_: object) -> None:
+        Thread(target=stop.set).start()  # the interrupted thread may hold the event's lock
+        raise KeyboardInterrupt
+
+    candidates = (signal.SIGINT, signal.SIGTERM) if current_thread() is main_thread() else ()
+    numbers = [each for each in candidates if signal.getsignal(each) is signal.default_int_handler]
+    for number in numbers:
+        signal.signal(number, interrupt)
+    try:
+        yield stop
+    finally:
+        for number in numbers:
+            signal.signal(number, signal.default_int_handler)
+
+
+@contextmanager
+def exiting_on_errors(context: click.Context, interrupted: str = "interrupted") -> Iterator[None]:
+    """Print an error, or after Ctrl-C the text `interrupted`, and exit with its code."""
+    from priomon_sim.cli.main import EXIT_CODES
+
+    try:
+        yield
+    except PriomonError as error:
+        click.echo(label_error(str(error)), err=True)
+        context.exit(EXIT_CODES.get(type(error).__name__, EXIT_FAILED))
+    except KeyboardInterrupt:
+        click.echo(interrupted, err=True)
+        context.exit(EXIT_INTERRUPTED)

@@ -1,0 +1,127 @@
+"""Implements the `sweep` command, which runs a sweep on real nodes and simulates it."""
+
+from __future__ import annotations
+
+import shlex
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import click
+
+from priomon_lab.cli.options import parse_agents, testbed_options
+from priomon_lab.cli.process import (
+    EXIT_FAILED,
+    EXIT_INCONCLUSIVE,
+    exiting_on_errors,
+    isolate_process,
+    noting_interrupts,
+)
+from priomon_sim.cli.options import (
+    JSON_OPTION,
+    OUTPUT_OPTION,
+    QUIET_OPTION,
+    SCENARIO_ARGUMENT,
+    SET_OPTION,
+    STRICT_OPTION,
+    make_folder,
+    parse_overrides,
+)
+
+
+@click.command(
+    epilog="""\b
+Examples:
+  python -m priomon_lab sweep scenarios/live-grid.yaml
+  python -m priomon_lab sweep scenarios/live-grid.yaml --network real \\
+      --agents edge --token-file http.token"""
+)
+@SCENARIO_ARGUMENT
+@SET_OPTION
+@testbed_options
+@STRICT_OPTION
+@click.option(
+    "--repeat-inconclusive", is_flag=True, help="Also repeat the runs whose host was overloaded."
+)
+@OUTPUT_OPTION
+@JSON_OPTION
+@QUIET_OPTION
+@click.pass_context
+def sweep(
+    context: click.Context,
+    scenario: Path,
+    overrides: tuple[str, ...],
+    agents: tuple[str, ...],
+    all_agents: bool,
+    token_file: Path | None,
+    network: str,
+    strict: bool,
+    repeat_inconclusive: bool,
+    output: Path | None,
+    as_json: bool,
+    quiet: bool,
+) -> None:
+    """Run the sweep of SCENARIO on real agents, and simulate it.
+
+    Each point and seed is run and judged as by `cluster`, one after another. The same command
+    resumes after an interruption, and retries failed runs.
+
+    The exit codes are those of `cluster`, for the worst run.
+    """
+    hosts = parse_agents(agents, token_file, all_agents, network)
+    if network == "kernel":
+        isolate_process()
+    from priomon_lab.orchestrator.pool import AgentPool
+    from priomon_lab.sweep.plan import Placement, load_live_plan
+    from priomon_lab.sweep.run import LiveSweep
+    from priomon_results.store import Store
+    from priomon_sim.cli.sweep import report_sweep
+    from priomon_sim.runner.progress import print_notes, run_progress
+    from priomon_sim.sweeps.inputs import save_inputs
+    from priomon_sim.sweeps.resume import print_restart_note
+
+    def log(line: str) -> None:
+        if not quiet:
+            click.echo(line, err=True)
+
+    pool = None
+    if hosts and token_file:
+        pool = AgentPool(hosts, token_file, all_agents, network == "real")
+    placement = Placement(pool, network == "kernel")
+    with exiting_on_errors(context), noting_interrupts() as stop:
+        plan = load_live_plan(scenario, parse_overrides(overrides), placement, log)
+        print_notes(plan.describe_merged_points(), quiet)
+        name = plan.scenario.name
+        make_folder(folder := output or Path("results") / name)
+        with (
+            Store(folder / f"{name}-lab-sweep.db") as store,
+            Store(folder / f"{name}-lab-runs.db") as runs,
+        ):
+            save_inputs(plan, folder)
+            if not quiet:
+                print_restart_note(plan, store)
+            number, counts = LiveSweep(
+                plan=plan,
+                placement=placement,
+                store=store,
+                runs=runs,
+                strict=strict,
+                stop=stop,
+                log=log,
+                report_progress=lambda each, mode: run_progress(each, quiet, mode),
+            ).run(repeat_inconclusive)
+            command = shlex.join(["python", "-m", "priomon_lab", *sys.argv[1:]])
+            document = report_sweep(
+                "lab-sweep", plan, store, number, counts, command, as_json, quiet
+            )
+    context.exit(EXIT_FAILED if document["failures"] else _choose_exit_code(document["live"]))
+
+
+def _choose_exit_code(runs: Sequence[Mapping[str, Any]]) -> int:
+    from priomon_results.measure.caveats import OVERLOADED
+    from priomon_results.sweep.live import AGREES
+
+    if any(run["outcome"] not in (AGREES, OVERLOADED.mark) for run in runs):
+        return EXIT_FAILED
+    return EXIT_INCONCLUSIVE if any(run["outside"] for run in runs) else 0

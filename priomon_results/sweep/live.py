@@ -1,0 +1,93 @@
+"""Sets the live runs of a sweep beside their simulations."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any
+
+from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_count, format_number
+from priomon_results.measure.built_in import BYTES_KEY
+from priomon_results.measure.caveats import LIVE_CAVEATS, OVERLOADED, VERDICT_KEY, VIOLATION
+from priomon_results.measure.entry import Summary
+from priomon_results.store import Store
+from priomon_results.sweep.store import (
+    FILE_HASHES_KEY,
+    LIVE,
+    MODE,
+    Point,
+    planned_points,
+    read_summary,
+)
+from priomon_results.sweep.table import SweepTable, with_unit
+
+AGREES, FAILED = "agrees", "failed"
+RANGE_NOTE = (
+    "A difference is from the simulation with the same seed. Where timing matters, a run agrees "
+    "if it is within the tolerances of a range of seeds."
+)
+
+
+def describe_run(point: Point) -> str:
+    """Return a phrase such as "nodes=4, gossip.period=2 s, seed 1"."""
+    paths = [path for path in point.parameters if path not in (MODE, FILE_HASHES_KEY)]
+    return ", ".join(
+        [*(f"{path}={point.parameters[path]}" for path in paths), f"seed {point.seed}"]
+    )
+
+
+def name_outcome(live: Summary) -> str:
+    """Return the outcome of a live run in a word or two. A failed run has an empty summary."""
+    if not live:
+        return FAILED
+    return next((caveat.mark for caveat in LIVE_CAVEATS if caveat.applies(live)), AGREES)
+
+
+def compare_modes(store: Store, table: SweepTable) -> Findings:
+    """Return the traffic and the outcome of each live run, and the reasons for disagreements."""
+    paths = [path for path in table.named_paths() if path != MODE]
+    rows, reasons, runs = [], [], []
+    points = planned_points(store, table.sweep.id, ["complete", "failed"])
+    for point in sorted(points, key=lambda point: point.number):
+        if point.axes[MODE] != LIVE:
+            continue
+        runs.append(run := _compare_run(store, table.sweep.id, point))
+        settings = [table.label(path, point.axes.get(path)) for path in paths]
+        rows.append(
+            [*settings, str(point.seed), *_format_traffic(**run[BYTES_KEY]), run["outcome"]]
+        )
+        if run["verdict"] and run["outcome"] not in (AGREES, OVERLOADED.mark):
+            reasons.append(f"Run {run['run']} ({describe_run(point)}): {run['verdict']}.")
+    headings = [with_unit(path, table.sweep.units[path]) for path in paths]
+    headings += ["seed", "simulated", "live", "difference", "outcome"]
+    title = "Traffic per node (B/s), and the outcome over all judged measures"
+    outcomes = Counter(run["outcome"] for run in runs)
+    sentences = [
+        f"The simulation agrees with {outcomes[AGREES]} of {format_count(len(runs), 'live run')}."
+    ]
+    if outcomes[OVERLOADED.mark]:
+        reasons.append("Repeat the inconclusive runs on an idle host with --repeat-inconclusive.")
+    section = Section(title, headings, rows, text_columns=len(paths))
+    return Findings([*sentences, *reasons, RANGE_NOTE], [section], {"live": runs})
+
+
+def _compare_run(store: Store, sweep: int, point: Point) -> dict[str, Any]:
+    _, live = read_summary(store, sweep, point.number, point.seed)
+    _, twin = read_summary(store, sweep, point.number + 1, point.seed)
+    verdict = live.get(VERDICT_KEY) or {"outside": [], "text": None}
+    return {
+        "axes": {path: value for path, value in point.axes.items() if path != MODE},
+        "seed": point.seed,
+        "run": live.get("run"),
+        "outcome": name_outcome(live),
+        "outside": verdict["outside"],
+        "verdict": live["examination"]["verdict"] if VIOLATION.applies(live) else verdict["text"],
+        BYTES_KEY: {"simulated": twin.get(BYTES_KEY), "live": live.get(BYTES_KEY)},
+    }
+
+
+def _format_traffic(simulated: float | None, live: float | None) -> list[str]:
+    cells = [PLACEHOLDER if value is None else format_number(value) for value in (simulated, live)]
+    return [
+        *cells,
+        f"{live / simulated - 1:+.1%}" if simulated and live is not None else PLACEHOLDER,
+    ]
