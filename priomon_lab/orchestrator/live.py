@@ -285,10 +285,15 @@ class LiveRun:
         )
         endings = [ending for _, ending in self.traces.endings.values() if ending]
         hop_delays = [ending["hop_delay"] for ending in endings if "hop_delay" in ending]
+        snapshot_interval = self._scenario.measure.spread_every
         summary |= self._link_summary | {
             "stops": self._describe_stops(),
             "killed": [self._generations.names[node] for node in sorted(self.script.lost)],
             "processing_seconds": estimate_update_delay(hop_delays, len(self._members)),
+            "resolution": {
+                "convergence": snapshot_interval / self._plan.gossip.period,
+                "convergence time": snapshot_interval / SECOND,
+            },
             "agents": [self._describe_agent(node) for node in range(len(self._members))],
         }
         if self._is_real:

@@ -15,6 +15,7 @@ from typing import Any
 from priomon_results.comparison.groups import Group
 from priomon_results.comparison.tolerances import (
     compared_measures,
+    live_resolution,
     processing_delay,
     with_live_tolerance,
 )
@@ -52,7 +53,8 @@ class ComparisonRow:
     `inside` is whether the medians are within the tolerance. It is None if the measure has no
     tolerance. It is also None if the difference exceeds the tolerance but is not significant;
     `seeds_needed` then estimates how many seeds per group would give a conclusive result.
-    `missing` has each group's text for a missing value.
+    `missing` has each group's text for a missing value. Tables give no percentage for a difference
+    below the `resolution` of a live run.
     """
 
     measure: Measure
@@ -65,6 +67,7 @@ class ComparisonRow:
     seeds_needed: int | None = None
     uses_range: bool = False
     missing: tuple[str, str] = ("never", "never")
+    resolution: float = 0.0
 
     @property
     def accepted(self) -> tuple[float, float] | None:
@@ -92,7 +95,9 @@ class ComparisonRow:
     def cells(self) -> list[str]:
         """Return the row as table cells."""
         difference = PLACEHOLDER
-        if self.difference is not None:
+        if 0 < abs(self.b.median - self.a.median) < self.resolution:
+            difference = f"< {format_number(self.resolution)}"
+        elif self.difference is not None:
             difference = f"{self.difference * 100:+.1f}%"
         return [
             with_unit(self.measure.label, self.measure.unit),
@@ -190,6 +195,7 @@ def _compare_measure(measure: Measure, a: Sequence[Summary], b: Sequence[Summary
         p_value,
         seeds_needed,
         missing=missing,
+        resolution=live_resolution(measure, [*a, *b]),
     )
 
 

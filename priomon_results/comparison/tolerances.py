@@ -99,6 +99,12 @@ def clock_uncertainty(summaries: Sequence[Summary]) -> float:
     return largest
 
 
+def live_resolution(measure: Measure, summaries: Sequence[Summary]) -> float:
+    """Return the smallest difference that the live runs can show in a measure, in its unit."""
+    step: float = max(each.get("resolution", {}).get(measure.name, 0.0) for each in summaries)
+    return max(step, clock_uncertainty(summaries)) if measure.unit == "s" else step
+
+
 def with_live_tolerance(
     measure: Measure, uses_range: bool = False, delay: float | None = None, strict: bool = True
 ) -> Measure:

@@ -44,6 +44,7 @@ def test_run_measures_the_network_and_the_clocks(tmp_path):
         assert 0.8 * DELAY_SECONDS < latency < 1.9 * DELAY_SECONDS
     live = runs[0].summary
     assert live["examination"]["finding"] is None
+    assert live["resolution"] == {"convergence": 0.2, "convergence time": 0.1}
     for host, agent in enumerate(live["agents"]):
         assert (agent["name"], agent["address"]) == (f"host{host}", f"10.0.1.{host + 1}:7946")
         assert agent["clock_offset_seconds"] == pytest.approx(OFFSETS[host], abs=0.05)

@@ -61,3 +61,21 @@ def test_measures_are_named_if_the_clocks_are_too_uncertain_for_them(
         "up to 40 ms, which is too uncertain for " in note and "latency p50" in note
     ) == is_named
     assert comparison.inside
+
+
+@pytest.mark.parametrize(
+    ("seconds", "uncertainty", "cell"), [(0.1, 0, "< 0.1"), (0.2, 0, "+300.0%"), (0.2, 1, "< 2")]
+)
+def test_difference_below_the_live_resolution_has_no_percentage(
+    simulate, seconds, uncertainty, cell
+):
+    run = simulate("1 ms")
+    simulated = replace(run, summary={**run.summary, "convergence_seconds": 0.05})
+    live = as_live(
+        run,
+        convergence_seconds=seconds,
+        resolution={"convergence time": 0.1},
+        agents=[{"clock_uncertainty_seconds": uncertainty}] * 2,
+    )
+    rows = {row.measure.name: row for row in compare_groups([simulated], [live])}
+    assert rows["convergence time"].cells()[3] == cell
