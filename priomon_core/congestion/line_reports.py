@@ -138,6 +138,10 @@ class LineReports:
         report = self.limited.get(key)
         return None if report is None or report.number == HEARSAY else report
 
+    def age(self, key: int, now: int) -> int:
+        """Return how long ago the newest report about a limited node arrived."""
+        return now - self._entries[key].received_at
+
     def has_hearsay(self) -> bool:
         """Return whether any node is thought to be slow but has not confirmed it yet."""
         return any(report.number == HEARSAY for report in self.limited.values())

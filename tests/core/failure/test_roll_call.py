@@ -95,7 +95,7 @@ def test_claims_go_only_to_witnesses():
     assert [len(message.claims) for _, message in node.sent()] == [0, MANY_SUSPECTS]
 
 
-@pytest.mark.parametrize(("seconds_ago", "is_called"), [(60, False), (130, True)])
+@pytest.mark.parametrize(("seconds_ago", "is_called"), [(55, False), (65, True)])
 def test_queue_prevents_a_roll_call_for_a_while(seconds_ago, is_called):
     node = prober()
     node.congestion.controller.paths.note_peak(4 * SECOND, node.now)
