@@ -68,6 +68,7 @@ class Assignment:
         monotonic_start: The start on the agent's own clock (see `Greeting`). It replaces `start`.
         lists_versions: Whether the known versions are listed at each `follow_every`.
         real_delays: The delay that the real network has to each node, and that is not emulated.
+        is_sparse: Whether any node lacks some other node among its `peers`.
     """
 
     run: str
@@ -101,6 +102,7 @@ class Assignment:
     monotonic_start: int | None = field(default=None, metadata={"optional": True})
     lists_versions: bool = field(default=True, metadata={"optional": True})
     real_delays: tuple[int, ...] = field(default=(), metadata={"optional": True})
+    is_sparse: bool = field(default=False, metadata={"optional": True})
 
     @property
     def address(self) -> Address:

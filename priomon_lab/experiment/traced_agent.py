@@ -114,6 +114,8 @@ class TracedAgent(Tracer):
         # As in the simulation, skip the startup sync of the replicated stores and trust all nodes.
         self.agent.node.stores.start(0)
         self.agent.replica.trusts = True
+        if assignment.is_sparse and self.agent.detection is not None:
+            self.agent.detection.watch_beyond_neighbours(assignment.gossip.period)
 
     def _local_time(self) -> int:
         return self._local_time_at_change + int(

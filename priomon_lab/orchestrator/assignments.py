@@ -15,6 +15,7 @@ from priomon_sim.faults.actions import Action, DegradeEdges, DegradeLinks
 from priomon_sim.network.conditions import IDEAL_LINK, LinkChange, LinkModel, Loss
 from priomon_sim.network.latency import CONSTANT
 from priomon_sim.network.rng import delay_quantile
+from priomon_sim.network.sparse import is_sparse
 from priomon_sim.runner.build import ClusterPlan, plan_spikes
 from priomon_sim.scenario.document import Scenario
 
@@ -80,10 +81,16 @@ def create_assignment(
         spikes=tuple(spike for owner, spike in plan_spikes(plan) if owner == node),
         monotonic_start=monotonic_start,
         lists_versions=members[node].greeting is None,  # older agents reject the field
+        is_sparse=_can_watch(members[node]) and is_sparse(plan.peers),
     )
     if real:
         return _with_only_faults(assignment, plan)
     return assignment if network is None else _with_only_delay(assignment, network.layout)
+
+
+def _can_watch(member: Member) -> bool:
+    """Return whether an agent accepts `is_sparse`, as those after release 0.8 do."""
+    return member.greeting is not None and not member.greeting.code.startswith("0.8.")
 
 
 def describe_underlay(plan: ClusterPlan) -> Underlay | None:

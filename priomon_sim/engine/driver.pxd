@@ -57,7 +57,7 @@ cdef class Driver(EventDriver):
     cdef public object on_send
     cdef readonly list nodes, slots, samples, delivery_logs
     cdef readonly dict sample_logs
-    cdef object nat_groups, legacy_nodes
+    cdef object nat_groups, legacy_nodes, _is_sparse
     cdef object _metrics, _strategy, _reads, _peers, _seed, _past_sample_counts
     cdef list indexes, _latest_samples, _membership_events
     cdef long long _past_deliveries

@@ -162,8 +162,16 @@ def cluster_info(
     has_defaults = detection == DetectionSettings() and not plan.link.loss.apart
     is_loss_harmless = not loss or (has_defaults and round(loss, 9) <= MAX_HARMLESS_LOSS)
     is_only_slow = is_loss_harmless and detection.detector == "swim" and _has_only_slow_lines(plan)
+    all_watch = not plan.legacy_nodes and not any(plan.budgets)
     return ClusterInfo(
-        generations, plan.peers, plan.gossip, detection, loss, plan.overhead, is_only_slow
+        generations,
+        plan.peers,
+        plan.gossip,
+        detection,
+        loss,
+        plan.overhead,
+        is_only_slow,
+        all_watch,
     )
 
 

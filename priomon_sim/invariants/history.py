@@ -42,7 +42,8 @@ class ClusterInfo:
     `peers[i]` are the gossip peers of node i, `loss` is the packet loss without faults, and
     `overhead` is the header bytes that a datagram adds to its message. `is_only_slow` means that
     a slow network, moderate packet loss and crashes are the only problems, and that the strategy
-    has congestion control.
+    has congestion control. `all_watch` means that no node is of an older release or has a data
+    budget, so that each takes part in the watch of priomon_core/failure/watch.py.
     """
 
     generations: Generations
@@ -52,6 +53,7 @@ class ClusterInfo:
     loss: float
     overhead: int
     is_only_slow: bool = False
+    all_watch: bool = True
 
     @property
     def nodes(self) -> int:

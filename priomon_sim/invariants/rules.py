@@ -316,12 +316,25 @@ class Converges(Checker):
         wrong: NDArray[np.bool_] = running & connected & (is_behind | (states != State.ALIVE))
         np.fill_diagonal(wrong, False)
         if self.cluster.has_detector:
-            # A component can notice a death only if it contains a neighbour of the dead node.
-            same_component = (component[:, None] == component).astype(np.float32)
-            can_notice: NDArray[np.bool_] = (same_component @ self._adjacent > 0)[node][:, node]
-            wrong |= ~running & can_notice & ((states == State.ALIVE) | (states == State.SUSPECT))
+            must_notice = self._find_noticeable(component, node_runs)[node][:, node]
+            wrong |= ~running & must_notice & ((states == State.ALIVE) | (states == State.SUSPECT))
         wrong[~running] = False
         return wrong
+
+    def _find_noticeable(
+        self, component: NDArray[np.int64], node_runs: NDArray[np.bool_]
+    ) -> NDArray[np.bool_]:
+        """Return a matrix in which [i, j] is true if node i must notice a crash of node j.
+
+        Connected survivors that watch each other with `swim` must notice every crash. Otherwise a
+        component of the overlay must notice only the crashes of its neighbours.
+        """
+        is_watched = self.cluster.detection.detector == "swim" and self.cluster.all_watch
+        if is_watched and len(np.unique(component[node_runs])) == 1:
+            return np.ones_like(self._adjacent)
+        same_component = (component[:, None] == component).astype(np.float32)
+        has_neighbour: NDArray[np.bool_] = same_component @ self._adjacent > 0
+        return has_neighbour
 
 
 def _adjacency(cluster: ClusterInfo) -> NDArray[np.bool_]:

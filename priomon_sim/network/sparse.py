@@ -186,3 +186,8 @@ def _resolve_ends(a: Nodes, drawn: Nodes, star_edges: int) -> Nodes:
     while len(pending := pending[(ends[pending] % 2 == 1) & (ends[pending] >= 2 * star_edges)]):
         ends[pending] = ends[ends[pending] // 2]
     return np.where(ends % 2, 0, a[ends // 2])
+
+
+def is_sparse(peers: Sequence[Sequence[int]]) -> bool:
+    """Return whether any node lacks some other node among its gossip peers."""
+    return any(len(row) < len(peers) - 1 for row in peers)
