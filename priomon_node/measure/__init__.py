@@ -247,20 +247,23 @@ class RateCounter:
         new counter contributes from its second reading on, because its first value covers an
         unknown interval.
         """
+        rates = self.rates(counts, now)
+        return math.nan if rates is None else math.fsum(rates.values())
+
+    def rates(self, counts: Mapping[str, int], now: int) -> dict[str, float] | None:
+        """Return each counter's part of `rate`, or None if that is NaN."""
         previous, self._previous = self._previous, (now, counts)
         if previous is None:
-            return math.nan
+            return None
         previous_time, previous_counts = previous
         seconds = (now - previous_time) / SECOND
         if seconds <= 0 or (counts and counts.keys().isdisjoint(previous_counts)):
-            return math.nan
-        total = 0
+            return None
+        rates = {}
         for name, count in counts.items():
-            if name in previous_counts:
-                increase = self._increase(previous_counts[name], count)
-                if increase <= self._max_rate * seconds:
-                    total += increase
-        return total / seconds
+            rate = self._increase(previous_counts.get(name, count), count) / seconds
+            rates[name] = rate if rate <= self._max_rate else 0.0
+        return rates
 
     @staticmethod
     def _increase(previous: int, count: int) -> int:

@@ -8,9 +8,11 @@ virtual interfaces, so on systems other than Linux they are recognised by name.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping, Set
 from pathlib import Path
 
+from priomon_core.alarm_checks import Mean
 from priomon_core.metrics import NETWORK
 from priomon_node.measure import (
     SLOW_INTERVAL_NS,
@@ -22,6 +24,7 @@ from priomon_node.measure import (
     portable,
     read_or_empty,
 )
+from priomon_node.measure.stepped_counter import SteppedCounter
 from priomon_node.platform import IS_WINDOWS
 
 RTF_REJECT = 0x200  # flags an unreachable route, such as the IPv6 default route without IPv6
@@ -40,9 +43,9 @@ class Network(Collector):
 
     def prepare(self) -> None:
         self._file = KernelFile(self._root / "proc/self/net/dev")
-        # Each direction wraps separately if the counters have 32 bits, as they do on macOS.
-        self._received = RateCounter(MAX_BYTES_PER_SECOND)
-        self._sent = RateCounter(MAX_BYTES_PER_SECOND)
+        self._rate_counter = RateCounter(MAX_BYTES_PER_SECOND)
+        self._counters: dict[str, SteppedCounter] = {}
+        self._read_at = 0
         self._all_names: Set[str] = set()
         self._selected: Set[str] = set()
         self._next_selection = 0
@@ -55,12 +58,29 @@ class Network(Collector):
             self._next_selection = now + SLOW_INTERVAL_NS
             self._all_names = totals.keys()
             self._selected = set(self._interfaces) or self._select_cards(totals)
-        received, sent = {}, {}
+        counts = {}  # directions wrap separately if the counters have 32 bits, as on macOS
         for name in totals.keys() & self._selected:
-            received[name], sent[name] = totals[name]
-        if self._interfaces and not received:
+            counts[f"{name} received"], counts[f"{name} sent"] = totals[name]
+        if self._interfaces and not counts:
             return {NETWORK.name: f"there is no interface {' or '.join(self._interfaces)}"}
-        return {NETWORK.name: self._received.rate(received, now) + self._sent.rate(sent, now)}
+        return {NETWORK.name: self._measure_rate(counts, now)}
+
+    def _measure_rate(self, counts: Mapping[str, int], now: int) -> float:
+        rates = self._rate_counter.rates(counts, now)
+        self._counters = {
+            name: self._counters.get(name) or SteppedCounter(self._read_at) for name in rates or ()
+        }
+        self._read_at = now
+        if rates is None:
+            return math.nan
+        return math.fsum(self._counters[name].correct(rate, now) for name, rate in rates.items())
+
+    def average(self, name: str, value: float, now: int) -> Mean:
+        """Add up the counters' own means, because a step also corrects the time before it."""
+        if math.isnan(value):
+            return Mean(value, value)
+        means = [counter.mean.read() for counter in self._counters.values()]
+        return Mean(sum(each.window for each in means), sum(each.latest for each in means))
 
     def _read_totals(self) -> dict[str, tuple[int, int]]:
         """Return the bytes received and the bytes sent, by interface."""

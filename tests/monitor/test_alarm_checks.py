@@ -9,6 +9,7 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.metrics import CPU, NETWORK
 from priomon_node.measure import Collector, samples
+from priomon_node.measure.network import Network
 from priomon_node.measure.system import Memory
 from tests.support import bursts
 from tests.support.programs import Cluster
@@ -152,3 +153,19 @@ def test_agent_without_checks_wakes_up_for_the_alarms_that_it_has_held_back():
             cluster.wait(0.01)
         cluster.wait(0.3)
         assert view(cluster, other.name, leaf.name, "memory") == 96
+
+
+@pytest.mark.parametrize(("period", "step"), [(3, 2.03), (10, 2), (1, 2), (60, 0.9765)])
+def test_steady_link_does_not_flap_if_its_counters_advance_in_steps(period, step):
+    def read_totals(_):
+        now = time.time()
+        return {"eth0": (int(now // step * step * 1e5), 0), "eth1": (0, int(now * 1e3))}
+
+    with Cluster([], period=period, metrics={"network": {"alarm": 130_000}}) as cluster:
+        cluster.replace(samples, "collector_classes", lambda: [Network, Memory, samples.Storage])
+        cluster.replace(Network, "_read_totals", read_totals)
+        cluster.start("a")
+        cluster.wait(10 + 2 * period)
+        for _ in range(200):
+            cluster.wait(0.2)
+            assert 60_000 < read_published(cluster["a"], NETWORK) < 130_000

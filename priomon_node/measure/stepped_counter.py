@@ -1,0 +1,45 @@
+"""Measures the rate of a counter that may advance in steps.
+
+Some network cards update their counters only every 1 or 2 s. Readings in between find no traffic,
+and the next one finds too much. Once a counter has paused twice in a row for the same time, its
+rate is measured between its advances, and holds until the next one is overdue. Any other advance
+counts at once, so the start and the end of a flood on an ordinary card do not wait.
+"""
+
+from __future__ import annotations
+
+from priomon_core.config import SECOND
+from priomon_node.measure.sliding_mean import SlidingMean
+
+STEP_TOLERANCE_NS = 6 * SECOND // 10  # each advance is seen up to one check late
+MAX_STEP_NS = 2 * SECOND + STEP_TOLERANCE_NS
+SMOOTHED_STEPS = 4  # the length of a step is averaged, for the same reason
+
+
+class SteppedCounter:
+    """The rate of one counter, which was first read at `start`. `mean` is for alarm checks."""
+
+    def __init__(self, start: int) -> None:
+        self.mean = SlidingMean()
+        self._read_at = self._advanced_at = start
+        self._step = 0  # the time between the last advances, if that may be a step
+        self._held_rate = 0.0
+
+    def correct(self, rate: float, now: int) -> float:
+        """Return the present rate, given the counter's `rate` since its previous reading."""
+        since, self._read_at = self._read_at, now
+        pause = now - self._advanced_at
+        if rate:
+            may_be_step = self._advanced_at < since and pause <= MAX_STEP_NS
+            if may_be_step and self._step and abs(pause - self._step) <= STEP_TOLERANCE_NS:
+                self._step += (pause - self._step) // SMOOTHED_STEPS
+                rate = self._held_rate = rate * (now - since) / self._step
+                since = self._advanced_at
+            else:
+                self._step = pause if may_be_step else 0
+                self._held_rate = 0.0
+            self._advanced_at = now
+        elif pause <= self._step + STEP_TOLERANCE_NS:
+            rate = self._held_rate
+        self.mean.add(rate, now, since)
+        return rate

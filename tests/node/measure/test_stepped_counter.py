@@ -1,0 +1,39 @@
+"""The rate of a counter that advances in steps, and of one that only seems to."""
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_node.measure.stepped_counter import SteppedCounter
+
+
+def read_means(increases):
+    """Return the last second's mean after each increase. There are four per second."""
+    counter, means = SteppedCounter(0), []
+    for number, increase in enumerate(increases, 1):
+        counter.correct(4 * increase, number * SECOND // 4)
+        means.append(counter.mean.read().window)
+    return means
+
+
+def step(increase, readings=8):
+    return [0] * (readings - 1) + [increase]
+
+
+def test_stepped_rate_follows_each_advance_at_once_and_ends_when_one_is_overdue():
+    means = read_means(step(200) * 3 + step(600) + [0] * 14)
+    assert means[15:] == [100] * 16 + [300] * 11 + [225, 150, 75, 0]
+
+
+def test_advances_that_are_seen_early_or_late_hardly_change_the_rate():
+    means = read_means(step(200) * 2 + (step(200, 7) + step(200, 9)) * 5)[15:]
+    assert means == pytest.approx([100] * len(means), rel=0.05)
+
+
+@pytest.mark.parametrize(
+    "before",
+    [step(1) * 3 + [0], step(1, 12) * 3 + [0] * 11, [1] * 9 + [0] * 7, [0] * 40],
+    ids=["out of step", "slow steps", "one pause", "silence"],
+)
+def test_flood_on_an_ordinary_card_starts_and_ends_without_delay(before):
+    means = read_means(before + [100] * 4 + [0] * 4)[-8:]
+    assert means == pytest.approx([100, 200, 300, 400, 300, 200, 100, 0], abs=1)
