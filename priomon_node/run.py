@@ -55,7 +55,7 @@ from priomon_node.network.peers import Peers, look_up_seeds
 from priomon_node.network.tokens import Tokens
 from priomon_node.network.udp import UdpTransport, bind, family
 from priomon_node.platform import signals
-from priomon_node.runtime.concurrency import Worker, sleep_until_tick
+from priomon_node.runtime.concurrency import Worker, now_ns, sleep_until_tick
 from priomon_node.runtime.logs import Log
 from priomon_node.runtime.supervisor import ServiceManager, Supervisor, TaskFunction
 from priomon_node.settings.agent import AgentSettings
@@ -327,6 +327,7 @@ class Program:
             "clock steps": self.clock_steps.poll,
             "data keys": self.joining.poll,
             "members": self._members.poll,
+            "slow metrics": self._read_ahead,
             "file systems": self._publish_filesystems,
             "certificate": self._publish_certificate,
             "health checks": lambda: self.shared_state.publish_checks(self.samples.checks),
@@ -348,6 +349,9 @@ class Program:
             *self.lifecycle.saved_files,
             SavedFile(DISKS, lambda: {"disks": self.samples.machine.storage.expected}),
         ]
+
+    def _read_ahead(self) -> None:
+        self.samples.read_ahead(now_ns(), self.agent.node.sample_due - self.agent.now_ns())
 
     def _publish_certificate(self) -> None:
         if self.certificate is not None:

@@ -11,17 +11,17 @@ inodes, because `storage` already includes them.
 
 from __future__ import annotations
 
-import asyncio
 import math
-from collections.abc import Callable, Collection, Container, Coroutine, Iterator, Mapping, Sequence
+from collections.abc import Collection, Container, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, lru_cache, partial
 from importlib import import_module
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from priomon_core.alarm_checks import MEAN_METRICS, Reading
+from priomon_core.config import SECOND
 from priomon_core.errors import SampleError, SettingError
 from priomon_core.filter import MetricRule
 from priomon_core.formatting import format_names
@@ -38,7 +38,8 @@ from priomon_node.measure import (
     is_linux,
     system,
 )
-from priomon_node.measure.checks import LocalCheckRunner
+from priomon_node.measure.background import READ_AHEAD_NS, BackgroundReader
+from priomon_node.measure.checks import CHECK_INTERVAL_SECONDS, LocalCheckRunner
 from priomon_node.measure.custom import MetricSource
 from priomon_node.measure.gpu import Nvidia
 from priomon_node.measure.storage import ROOT_METRIC, FileSystem, Storage, extra_storage_metrics
@@ -49,7 +50,7 @@ from priomon_node.settings.agent import AgentSettings
 MAX_PERCENT = 100.0
 KEEPS_GPU_AWAKE = "reading it would keep the GPU of this laptop awake"
 
-_SLOW_COLLECTORS = ""  # the name of the slow collectors' task; no custom metric has this name
+_SLOW_COLLECTORS = ""  # the name of the slow collectors' reader; no custom metric has this name
 
 
 @cache
@@ -355,10 +356,9 @@ class Sampler:
         self._broken_disks = self.machine.storage.broken
         self._limited = self.machine.limited
         self._worker = Worker()
-        self._next_slow_read = 0
         self._sources: dict[str, MetricSource] = {}
         self._custom_readings: dict[str, Value] = {}
-        self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._readers = {_SLOW_COLLECTORS: BackgroundReader(self._read_slow)}
         self.missing: Mapping[str, str] = {}
         """The reason why each metric or file system was missing from the last sample."""
         self.configure(settings)
@@ -383,6 +383,12 @@ class Sampler:
                 source = MetricSource(custom, position)
             sources[custom.metric.name] = source
         self._sources = sources
+        self._readers = {
+            name: self._readers.get(name) or BackgroundReader(partial(self._read_custom, name))
+            for name in (_SLOW_COLLECTORS, *sources)
+        }
+        is_frequent = settings.sample_interval < SLOW_INTERVAL_NS
+        self._readers[_SLOW_COLLECTORS].min_interval = SLOW_INTERVAL_NS if is_frequent else 0
         self._custom_readings = {
             name: value for name, value in self._custom_readings.items() if name in sources
         }
@@ -439,7 +445,8 @@ class Sampler:
     def __call__(self, now: int) -> list[float]:
         """Take a sample, using the last value of sources that are read in the background."""
         self.machine.read(now, self._collected, quick=True)
-        self._start_background_reads(now)
+        for reader in self._readers.values():
+            reader.note_sample(now)
         # A custom metric overrides a detected one with the same name.
         readings = self.machine.readings | self._custom_readings
         missing = {
@@ -475,29 +482,23 @@ class Sampler:
         values = self.machine.check(now, wanted)
         return {index: values[name] for index, name in names.items() if name in values}
 
-    def _start_background_reads(self, now: int) -> None:
-        if now >= self._next_slow_read:
-            self._next_slow_read = now + SLOW_INTERVAL_NS
-            read_slow = partial(self.machine.read, now, self._collected, quick=False)
-            self._start_task(_SLOW_COLLECTORS, partial(self._worker.call, read_slow))
-        for name, source in self._sources.items():
-            self._start_task(name, partial(self._read_custom, name, source))
+    def read_ahead(self, now: int, until_sample: int) -> None:
+        """Start readings for the sample that is due in `until_sample` ns. Call it every second."""
+        if self._settings.sample_interval > READ_AHEAD_NS:  # else the previous sample starts them
+            for reader in self._readers.values():
+                reader.poll(now, until_sample)
 
-    def _start_task(self, name: str, work: Callable[[], Coroutine[Any, Any, object]]) -> None:
-        """Run `work` in the background, unless a task with this name is still running."""
-        if name not in self._tasks:
-            self._tasks[name] = asyncio.get_running_loop().create_task(self._run_task(name, work))
-
-    async def _run_task(self, name: str, work: Callable[[], Coroutine[Any, Any, object]]) -> None:
+    async def _read_slow(self, now: int) -> None:
         try:
-            await work()
+            await self._worker.call(partial(self.machine.read, now, self._collected, quick=False))
         except OSError as error:  # no thread could be started
             self._log.warning("cannot be measured", what="slow metrics", reason=error.strerror)
-        finally:
-            del self._tasks[name]
 
-    async def _read_custom(self, name: str, source: MetricSource) -> None:
-        self._custom_readings[name] = await source.read()
+    async def _read_custom(self, name: str, now: int) -> None:
+        if source := self._sources.get(name):  # a reload may have removed it
+            if source.check and self._settings.sample_interval >= CHECK_INTERVAL_SECONDS * SECOND:
+                source.check.expedite()
+            self._custom_readings[name] = await source.read()
 
     def _log_changes(self, missing: Mapping[str, str], measured: set[str]) -> None:
         for name in missing.keys() - self.missing.keys():

@@ -39,7 +39,7 @@ def test_disabling_storage_keeps_per_disk_metrics_and_file_systems(
 
     async def sample_after_background_read():
         sampler(0)
-        await asyncio.gather(*sampler._tasks.values())
+        await asyncio.gather(*(each.task for each in sampler._readers.values() if each.task))
         return sampler(0)
 
     sample = asyncio.run(sample_after_background_read())

@@ -70,7 +70,7 @@ class Scenario:
     async def take(self) -> list[float]:
         self.now += SECOND
         found = self.samples(self.now)
-        await asyncio.gather(*self.samples._tasks.values())
+        await asyncio.gather(*(each.task for each in self.samples._readers.values() if each.task))
         return found
 
 

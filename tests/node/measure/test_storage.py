@@ -120,7 +120,7 @@ def test_read_only_disk_gets_a_metric_and_does_not_hide_a_full_one(
         assert settings is not None
         taking.configure(settings)
         found = dict(zip(settings.declared, taking(0), strict=True))
-        await asyncio.gather(*taking._tasks.values())
+        await asyncio.gather(*(each.task for each in taking._readers.values() if each.task))
         return {
             metric.name: value
             for metric, value in found.items()
