@@ -14,6 +14,7 @@ from priomon_node.measure.sliding_mean import SlidingMean
 STEP_TOLERANCE_NS = 6 * SECOND // 10  # each advance is seen up to one check late
 MAX_STEP_NS = 2 * SECOND + STEP_TOLERANCE_NS
 SMOOTHED_STEPS = 4  # the length of a step is averaged, for the same reason
+STRAY_DIVISOR = 16  # an early advance below 1/16 of the rate does not end the steps
 
 
 class SteppedCounter:
@@ -29,15 +30,18 @@ class SteppedCounter:
         """Return the present rate, given the counter's `rate` since its previous reading."""
         since, self._read_at = self._read_at, now
         pause = now - self._advanced_at
-        if rate:
+        if pause < self._step - STEP_TOLERANCE_NS and STRAY_DIVISOR * rate < self._held_rate:
+            rate += self._held_rate
+        elif rate:
             may_be_step = self._advanced_at < since and pause <= MAX_STEP_NS
             if may_be_step and self._step and abs(pause - self._step) <= STEP_TOLERANCE_NS:
                 self._step += (pause - self._step) // SMOOTHED_STEPS
                 rate = self._held_rate = rate * (now - since) / self._step
                 since = self._advanced_at
+            elif self._held_rate:  # keep the step once, because a reading may have been late
+                self._held_rate = 0.0
             else:
                 self._step = pause if may_be_step else 0
-                self._held_rate = 0.0
             self._advanced_at = now
         elif pause <= self._step + STEP_TOLERANCE_NS:
             rate = self._held_rate

@@ -37,3 +37,8 @@ def test_advances_that_are_seen_early_or_late_hardly_change_the_rate():
 def test_flood_on_an_ordinary_card_starts_and_ends_without_delay(before):
     means = read_means(before + [100] * 4 + [0] * 4)[-8:]
     assert means == pytest.approx([100, 200, 300, 400, 300, 200, 100, 0], abs=1)
+
+
+def test_stray_packet_or_one_late_advance_does_not_end_the_steps():
+    assert max(read_means(step(200) * 2 + step(1, 3) + step(200, 5))[15:]) == 101
+    assert read_means(step(200) * 2 + step(200, 12) + step(200))[-1] == 100
