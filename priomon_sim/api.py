@@ -365,8 +365,8 @@ def sweep(
     then computes only the missing runs, for example after an interruption.
 
     Your global variables and class attributes are restored after each run, and your random number
-    generators are seeded for it, unless you pass `shared_state=True`. With one job, the first run
-    is repeated at the end, and a warning says if other state has changed its result.
+    generators are seeded for it, unless you pass `shared_state=True`. With one job, a warning
+    names what cannot be restored; `shared_state="isolated"` repeats the first run to check instead.
 
     With `jobs` above 1, the runs are spread over worker processes. The workers import the calling
     script, so put the call under `if __name__ == "__main__":`. They cannot use classes that are

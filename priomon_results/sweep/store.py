@@ -92,7 +92,8 @@ class Outcome(NamedTuple):
     """The result of one run of a sweep: a JSON summary and curves, or an error.
 
     The field `point` is the id of the planned run (a `Point`). `notes` are about the user's code,
-    and are not stored. `may_leak` says that this code ran in a process that other runs use too.
+    and are not stored. `may_leak` says that this code ran in a process that other runs use too,
+    and `unrestored` names the variables through which they can affect each other.
     """
 
     point: int
@@ -103,6 +104,7 @@ class Outcome(NamedTuple):
     curves: Sequence[MeasureCurve] = ()
     notes: Sequence[str] = ()
     may_leak: bool = False
+    unrestored: Sequence[str] = ()
 
 
 def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:

@@ -157,7 +157,7 @@ def tune(
             closing(make_pool(problem.plan.base, on, count_workers(on, jobs))) as pool,
             sweep_progress(original.name, quiet) as progress,
         ):
-            leaks = LeakCheck()
+            leaks = LeakCheck(may_repeat=problem.plan.base.is_isolated)
             retire_if_outdated(problem.plan, store, pool, progress, leaks)
             ranked, runs = search(
                 problem,

@@ -17,13 +17,14 @@ import warnings
 from collections.abc import Callable
 from contextlib import redirect_stderr, redirect_stdout, suppress
 from importlib import import_module
-from io import BytesIO, TextIOWrapper
+from io import BytesIO, IOBase, TextIOWrapper
 from itertools import islice
 from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
 from typing import Any, Generic, NamedTuple, NoReturn, TypeVar
 
 from priomon_core.errors import PriomonError
+from priomon_sim.runner.open_files import finish_files, flush_open_files, separate_read_positions
 from priomon_sim.runner.pools import RunTimeoutError, WorkerDiedError
 from priomon_sim.user_code.imports import find_user_file
 from priomon_sim.user_code.runs import modules_lock
@@ -65,13 +66,14 @@ class Fork(Generic[R]):
     """
 
     def __init__(self, work: Callable[[], R]) -> None:
+        files = flush_open_files()  # or every child would write their buffers again
         self._pipe, child_end = Pipe()
         parent = os.getpid()
         # Python warns if there are other threads. The child uses none of their streams and sockets.
         with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
             self._pid = os.fork()
         if self._pid == 0:
-            _run_child(child_end, work, parent)
+            _run_child(child_end, work, parent, files)
         child_end.close()
 
     def wait(self, timeout: float | None = None) -> R:
@@ -111,7 +113,9 @@ class Fork(Generic[R]):
         return None
 
 
-def _run_child(pipe: Connection, work: Callable[[], Any], parent: int) -> NoReturn:
+def _run_child(
+    pipe: Connection, work: Callable[[], Any], parent: int, files: list[IOBase]
+) -> NoReturn:
     try:
         gc.freeze()  # the parent's garbage may own files, which only the parent must clean up
         signal.set_wakeup_fd(-1)  # it belongs to the parent's event loop
@@ -119,17 +123,21 @@ def _run_child(pipe: Connection, work: Callable[[], Any], parent: int) -> NoRetu
         threading.Thread(target=_exit_with_parent, args=(parent,), daemon=True).start()
         with redirect_stdout(_forward(pipe, "stdout")), redirect_stderr(_forward(pipe, "stderr")):
             try:
-                pipe.send(_answer(work))
+                pipe.send(_answer(work, files))
             except BaseException:
                 traceback.print_exc()
     finally:
         os._exit(os.EX_SOFTWARE)  # never return into the parent's code
 
 
-def _answer(work: Callable[[], Any]) -> _Answer:
+def _answer(work: Callable[[], Any], files: list[IOBase]) -> _Answer:
     known = len(sys.modules)
     try:
-        result = work()
+        separate_read_positions()
+        try:
+            result = work()
+        finally:
+            finish_files(files)
     except PriomonError as error:
         result = error
     finally:

@@ -15,6 +15,7 @@ from uuid import uuid4
 from priomon_core.subclassing import is_built_in
 from priomon_results.sweep.store import Outcome, Point
 from priomon_sim.runner.forks import HAS_FORK, Fork, list_other_threads
+from priomon_sim.runner.open_files import flush_open_files
 from priomon_sim.scenario.classes import find_classes
 from priomon_sim.sweeps.plan import BaseScenario
 from priomon_sim.sweeps.worker import fill_caches, run_point, values_of
@@ -94,4 +95,8 @@ class IsolatedRunner:
         with self._code.isolate(classes, point.seed, restore=restore, is_fork=is_fork) as notes:
             outcome = self._compute(point)
         notes += [THREAD_NOTE] if self._has_threads and restore else []
-        return outcome._replace(notes=notes, may_leak=restore and not is_fork)
+        if self._in_worker and not is_fork:
+            flush_open_files()  # a worker is killed, not closed
+        may_leak = restore and not is_fork
+        unrestored = sorted(self._code.unrestored) if may_leak else []
+        return outcome._replace(notes=notes, may_leak=may_leak, unrestored=unrestored)

@@ -68,6 +68,11 @@ class BaseScenario:
         """The setting `shared_state`."""
         return self.source.data.get("shared_state") is True
 
+    @property
+    def is_isolated(self) -> bool:
+        """Whether the setting `shared_state` is `isolated`."""
+        return self.source.data.get("shared_state") == "isolated"
+
     def on_this_machine(self) -> BaseScenario:
         """Return the scenario for a worker that may have started in another folder.
 

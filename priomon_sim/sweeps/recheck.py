@@ -10,7 +10,7 @@ import json
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cache
 from typing import Any, NamedTuple
 
@@ -22,6 +22,7 @@ from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.plan import BaseScenario
 from priomon_sim.sweeps.worker import values_of
+from priomon_sim.user_code.runs import join_names
 
 IGNORED_KEYS = {"wall_seconds", "notes"}
 LEAK_NOTE = "a repetition gave another result, so runs may have seen each other's state"
@@ -48,15 +49,19 @@ class LeakCheck:
     """The first runs of a sweep whose process was shared with other runs of the user's code.
 
     `first` saw no earlier run, so it is the one to repeat. It may itself have repeated a stored
-    run. `first_stored` is a new result, which gets the note if state has leaked.
+    run. `first_stored` is a new result, which gets the note if state has leaked. A repetition also
+    repeats what the run writes, so without `may_repeat`, a warning names what is `unrestored`.
     """
 
+    may_repeat: bool = False
+    unrestored: set[str] = field(default_factory=set)
     first: tuple[Point, Outcome] | None = None
     first_stored: Outcome | None = None
 
     def observe(self, point: Point, outcome: Outcome, is_stored: bool) -> None:
         """Take note of a finished run."""
         if outcome.may_leak and not outcome.error:
+            self.unrestored.update(outcome.unrestored)
             self.first = self.first or (point, outcome)
             self.first_stored = self.first_stored or (outcome if is_stored else None)
 
@@ -159,10 +164,19 @@ def describe_leak(first: Outcome, repeated: Outcome) -> str | None:
     )
 
 
-def mark_leak(outcome: Outcome) -> Outcome:
+def describe_unrestored(names: set[str]) -> str:
+    """Return the warning for variables that were not restored between runs."""
+    return (
+        f"{join_names(names)} could not be restored between runs, so a run may have seen what "
+        "another left there. Use worker processes (`jobs=2` or `--on processes`) and start no "
+        "thread on import, or set `shared_state: isolated` to check by repeating the first run"
+    )
+
+
+def mark_leak(outcome: Outcome, note: str = LEAK_NOTE) -> Outcome:
     """Return a run's outcome with a note, so that the stored sweep keeps the warning."""
     summary = json.loads(outcome.summary)
-    summary["notes"] = [*summary.get("notes", ()), LEAK_NOTE]
+    summary["notes"] = [*summary.get("notes", ()), note]
     return outcome._replace(summary=json.dumps(summary).encode())
 
 

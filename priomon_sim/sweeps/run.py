@@ -44,7 +44,14 @@ from priomon_sim.scenario.units import to_plain_value
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.isolation import IsolatedRunner
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point
-from priomon_sim.sweeps.recheck import LeakCheck, choose_runs, describe_leak, find_change, mark_leak
+from priomon_sim.sweeps.recheck import (
+    LeakCheck,
+    choose_runs,
+    describe_leak,
+    describe_unrestored,
+    find_change,
+    mark_leak,
+)
 from priomon_sim.sweeps.resume import (
     describe_plan,
     describe_restart,
@@ -84,7 +91,7 @@ def run_plan(
     ):
         # This is prepared first, because a run with `shared_state` can change what is hashed.
         description, points = _describe_plan(plan)
-        leaks = LeakCheck()
+        leaks = LeakCheck(may_repeat=plan.base.is_isolated)
         if not only_failed:
             retire_if_outdated(plan, store, pool, progress, leaks, points)
         sweep = begin_sweep(store, description, points)
@@ -132,13 +139,19 @@ def retire_if_outdated(
 def warn_of_leaks(
     leaks: LeakCheck, store: Store, pool: SweepPool, progress: ProgressCallback
 ) -> None:
-    """Repeat the first run if new ones shared its process, and warn if its result differs."""
-    if leaks.first and leaks.first_stored:
+    """Warn if new runs that shared a process have, or may have, seen each other's state."""
+    if not (leaks.first and leaks.first_stored):
+        return
+    if leaks.may_repeat:
         point, outcome = leaks.first
         progress(RunCounts(1, doing="repeating the first run"))
         if warning := describe_leak(outcome, _compute_one(point, pool)):
             record_outcomes(store, [mark_leak(leaks.first_stored)])
             print(f"warning: {warning}", file=sys.stderr)
+    elif leaks.unrestored:
+        warning = describe_unrestored(leaks.unrestored)
+        record_outcomes(store, [mark_leak(leaks.first_stored, warning)])
+        print(f"warning: {warning}", file=sys.stderr)
 
 
 def make_pool(base: BaseScenario, on: str, jobs: int) -> SweepPool:

@@ -19,10 +19,14 @@ modules_lock = RLock()  # all threads share the user's modules
 
 
 class UserCode:
-    """The source of some classes, as it is now. It can be pickled until its first snapshot."""
+    """The source of some classes, as it is now. It can be pickled until its first snapshot.
+
+    `unrestored` names the variables that `isolate` could not restore.
+    """
 
     def __init__(self, classes: Classes) -> None:
         self.sources = find_sources(classes.values())
+        self.unrestored: set[str] = set()
         self._modules_of = {name: [*find_sources([cls])] for name, cls in classes.items()}
         self._snapshots: dict[frozenset[str], Snapshot] = {}
 
@@ -70,6 +74,7 @@ class UserCode:
     def _restore(self, snapshot: Snapshot, loaded: set[str], is_fork: bool) -> Iterator[str]:
         unload(portable_sources(self.sources).keys() - loaded)
         changes = snapshot.restore()
+        self.unrestored |= changes.shared | snapshot.opaque
         if any(changes):
             self._snapshots.clear()
         if changes.restored:

@@ -15,7 +15,7 @@ import sqlite3
 import sys
 from argparse import Namespace
 from array import array
-from collections import Counter, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from dis import get_instructions
@@ -63,6 +63,11 @@ WRAPPERS = (
     *(tuple, frozenset, MappingProxyType, partial, property, classmethod, staticmethod),
     *(MethodType, BuiltinMethodType, MethodWrapperType),
 )
+# Objects of these modules may be impossible to save, but pass no data from one run to the next.
+STATELESS_MODULES = {
+    *("builtins", "abc", "dataclasses", "typing", "functools", "struct", "logging"),
+    *("thread", "threading", "concurrent", "csv", "frozen_importlib"),
+}
 
 
 class Changes(NamedTuple):
@@ -84,7 +89,8 @@ class Snapshot:
     """The state that some classes and modules lead to. `modules` names all of the user's modules.
 
     `generators` has the random number generators by name, and `iterators` names the iterators that
-    cannot be saved. Objects that an `earlier` snapshot has are left out.
+    cannot be saved. `opaque` names all objects whose state a run can read, but that can be neither
+    saved nor compared. Objects that an `earlier` snapshot has are left out.
     """
 
     def __init__(
@@ -92,6 +98,7 @@ class Snapshot:
     ) -> None:
         self.generators: dict[str, object] = {}
         self.iterators: set[str] = set()
+        self.opaque: set[str] = set()
         self._modules = {*modules, *(SCRIPTS if "__main__" in modules else ())}
         self._files: list[IOBase] = []
         self._restored: list[Saved] = [
@@ -164,6 +171,9 @@ class Snapshot:
                 self._follow([value.func], route)
             case IOBase():
                 self._files.append(value)
+                with suppress(ValueError):  # it is closed
+                    if value.readable():
+                        self.opaque.add(route.name)
             case _ if is_generator(value):
                 self._generator_counts[route.name] += 1
                 self.generators[f"{route.name} {self._generator_counts[route.name]}"] = value
@@ -173,7 +183,9 @@ class Snapshot:
                 if value.__module__ in self._modules:
                     self._save(SavedCache(route.name, value))
                     self._follow([value.__wrapped__], route)
-            case _ if not (is_built_in(type(value)) or _is_resource(value)):
+            case _ if _is_resource(value):
+                self.opaque.add(route.name)
+            case _ if not is_built_in(type(value)):
                 self._visit_data(value, route)
 
     def _visit_function(self, function: FunctionType, route: _Route) -> None:
@@ -201,6 +213,8 @@ class Snapshot:
 
         if isinstance(value, dict | list | set | deque):
             self._save(SavedItems(name, value), is_kept)
+            if isinstance(value, defaultdict):
+                self._follow([value.default_factory], route._replace(is_fixed=True))
         elif isinstance(value, np.ndarray | bytearray | array):
             if not isinstance(value, np.memmap):
                 self._save(SavedArray(name, value), is_kept)
@@ -215,10 +229,17 @@ class Snapshot:
         saved = SavedPickle(route.name, value)
         if saved.content is not None:
             self._save(saved, route.is_kept or route.is_fixed)
+        elif _may_have_state(value):
+            self.opaque.add(route.name)
         self._follow(saved.references.values(), route)
         is_iterator = isinstance(value, GeneratorType) or type(value).__module__ == "itertools"
         if is_iterator and (saved.content is None or route.is_fixed):
             self.iterators.add(route.name)
+
+
+def _may_have_state(value: object) -> bool:
+    module = type(value).__module__.partition(".")[0].lstrip("_")
+    return isinstance(value, Iterator) or module not in STATELESS_MODULES
 
 
 def _is_resource(value: object) -> bool:

@@ -3,6 +3,7 @@
 import gzip
 import json
 import random
+import re
 import shutil
 import subprocess
 import sys
@@ -70,6 +71,11 @@ HIDDEN = {
     "factory": (
         "import collections as c, itertools; D = c.defaultdict(itertools.count(1).__next__)",
         "n = D['a']",
+    ),
+    "reader": (
+        "import atexit, csv, pathlib; P = pathlib.Path('rows'); P.write_text('1\\n2\\n3\\n')\n"
+        "R = csv.reader(atexit.register(P.open().close).__self__)",
+        "n = int(next(R)[0])",
     ),
     "iterator": ("G = (n for n in range(1, 9))", "n = next(G)"),
 }
@@ -167,24 +173,47 @@ def test_sweep_in_the_callers_process_warns_of_state_that_leaked(user_folder, ca
     user_folder.write_protocol("n", *HIDDEN[kind])
     # The first point has no code of the user's, so repeating it would show nothing.
     grid = {"gossip.strategy": ["priomon_sim.protocols:Cyclon", "study:Study"]}
-    result = sim.sweep("study.yaml", grid=grid, seeds=2, quiet=True)
+    result = sim.sweep("study.yaml", grid=grid, seeds=2, quiet=True, shared_state="isolated")
     output = capsys.readouterr().err
     assert "first run gives another value of 'answer'" in output and "undid" not in output
     assert ("study.G cannot be restored" in output) == (kind == "iterator")
     assert LEAK_NOTE in repr(result)
 
 
+@pytest.mark.parametrize("kind", HIDDEN)
+def test_sweep_names_what_it_cannot_restore_instead_of_repeating_a_run(user_folder, capsys, kind):
+    user_folder.write_protocol("print('ran') or n", *HIDDEN[kind])
+    result = sim.sweep("study.yaml", seeds=2, quiet=True)
+    output = capsys.readouterr()
+    assert output.out.count("ran") == 2
+    assert re.search(r"warning: study\.[DQRG] could not be restored.*state: isolated", output.err)
+    assert "could not be restored" in repr(result)
+
+
 def test_warning_returns_if_checking_stored_runs_has_left_the_state(user_folder, capsys):
     user_folder.write_protocol("n", HIDDEN["queue"][0], "n = int(Q.empty()); Q.put(0)")
     for _ in range(2):
         user_folder.forget()
-        sim.sweep("study.yaml", seeds=2, folder="out", quiet=True)
+        sim.sweep("study.yaml", seeds=2, folder="out", quiet=True, shared_state="isolated")
         assert "repeated at the end" in capsys.readouterr().err
 
 
-def test_sweep_without_leaks_gets_no_warning(user_folder, capsys):
-    user_folder.write_protocol("n", *VARIABLES["global"])
-    sweep(grid={"nodes": [2, 3]})
+@pytest.mark.parametrize("setting", ["auto", "isolated"])
+def test_sweep_without_leaks_gets_no_warning(user_folder, capsys, setting):
+    top = """
+import abc, csv, dataclasses, enum, logging, re, struct, threading, typing
+from numpy import exp, mean
+@dataclasses.dataclass(slots=True)
+class Item(abc.ABC, typing.Generic[typing.TypeVar("T")]): size: int | None = 0
+class Pair(typing.NamedTuple): left: "Item"
+class Kind(enum.Enum): ONE = 1
+LOG = open("log", "w")
+TOOLS = csv.writer(LOG), logging.getLogger(), re.compile(""), struct.Struct(""), threading.Lock()
+n = 0
+"""
+    user_folder.write_protocol("n", top, "global n; n += 1")
+    with import_module("study").LOG:
+        sweep(grid={"nodes": [2, 3]}, shared_state=setting)
     assert "warning" not in capsys.readouterr().err
 
 
@@ -290,8 +319,8 @@ def log(size):
     study = import_module("study")
     with study.FILE, closing(study.DB), study.THREADS:
         assert sweep(grid={"nodes": [2, 3]}) == [2, 3]
-        assert study.DB.execute("SELECT * FROM log").fetchall() == [(2,), (3,), (2,)]
-    assert gzip.decompress(Path("log.gz").read_bytes()).split() == [b"size", b"2", b"3", b"2"]
+        assert study.DB.execute("SELECT * FROM log").fetchall() == [(2,), (3,)]
+    assert gzip.decompress(Path("log.gz").read_bytes()).split() == [b"size", b"2", b"3"]
 
 
 def test_attributes_of_the_caller_apply_and_stay(user_folder):
@@ -311,6 +340,17 @@ def test_output_of_a_fork_reaches_the_caller(user_folder, capsys):
         log.write("a")
         run(POINT)
     assert (capsys.readouterr().out, Path("log").read_text()) == ("éé", "bab")
+
+
+@pytest.mark.parametrize("setting", ["auto", "true"])
+def test_worker_writes_the_log_that_a_run_leaves_open(user_folder, setting):
+    user_folder.write("study.yaml", f"{SCENARIO}shared_state: {setting}")
+    before = "log = open('log', 'a'); atexit.register(log.close)"
+    user_folder.write_protocol("log.write('x')", "import atexit", before)
+    run = start_worker()
+    for expected in ("x", "xx"):
+        run(POINT)
+        assert Path("log").read_text() == expected
 
 
 def test_run_that_hangs_is_killed(user_folder):
