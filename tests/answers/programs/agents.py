@@ -119,6 +119,7 @@ def ask_cluster():
 
     for route in ("nodes", "nodes/nobody", "overview", "alerts", "silences", "checks"):
         ask(f"GET /v1/{route}", get, f"/v1/{route}")
+    ask("gaps in the history", lambda: get("/v1/history/calm?seconds=30")["gaps"])
     ask("GET /metrics", read_series)
     ask("nodes()", list_objects, priomon.nodes)
     ask("checks()", list_objects, priomon.checks)

@@ -1,7 +1,10 @@
 """Asks the simulator, through its Python API and its commands."""
 
 import html
+import json
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import networkx as nx
@@ -21,6 +24,14 @@ CRASH = {"kind": "crash", "at": 3, "nodes": 2}
 SKEW = {"kind": "skew", "at": 2, "nodes": "all", "rate": 0.6}
 CHURN = {"kind": "churn", "at": 1, "nodes": "50%", "per_minute": 30, "down": 2}
 EACH_SECOND = {"kind": "synthetic", "every": "1 s"}
+MEANS = {"cpu": {"average": True}, "network": {"average": True}}
+LONG_PERIOD = {
+    "gossip": {"strategy": own.PushPull, "period": "10 s"},
+    "detection": {"detector": "swim"},
+    "faults": [CRASH | {"at": 50}],
+    "start": "known",
+    "duration": "200 s",
+}
 NETWORKS = {
     "default": {},
     "lossy": {"network": {"loss": "20%", "duplicate": "10%"}},
@@ -126,6 +137,37 @@ def sweep():
     return {f"{row['measure']} at point {row['point']}": row for row in rows}
 
 
+def replay_layout(name, files, **workload):
+    """Return the CPU values of two nodes that replay a folder, or its only file."""
+    Path(name).mkdir()
+    for file, text in files.items():
+        Path(name, file).write_text(text)
+    seen = []
+
+    def look(env, cluster):
+        yield env.timeout(5)
+        seen.extend(cluster.view(node, node)["cpu"] for node in cluster.nodes)
+
+    workload |= {"kind": "trace", "path": name if len(files) > 1 else f"{name}/{file}"}
+    metrics = {metric: {"enabled": False} for metric in ("memory", "network", "storage")}
+    run("scuttlebutt", nodes=2, workload=workload, metrics=metrics, processes=[look])
+    return seen
+
+
+def write_rows(pattern, first=0):
+    return "".join(pattern.format(at, at * 7 % 100) + "\n" for at in range(first, first + 30))
+
+
+def compare_seeds():
+    for period in ("1 s", "2 s"):
+        for seed in range(1, 4):
+            gossip = {"strategy": "scuttlebutt", "period": period}
+            run(None, nodes=4, gossip=gossip, seed=seed, workload=EACH_SECOND, folder="both")
+    command = [sys.executable, "-m", "priomon_sim", "compare", "both/notebook.db", "--json"]
+    done = subprocess.run(command, capture_output=True)
+    return {"exit code": done.returncode, **without({"notes"}, json.loads(done.stdout)["trade"])}
+
+
 def run_file():
     return without({*INCIDENTAL, "report"}, run_command("sim run site.yaml --json"))
 
@@ -163,6 +205,20 @@ ask("machines with the same times", replay_machines, 0)
 ask("machines with other times", replay_machines, 6)
 ask("headlines", read_headlines, "0%")
 ask("headlines without delivery", read_headlines, "100%")
+ask("alarms with alarm_every", time_alarms, alarm_every="100 ms", sample_every="2 s")
+ask("alarms without checks", time_alarms, alarm_every="none")
+ask("means", summarize, "scuttlebutt", sample_every="3 s", workload=EACH_SECOND, metrics=MEANS)
+ask("lasting error", summarize, "scuttlebutt", metrics={"network": {"lasting_error": "3 s"}})
+ask("isolated run", summarize, own.Dice, nodes=2, shared_state="isolated")
+ask("own strategy at a long period", summarize, None, **LONG_PERIOD)
+ask("comparison", compare_seeds)
+TIMED = {f"m{first}.csv": "time,cpu\n" + write_rows("{},{}", first) for first in (0, 6)}
+ask("folder", replay_layout, "timed", TIMED)
+ask("folder from each start", replay_layout, "aligned", TIMED, align="start")
+BARE = {f"m{first}": write_rows("{1}", first) for first in (0, 6)}
+ask("folder without times", replay_layout, "bare", BARE, every="1 s")
+WIDE = {"all.csv": "web,db\n" + write_rows("{1},{0}")}
+ask("column for each machine", replay_layout, "wide", WIDE, every="1 s")
 
 Path("trace.csv").write_text(
     "time,cpu,memory,network,storage\n"
