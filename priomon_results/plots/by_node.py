@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from priomon_results.formatting import format_bytes
+from priomon_results.formatting import format_bytes, format_number
 from priomon_results.plots.chart import LINE_HEIGHT_PX, PALETTE, Axis, Chart, Floats, Panel, Shape
 from priomon_results.plots.faults import mark_faults
 from priomon_results.plots.groups import Groups, make_chart, totals_after_warmup
@@ -41,7 +41,8 @@ def plot_traffic_by_node(groups: Groups) -> Chart:
         rates = np.sort([rate for run in members for rate in _send_rates(run)])
         if len(rates):
             if typical := median(rates):
-                label += f": the busiest node sends {rates[-1] / typical:.2g} times the median"
+                factor = format_number(round(rates[-1] / typical, 1))
+                label += f": the busiest node sends {factor} times the median"
             panel.series(np.linspace(0, 1, len(rates)), rates, PALETTE[index % len(PALETTE)], label)
     if not panel.shapes:
         return make_chart(title, groups, reason="No traffic by node was stored.")
