@@ -16,7 +16,7 @@ import traceback
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from benchmarks.figures import filters, guides, live, questions, simulations
+from benchmarks.figures import filter_range, filters, guides, live, questions, simulations
 from benchmarks.figures.commands import run_python
 from benchmarks.figures.pages import ROOT, publish_text
 
@@ -64,6 +64,9 @@ GROUPS: dict[str, dict[str, Part]] = {
         "filter-saving": simulations.filter_saving,
         "filters": filters.workstation,
         "filters-nezha": filters.nezha,
+        "filter-period": filters.with_periods,
+        "filter-silence": filter_range.long_silence,
+        "filter-fleet": filter_range.nezha,
         "priorities": simulations.priorities,
         "period": simulations.period,
         "convergence": table_from("convergence"),

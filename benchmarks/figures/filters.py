@@ -26,11 +26,23 @@ def workstation(folder: Path) -> str:
     return _publish(sweep("filters", folder), "filters-workstation")
 
 
-def nezha(folder: Path) -> str | None:
-    """Do the same for the data set Nezha, if it has been downloaded."""
+def with_periods(folder: Path) -> str:
+    """Draw the curves of a larger cluster, with and without the filter, and return their points."""
+    return _publish(sweep("filter-period", folder), "filter-period")
+
+
+def find_nezha() -> Path | None:
+    """Return the file of the data set Nezha, or say that it has not been downloaded."""
     path = Path(os.environ.get("NEZHA", NEZHA)).resolve()
     if not path.is_file():
         print(f"skipped, because {path} is missing; see scenarios/traces/README.md")
+        return None
+    return path
+
+
+def nezha(folder: Path) -> str | None:
+    """Draw the curves for the data set Nezha, and return their points."""
+    if not (path := find_nezha()):
         return None
     options = shlex.join(["--set", f"workload.path={path}"])
     return _publish(sweep("filters", folder, options), "filters-nezha")
@@ -45,7 +57,9 @@ def _publish(results: Path, picture: str) -> str:
         table.points(), key=lambda each: curves.index(each["bytes per node"].axes["description"])
     ):
         axes = point["bytes per node"].axes
-        if axes["filter"] == "none" and axes["sample_every"] == "period":
+        if "sample_every" not in axes:
+            setting = f"`{axes['filter']}`, period {axes['gossip.period']:g} s"
+        elif axes["filter"] == "none" and axes["sample_every"] == "period":
             setting = f"no filter, period {axes['gossip.period']:g} s"
         elif axes["filter"] == "none":
             setting = f"a sample every {axes['sample_every']:g} s"

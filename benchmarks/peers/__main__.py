@@ -20,17 +20,6 @@ from benchmarks.peers.testbed import Testbed, isolate
 ROOT = Path(__file__).parents[2]
 NODES, SECONDS = 20, 60
 GENERATED = re.compile(r"(?s)(?<=<!-- benchmarks.peers -->\n).*?(?=<!-- /benchmarks.peers -->)")
-README_ROWS = (
-    "Shows all machines on",
-    "Sent and received, median machine",
-    "Sent and received, busiest machine",
-    "Time to show a jump in CPU, median",
-    "Time to show a memory alarm, median",
-    "Age of a CPU value, median",
-    "Time to detect a disconnected machine",
-    "Share of a core, median machine",
-    "Memory, median machine",
-)
 
 Columns = dict[str, dict[str, str]]  # by tool and measure
 
@@ -42,7 +31,7 @@ def parse_options() -> argparse.Namespace:
     add("--nodes", type=int, default=NODES, help="the number of machines, from 3 to 250")
     add("--seconds", type=float, default=SECONDS, help="how long to count traffic and CPU time")
     add("--priomon", default=Path(sys.executable).with_name("priomon"), help="the program's path")
-    add("--write", action="store_true", help="update README.md and results/peers.md")
+    add("--write", action="store_true", help="update results/peers.md")
     options = parser.parse_args()
     PrioMon.program = str(Path(options.priomon).absolute())
     if not 3 <= options.nodes <= 250 or options.seconds < 1:
@@ -86,7 +75,6 @@ def main() -> None:
     if options.write:
         caption = f"Measured on {time.strftime('%F')}, on a host with {os.cpu_count()} cores."
         publish(ROOT / "results/peers.md", f"{table}\n{caption}\n")
-        publish(ROOT / "README.md", format_table(columns, README_ROWS))
 
 
 if __name__ == "__main__":

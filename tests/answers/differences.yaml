@@ -21,7 +21,7 @@
       - strategy tree.within_bound.*
       - strategy tree.*error*
     reason: This run loses datagrams, and the tree now repairs a loss with fewer messages.
-    changelog: packet loss costs little more than its resends
+    changelog: packet loss costs less traffic
 
   - simulations: [alarms.reaction_seconds.*]
     reason: Without `sample_every`, nodes check their thresholds between samples.
