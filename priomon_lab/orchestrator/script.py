@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from operator import itemgetter
 from typing import Any
 
@@ -145,11 +145,14 @@ class Script:
         return {"kind": kind, "at": DURATION.format(at), "nodes": self._select([node])}
 
     def _select(self, nodes: Iterable[int]) -> str:
-        """Return a selector of nodes. A graph's own names, such as `3`, may not be selectors."""
-        names = self._plan.names
-        return ", ".join(
-            names[node] if names[node].isidentifier() else f"node{node}" for node in sorted(nodes)
-        )
+        return format_selector(self._plan.names, nodes)
+
+
+def format_selector(names: Sequence[str], nodes: Iterable[int]) -> str:
+    """Return a selector of nodes. A graph's own `names`, such as `3`, may not be selectors."""
+    return ", ".join(
+        names[node] if names[node].isidentifier() else f"node{node}" for node in sorted(nodes)
+    )
 
 
 def _possible_actions(actions: Iterable[TimedAction]) -> Iterator[TimedAction]:

@@ -17,6 +17,7 @@ from priomon_core.formatting import format_names
 from priomon_lab.experiment.json_fields import to_json
 from priomon_lab.experiment.probing import PROBES_PER_SECOND, ProbeRequest
 from priomon_lab.orchestrator.agents import AgentError, Member, retry
+from priomon_lab.orchestrator.script import format_selector
 from priomon_node.client.http_client import REQUEST_TIMEOUT_SECONDS
 from priomon_node.network.round_trips import PathProbes, decode_path
 from priomon_node.network.sites import MeasuredNetwork
@@ -101,8 +102,11 @@ class Survey:
         path = folder.resolve() / f"round-trips-{blake2b(matrix, digest_size=4).hexdigest()}.csv"
         if len(self._network.sites) > 1:
             replace_file(path, matrix)
-        network = Network.model_validate(self._network.format_settings(str(path), ", ".join))
-        return scenario.model_copy(update={"network": network})
+        names = list(self._members)
+        settings = self._network.format_settings(
+            str(path), lambda site: format_selector(names, map(names.index, site))
+        )
+        return scenario.model_copy(update={"network": Network.model_validate(settings)})
 
     def describe(self) -> str:
         """Return a phrase such as "round trips of 81 ms and 10% packet loss"."""

@@ -4,6 +4,7 @@ import asyncio
 from itertools import permutations
 from types import SimpleNamespace
 
+import networkx as nx
 import pytest
 
 import priomon_sim as sim
@@ -92,7 +93,8 @@ def test_emulating_run_warns_unless_the_real_network_is_negligible(
 def test_bad_host_is_named_and_keeps_its_loss_in_the_simulation(tmp_path):
     found = survey(lambda a, b: 1, lost=lambda a, b: 36 if 1 in (a, b) else 0)
     assert "0% to 20% packet loss (highest from pi1 to pi0, pi2 and pi3" in found.describe()
-    for scenario in (small_scenario(), sim.load(nodes=3, duration=4)):
+    numbered = sim.load(topology=nx.cycle_graph(["#5", "#3", "#2", "#1"]), duration=4)
+    for scenario in (small_scenario(), sim.load(nodes=3, duration=4), numbered):
         part = found.select(scenario.node_names())
         network = plan_cluster(part.apply(scenario, tmp_path)).network
         for pair in permutations(range(scenario.nodes), 2):
