@@ -1,5 +1,6 @@
 # Runs a scenario once on agents in a Docker swarm, and compares it with its simulation.
 # docs/guides/testbed.md shows the commands. The variables IMAGE, AGENTS and SCENARIO are optional.
+# RUNS=0 starts only the agents, for your own commands.
 version: "3.8"
 
 x-container: &container
@@ -43,12 +44,14 @@ services:
       - {source: scenario, target: /priomon/experiment.yaml}
     volumes: ["results:/var/lib/priomon"]
     deploy:
+      replicas: ${RUNS:-1}
       placement: {constraints: [node.role == manager]}
       restart_policy: {condition: none}  # its exit code is the verdict
 
 networks:
   gossip:
     driver: overlay
+    attachable: true  # for `docker run`
 
 volumes:
   results:

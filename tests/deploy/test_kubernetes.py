@@ -55,12 +55,19 @@ def kubectl(tmp_path_factory):
 
 @pytest.mark.parametrize(
     ("folder", "namespace", "kinds"),
-    [(".", "priomon", "daemonset"), ("experiment", "priomon-lab", "deployment,job")],
+    [
+        (".", "priomon", "daemonset"),
+        ("testbed", "priomon-lab", "deployment,statefulset"),
+        ("experiment", "priomon-lab", "deployment,job"),
+    ],
 )
 def test_api_server_accepts_the_files(kubectl, tmp_path, folder, namespace, kinds):
     files = shutil.copytree(FILES, tmp_path / "files") / folder
     for name in ("cluster.key", "http.token"):
-        (files / name).write_text(secrets.token_hex(32))
+        for base in ("files", "files/experiment"):
+            (tmp_path / base / name).write_text("not a real secret")
+    with (tmp_path / "files/experiment/kustomization.yaml").open("a") as file:
+        file.write("    newName: registry.example/priomon\n")
     # A pod that the namespace's security standard would reject causes a warning.
     applied = kubectl("apply", f"--kustomize={files}", "--validate=strict", "--warnings-as-errors")
     assert applied.returncode == 0, applied.stderr
@@ -72,5 +79,7 @@ def test_api_server_accepts_the_files(kubectl, tmp_path, folder, namespace, kind
     templates = [each["spec"]["template"] for each in get(kinds)]
     assert len(templates) == len(kinds.split(","))
     assert service["spec"]["selector"] == templates[0]["metadata"]["labels"]
+    assert len({template["spec"]["containers"][0]["image"] for template in templates}) == 1
+    assert ("job.batch/run" in applied.stdout) == ("job" in kinds)
     for template in templates:
         assert template["spec"]["volumes"][0]["secret"]["secretName"] == secret["metadata"]["name"]

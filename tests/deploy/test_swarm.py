@@ -38,7 +38,7 @@ def swarm():
 
 
 def test_experiment_runs_on_a_swarm(swarm, tmp_path):
-    # With its ID, the swarm does not look for the image in a registry.
+    # With its ID, the swarm does not pull the image.
     image = run("docker", "build", "--quiet", "--build-arg=COMPILE=", ".").strip()
     scenario = yaml.safe_load((ROOT / "scenarios/live-alarms.yaml").read_text())
     brief = {"duration": "6 s", "faults": [], "measure": {"every": "1.9 s", "after": "0 s"}}
@@ -48,21 +48,34 @@ def test_experiment_runs_on_a_swarm(swarm, tmp_path):
     variables["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
     commands = Commands("docs/guides/testbed.md")
 
-    def type_line(words):
-        return subprocess.check_output(
-            commands.take(words), shell=True, cwd=tmp_path, env=os.environ | variables, text=True
-        )
+    def type_line(line, exit_codes=(0,)):
+        done = subprocess.run(line, shell=True, cwd=tmp_path, env=os.environ | variables)
+        assert done.returncode in exit_codes
 
-    for words in ("priomon_cluster_key", "priomon_http_token", "stack deploy"):
-        type_line(words)
+    for words in ("openssl", "keygen", "priomon_cluster_key", "priomon_http_token"):
+        type_line(commands.take(words))
+    deploy = commands.take("stack deploy") + " --resolve-image=never"  # ask no registry
+    type_line(deploy)
+    type_line(commands.take("service scale"))
+
+    # The user's own scenario, with a file that the image lacks.
+    (tmp_path / "own").mkdir()
+    shutil.copy(ROOT / "scenarios/traces/workstation.csv.gz", tmp_path / "own/mine.csv.gz")
+    own = {"nodes": 3, "workload": {"kind": "trace", "path": "mine.csv.gz"}}
+    (tmp_path / "own/mine.yaml").write_text(yaml.safe_dump(own | brief))
+    type_line(commands.take("docker run").replace("scenarios/live10", "own/mine"), ANY_VERDICT)
+    assert "agent3" in (tmp_path / "results/mine/report.html").read_text("utf-8")
+
+    # The stack's own run of SCENARIO.
+    type_line(deploy.removeprefix("RUNS=0 "))
     finished = ("docker", "ps", "--quiet", f"--filter=name={STACK}_run", "--filter=status=exited")
     [container] = json.loads(run("docker", "inspect", until(lambda: run(*finished).strip())))
     logs = subprocess.getoutput(f"docker logs {container['Id']}")
     assert container["State"]["ExitCode"] in ANY_VERDICT and "checkers, seed 1: ok" in logs, logs
-    type_line("docker cp")
+    type_line(commands.take("docker cp"))
     with Store(tmp_path / "results/experiment.db", readonly=True) as store:
         live = store.runs()[0].summary
     assert (live["network"], live["coverage_final"]) == ("real", 1)
     assert [agent["name"] for agent in live["agents"]] == ["agent1", "agent2", "agent3"]
     assert (tmp_path / "results/report.html").is_file()
-    type_line("stack rm")
+    type_line(commands.take("stack rm"))

@@ -7,16 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from tests.journeys.reader import ANY_VERDICT, assert_compared, following, read_report, run
+from tests.journeys.reader import ANY_VERDICT, ROOT, assert_compared, following, read_report, run
 from tests.support.namespaces import on_one_switch
 from tests.support.waiting import WAIT_SECONDS
 
 pytestmark = pytest.mark.journeys
 
-# Each takes the host as in the guide, whose home folder and namespace have its name.
+# Each takes the host as in the guide. All hosts share one home folder.
 STAND_INS = {
-    "ssh": 'cd "$1" && exec ip netns exec "$(cat namespace)" sh -c "$2"',
-    "scp": 'exec cp -p "$2" "$3" "${4%:}"',
+    "ssh": 'host=$1; shift; cd home; exec ip netns exec "$(cat ../$host/namespace)" '
+    'unshare --uts sh -c "hostname $host; $*"',
+    "scp": 'exec cp -p "$2" "$3" home',
 }
 
 
@@ -25,7 +26,9 @@ def test_from_three_hosts_to_a_plot(clone, monkeypatch):
         following("docs/guides/testbed.md") as commands,
         on_one_switch(clone, ["edge1", "edge2", "edge3", "laptop"]) as (*edges, laptop),
     ):
-        commands.leave_out(r"(.*\| )?(docker|kubectl) ")  # see tests/deploy
+        commands.leave_out(r"(RUNS=0 )?(docker|kubectl) ")  # see tests/deploy
+        Path("home").mkdir()
+        Path("deploy").symlink_to(ROOT / "deploy")
         for edge in edges:
             Path(edge.name, "namespace").write_text(edge.namespace)
         for name, script in STAND_INS.items():
@@ -34,15 +37,17 @@ def test_from_three_hosts_to_a_plot(clone, monkeypatch):
         monkeypatch.setenv("PATH", str(clone / "bin"), prepend=os.pathsep)
 
         try:
-            for words in ("openssl", "keygen", "scp", "lab agent"):
+            for words in ("openssl", "keygen", "scp"):
                 run(commands.take(words))
+            assert run(commands.take("start")) == "edge1: started edge2: started edge3: started"
             cluster = laptop.start(
                 commands.take("lab cluster").replace("edge", "10.0.0.")
             )  # no DNS
             output = "".join(cluster.communicate(timeout=WAIT_SECONDS))
-            run(commands.take("kill"))
+            assert run(commands.take("stop")) == "edge1: stopped edge2: stopped edge3: stopped"
+            assert not any(run(f"ip netns pids {edge.namespace}") for edge in edges)
         except BaseException:
-            for path in clone.glob("*/agent.pid"):
+            for path in clone.glob("home/*.pid"):
                 with suppress(ProcessLookupError):
                     os.kill(int(path.read_text()), signal.SIGKILL)
             raise
