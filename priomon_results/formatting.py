@@ -16,6 +16,11 @@ def format_seconds(value: float | None) -> str:
     return "never" if value is None else f"{format_number(value)} s"
 
 
+def format_moment(seconds: float) -> str:
+    """Format a time since the start of a run, for which three digits may be too few."""
+    return f"{round(seconds, 1):,.12g} s"
+
+
 def format_number(value: float | None) -> str:
     """Format a number with three significant digits and thousands separators."""
     return PLACEHOLDER if value is None else f"{float(f'{value:.3g}'):,.12g}"

@@ -21,14 +21,19 @@ from priomon_results.formatting import (
     short_class_name,
 )
 from priomon_results.measure.bottleneck import is_congested
-from priomon_results.measure.built_in import BYTES_KEY
+from priomon_results.measure.built_in import (
+    BYTES_KEY,
+)
 from priomon_results.measure.catalog import describe_warmup, spreads_metrics
 from priomon_results.measure.caveats import (
     FALSE_DEATHS,
     NOT_CONVERGED,
+    NOT_RECOVERED,
     OVERLOADED,
     SATURATED,
+    SPLIT,
     TOO_SHORT,
+    UNNOTICED,
     Caveat,
     allows_saving,
     describe_caveats,
@@ -40,6 +45,13 @@ from priomon_results.measure.saving import (
     explain_missing_factors,
     find_saving,
     variants_of,
+)
+from priomon_results.overview_faults import (
+    describe_disagreement,
+    describe_faults,
+    describe_recovery,
+    describe_split,
+    describe_unnoticed,
 )
 from priomon_results.priority_report import describe_sharing, format_latency
 from priomon_results.schema import Run
@@ -60,7 +72,13 @@ LOSS_CAUSES = {
 
 def sentences(run: Run) -> list[str]:
     """Describe a whole run, for places that have no room for tables."""
-    return [*introduce(run), *_result_sentences(run), *list_warnings(run), *_count_sentences(run)]
+    return [
+        *introduce(run),
+        *list_faults(run),
+        *_result_sentences(run),
+        *list_warnings(run),
+        *_count_sentences(run),
+    ]
 
 
 def introduce(run: Run) -> list[str]:
@@ -69,6 +87,18 @@ def introduce(run: Run) -> list[str]:
     if run.status != "complete":
         result.append(f"The run is {run.status}: the figures cover only the part that ran.")
     return result
+
+
+def list_faults(run: Run) -> list[str]:
+    """Return what the faults of a run were, and how soon the nodes knew."""
+    summary = run.summary
+    # Without replicas, the groups lack churn.
+    churn = summary.get("churn", ()) if _has_ungrouped_churn(summary) else ()
+    return [*describe_faults(summary), *map(_churn_sentence, churn)]
+
+
+def _has_ungrouped_churn(summary: Summary) -> bool:
+    return "fault_groups" in summary and not summary["published"]
 
 
 def list_warnings(run: Run) -> list[str]:
@@ -97,6 +127,12 @@ def _explain_caveat(caveat: Caveat, summary: Summary) -> list[str]:
         return [f"The cluster did not converge: only {pairs} knew each other."]
     if caveat is FALSE_DEATHS:
         return [_false_deaths_sentence(summary["detection"])]
+    if caveat is UNNOTICED:
+        return [describe_unnoticed(summary)]
+    if caveat is NOT_RECOVERED:
+        return [describe_disagreement(summary)]
+    if caveat is SPLIT:
+        return [describe_split(summary)]
     if caveat is SATURATED:
         return _bottleneck_sentences(summary) if spreads_metrics(summary) else []
     if caveat is OVERLOADED:
@@ -143,6 +179,7 @@ def describe_scope(run: Run) -> list[str]:
 def _result_sentences(run: Run) -> list[str]:
     summary, result = run.summary, []
     if summary and spreads_metrics(summary):
+        result += describe_recovery(summary)
         if summary["convergence_seconds"] is not None and summary.get("start") != "known":
             seconds = format_seconds(summary["convergence_seconds"])
             result.append(f"Every node knew every other node after {seconds}.")
@@ -163,7 +200,8 @@ def _count_sentences(run: Run) -> list[str]:
         speed = format_bit_rate(line["bits_per_second"])
         result.append(f"The narrowest line, {line['where']}, has {speed}.")
     result += _loss_sentences(summary)
-    result += map(_churn_sentence, summary.get("churn") or ())
+    if not _has_ungrouped_churn(summary):
+        result += map(_churn_sentence, summary.get("churn") or ())
     result += [f"{stop_sentence(stop)}." for stop in summary.get("stops", ())]
     if summary.get("detection") and not FALSE_DEATHS.applies(summary):
         result.append("No running, reachable node was declared dead.")
@@ -236,7 +274,7 @@ def _conditions_sentence(run: Run) -> str:
         f"the {short_class_name(run.strategy)} strategy",
         *_network_conditions(run, has_lost),
     ]
-    if run.summary.get("faults"):
+    if run.summary.get("faults") and not list_faults(run):
         conditions.append(format_count(run.summary["faults"], "fault"))
     listed = conditions[-1]
     if len(conditions) > 1:
@@ -300,7 +338,9 @@ def _in_bits(rate: str) -> str:
 
 def _traffic_sentence(run: Run) -> str:
     summary = run.summary
-    text = f"A node sent {format_bytes(summary[BYTES_KEY])}/s"
+    text = f"A node sent {format_bytes(summary[BYTES_KEY])}/s on average"
+    if busiest := summary.get("busiest_node_bytes_per_second"):
+        text += f" (the busiest {format_bytes(busiest)}/s)"
     if not spreads_metrics(summary):
         return f"{text}."
     if is_congested(summary):

@@ -10,9 +10,11 @@ from typing import NamedTuple
 from priomon_results.formatting import (
     PLACEHOLDER,
     Section,
+    format_bytes,
     format_count,
     format_factor,
     format_less_or_more,
+    format_moment,
     format_number,
     format_percent,
     format_seconds,
@@ -20,16 +22,18 @@ from priomon_results.formatting import (
 from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.built_in import MESSAGES_KEY, PRIORITIES, published_percent
 from priomon_results.measure.catalog import custom_entries, headline_parts, spreads_metrics
-from priomon_results.measure.caveats import allows_saving
+from priomon_results.measure.caveats import UNNOTICED, allows_saving
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import (
     ACCURACY,
+    AGREEMENT,
     BUDGET,
     CONVERGENCE,
     DELIVERY,
     DETECTION,
     QUERIES,
     REACTION,
+    RECOVERY,
     SAVING,
     TRAFFIC,
     read_figures,
@@ -40,11 +44,12 @@ from priomon_results.schema import Run
 
 CAUSES = ("sampling", "filter", "network")
 METRIC_HEADINGS = ("Metric", "Priority", "Reaction time", "Missed changes", "Accuracy")
+FAULT_KINDS = (DETECTION, RECOVERY, AGREEMENT)  # a run with faults leads with these
 MEANINGS = {
     CONVERGENCE: "until every node knows every other node",
     REACTION: "from a sample until another node knows",
     ACCURACY: "of the values are within their error bound",
-    TRAFFIC: "sent by each node, with headers",
+    RECOVERY: "from the partition's end until all catch up",
     SAVING: "compared with sending all state as JSON",
     BUDGET: "by the node that spent the largest share",
 }
@@ -63,13 +68,18 @@ def overview_rows(run: Run) -> list[OverviewRow]:
     summary = run.summary
     if not summary:
         return []
+    figures = sorted(
+        read_figures([summary]).items(), key=lambda each: each[0].kind not in FAULT_KINDS
+    )
     rows = [
         OverviewRow(headline.label.capitalize(), str(figure), _explain(headline.kind, summary))
-        for headline, figure in read_figures([summary]).items()
+        for headline, figure in figures
         if not headline.metric and not headline.is_alarm
     ]
     if not spreads_metrics(summary):
         return [*rows, *_message_rows(summary), *_custom_rows(summary)]
+    if summary.get("faults") and "agreement" not in summary:
+        rows.append(OverviewRow(AGREEMENT.capitalize(), PLACEHOLDER, "not measured before 0.9.0"))
     return [*rows, *_filter_rows(run), *_baseline_rows(summary), *_custom_rows(summary)]
 
 
@@ -143,13 +153,31 @@ def _explain(kind: str, summary: Summary) -> str:
     if kind == DETECTION:
         crashes, unnoticed = (summary["detection"][key] for key in ("crashes", "unnoticed"))
         if unnoticed:
-            return f"until 99% know; {unnoticed:,} of {crashes:,} crashes went unnoticed"
-        return "until 99% of the nodes know of a crash"
+            return f"median; {unnoticed:,} of {crashes:,} crashes went unnoticed"
+        if UNNOTICED.applies(summary):
+            return "median; some nodes never knew of some crashes"
+        return "until 99% of the nodes know of a crash (median)"
+    if kind == AGREEMENT:
+        since = format_moment(summary["agreement"]["since"])
+        return f"from the last event, at {since}, until all agree"
     if kind == QUERIES:
-        return f"of {format_count(summary['queries']['count'], 'quorum read')} succeed in time"
-    if kind == TRAFFIC and is_congested(summary):
-        return "sent by each node; limited by the network"
+        count, outdated = summary["queries"]["count"], summary["queries"].get("outdated")
+        if outdated is None:
+            return f"of {format_count(count, 'quorum read')} succeed in time"
+        return (
+            f"of {format_count(count, 'read')}; {format_percent(outdated)} of answers were outdated"
+        )
+    if kind == TRAFFIC:
+        return _explain_traffic(summary)
     return MEANINGS[kind]
+
+
+def _explain_traffic(summary: Summary) -> str:
+    if not (rate := summary.get("busiest_node_bytes_per_second")):
+        return "mean per node, with headers"
+    if is_congested(summary):
+        return f"mean, limited by the network; busiest {format_bytes(rate)}/s"
+    return f"mean per node; the busiest sent {format_bytes(rate)}/s"
 
 
 def _baseline_rows(summary: Summary) -> list[OverviewRow]:

@@ -43,10 +43,12 @@ from priomon_results.overview import (
     describe_scope,
     introduce,
     list_details,
+    list_faults,
     list_warnings,
     warn_of_seeds,
 )
 from priomon_results.overview import sentences as sentences
+from priomon_results.overview_faults import describe_recovery
 from priomon_results.overview_tables import error_section, metric_section, overview_rows
 from priomon_results.plots.groups import describe_runs, metric_unit
 from priomon_results.plots.run import OVERLAY_PLOTS, PLOTS
@@ -95,11 +97,15 @@ def write_report(
     if is_congested(run.summary):
         main.append("priorities")  # what got through matters most
         plots.sort(key=lambda plot: plot["name"] not in ("reaction", "priorities"))
+    timeline = [plot for plot in plots if plot["name"] == "timeline"]
+    plots = [plot for plot in plots if plot not in timeline]
     html = render_template(
         "report.html",
         run=run,
         summary=run.summary,
         sentences=[*introduce(run), *list_warnings(run), *warn_of_seeds(summaries)],
+        faults=[*list_faults(run), *describe_recovery(run.summary)],
+        timeline=timeline,
         overview=overview_rows(run),
         by_metric=metric_section(run),
         errors=error_section(run),

@@ -428,6 +428,23 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             ORDER BY figure.run, position, measure""",
     ),
 )
+# Schema 12 adds two headlines to the view of schema 11, and the recovery to the stored sweeps.
+MIGRATIONS += (
+    (
+        "DROP VIEW headlines",
+        MIGRATIONS[10][-1].replace(
+            "(9, 'query success'",
+            """(8.1, 'recovery', 's', 1, '$.recovery.seconds'),
+                    (8.2, 'agreement time', 's', 1, '$.agreement.seconds'),
+                    (9, 'query success'""",
+        ),
+        """INSERT OR IGNORE INTO point_value
+            SELECT id, 'recovery', json_extract(summary, '$.recovery.seconds') FROM point
+            WHERE json_type(summary, '$.recovery') = 'object' AND json_extract(summary, '$.spreads_metrics') IS NOT 0
+                AND sweep NOT IN (SELECT sweep FROM sweep_measure WHERE measure IN ('recovery', 'recovery mean'))""",
+        "INSERT OR IGNORE INTO measure SELECT measure, 's' FROM point_value WHERE measure = 'recovery' LIMIT 1",
+    ),
+)
 
 TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",

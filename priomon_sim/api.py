@@ -32,7 +32,7 @@ from priomon_results.files import Frame, to_data_frame
 from priomon_results.formatting import format_count
 from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.measure.custom import RunEvent as RunEvent
-from priomon_results.overview import describe_scope, introduce, list_warnings
+from priomon_results.overview import describe_scope, introduce, list_faults, list_warnings
 from priomon_results.overview_tables import metric_section, overview_rows
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.custom import plot_runs, run_plots
@@ -163,7 +163,7 @@ class Run:
 
     def _repr_html_(self) -> str:
         run = self._rows.run
-        caption = [*introduce(run), *list_warnings(run), *describe_scope(run)]
+        caption = [*introduce(run), *list_faults(run), *list_warnings(run), *describe_scope(run)]
         caption += [f"Note: {note}." for note in run.notes]
         html = _render_html_table(" ".join(caption), [], overview_rows(run))
         if (metrics := metric_section(run)).rows:

@@ -45,6 +45,7 @@ from priomon_sim.network import topology
 from priomon_sim.runner.build import ClusterPlan
 from priomon_sim.runner.events import fault_rows, max_suspicion_time
 from priomon_sim.runner.experiment import code_version
+from priomon_sim.runner.fault_summary import summarise_faults
 from priomon_sim.runner.probes import (
     collect_run_facts,
     create_observer,
@@ -283,6 +284,8 @@ class LiveRun:
                 self._scenario, now=self.now, traffic=self.traces.traffic(), **details
             ),
         )
+        actions = self._dispatcher.applied
+        summary |= summarise_faults(self._scenario, self._plan, actions, self.observer, self.now)
         endings = [ending for _, ending in self.traces.endings.values() if ending]
         hop_delays = [ending["hop_delay"] for ending in endings if "hop_delay" in ending]
         snapshot_interval = self._scenario.measure.spread_every

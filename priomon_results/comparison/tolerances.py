@@ -64,8 +64,6 @@ def compared_measures(summaries: Sequence[Summary], strict: bool = False) -> lis
             tolerances[f"{priority} latency p50"] = None
         elif any(map(lag.value, summaries)):
             measures += lag.measures()
-    if all(summary.get("recovery") for summary in summaries):
-        measures += CatalogEntry("recovery.seconds", "recovery", "s").measures()
     for metric in metrics_of(summaries[0]):
         if all(metric in metrics_of(summary) for summary in summaries):
             measures += metric_measures(metric)

@@ -22,6 +22,7 @@ from priomon_results.measure.definitions import explain_redefinition, find_redef
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import (
     ACCURACY,
+    AGREEMENT,
     BUDGET,
     CONVERGENCE,
     DELIVERY,
@@ -29,6 +30,7 @@ from priomon_results.measure.headlines import (
     HIGHER_IS_BETTER,
     QUERIES,
     REACTION,
+    RECOVERY,
     SAVING,
     TRAFFIC,
     Figure,
@@ -53,6 +55,7 @@ Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
 # A single run does not show its own variation. Two seeds of a small, short scenario rarely differ
 # by more than these factors, or by more than these percentage points.
 CHANCE_FACTORS = {CONVERGENCE: 3.0, REACTION: 2.0, TRAFFIC: 1.3, SAVING: 1.3, DETECTION: 1.75}
+CHANCE_FACTORS |= {RECOVERY: 3.0, AGREEMENT: 3.0}
 # Traffic mostly follows the workload, which runs with the same seed share.
 SAME_SEED_FACTORS = CHANCE_FACTORS | {TRAFFIC: 1.15, SAVING: 1.15}
 CHANCE_POINTS = {DELIVERY: 2.0, ACCURACY: 10.0, QUERIES: 5.0, BUDGET: 10.0}

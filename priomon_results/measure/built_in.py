@@ -86,6 +86,23 @@ def _format_false_positives(counts: Mapping[str, int]) -> str:
     return text
 
 
+def _detection_reader(stage: str) -> Callable[[Summary], Any]:
+    """Return a function that reads the times until crashes reached a stage of detection.
+
+    The stored maximum leaves out the crashes that never did, so it is replaced by "never".
+    """
+
+    def read(summary: Summary) -> Any:
+        detection = summary.get("detection") or {}
+        times = detection.get("seconds", {}).get(stage)
+        # Before 0.9.0, only the percentiles showed such crashes.
+        if times and (detection.get("never", {}).get(stage) or None in times.values()):
+            return times | {"max": None}
+        return times
+
+    return read
+
+
 def _format_crashes(detection: Mapping[str, Any]) -> str:
     """Format the crash count and the first few node names, such as "2: node07, node12"."""
     names = detection.get("crashed", [])
@@ -301,7 +318,7 @@ CRASH_ENTRIES = (
         "Crashed nodes that no node had declared dead by the end.",
     ),
     CatalogEntry(
-        "detection.seconds.suspected",
+        _detection_reader("suspected"),
         "crash suspected",
         "s",
         "Median time from a crash until the first node suspects it.",
@@ -309,7 +326,7 @@ CRASH_ENTRIES = (
         count_key="detection.crashes",
     ),
     CatalogEntry(
-        "detection.seconds.first",
+        _detection_reader("first"),
         "first holds it dead",
         "s",
         "Median time from a crash until the first node declares it dead.",
@@ -317,7 +334,7 @@ CRASH_ENTRIES = (
         count_key="detection.crashes",
     ),
     CatalogEntry(
-        "detection.seconds.t99",
+        _detection_reader("t99"),
         DETECTION_TIME,
         "s",
         "Median time from a crash until 99% of the nodes that knew it declare it dead.",
@@ -325,7 +342,7 @@ CRASH_ENTRIES = (
         count_key="detection.crashes",
     ),
     CatalogEntry(
-        "detection.seconds.t100",
+        _detection_reader("t100"),
         "all hold it dead",
         "s",
         "Median time from a crash until all nodes that knew it declare it dead.",
@@ -400,6 +417,25 @@ QUERY_ENTRIES = (
     ),
 )
 """Entries for runs with quorum reads."""
+
+OUTDATED_ENTRY = CatalogEntry(
+    percent_reader("queries.outdated"),
+    "outdated answers",
+    "%",
+    "Share of the answers that lacked an update which had been published when the read finished.",
+)
+RECOVERY_ENTRY = CatalogEntry(
+    "recovery.seconds",
+    "recovery",
+    "s",
+    "Time from the end of the last partition until no node lacks an earlier update or a live node.",
+)
+AGREEMENT_ENTRY = CatalogEntry(
+    "agreement.seconds",
+    "agreement time",
+    "s",
+    "Time from the last fault until all nodes have the earlier updates and know which are live.",
+)
 
 ALARM_ENTRIES = (
     CatalogEntry(

@@ -11,6 +11,7 @@ from priomon_results.formatting import (
     format_seconds,
 )
 from priomon_results.measure.built_in import (
+    AGREEMENT_ENTRY,
     BOTTLENECK_ENTRIES,
     CHURN_ENTRY,
     COLD_START_ENTRIES,
@@ -18,8 +19,10 @@ from priomon_results.measure.built_in import (
     COMPUTED_SAVING_ENTRY,
     CRASH_ENTRIES,
     OPTIONAL_ENTRIES,
+    OUTDATED_ENTRY,
     PRIORITIES,
     QUANTILE_PARTS,
+    RECOVERY_ENTRY,
     TRAFFIC_ENTRIES,
     TRUE_ALARM_ENTRIES,
     TRUE_ERROR_ENTRY,
@@ -86,6 +89,11 @@ def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
         if all(priority in deliveries for deliveries in by_priority):
             entries += priority_entries(priority)
     unreserved = _reaction_entries(summaries) + truth_entries(summaries)
+    for key, entry in (("recovery", RECOVERY_ENTRY), ("agreement", AGREEMENT_ENTRY)):
+        if all(summary.get(key) for summary in summaries):
+            unreserved.append(entry)
+    if all(OUTDATED_ENTRY.value(summary) is not None for summary in summaries):
+        unreserved.append(OUTDATED_ENTRY)
     if all(COMPUTED_SAVING_ENTRY.value(each) and allows_saving(each) for each in summaries):
         unreserved.append(COMPUTED_SAVING_ENTRY)
     return entries + _unless_taken(unreserved, custom) + churn + custom

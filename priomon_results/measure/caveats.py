@@ -55,12 +55,45 @@ def _has_violation(summary: Summary) -> bool:
     return VERDICT_KEY in summary and bool((summary.get("examination") or {}).get("finding"))
 
 
+def count_incomplete_crashes(summary: Summary) -> int | None:
+    """Return how many crashes some node never learned of, or None for a run before 0.9.0."""
+    count: int | None = summary["detection"].get("never", {}).get("t100")
+    return count
+
+
+def _has_unnoticed_crashes(summary: Summary) -> bool:
+    if not (detection := summary.get("detection")):
+        return False
+    if (count := count_incomplete_crashes(summary)) is not None:
+        return count > 0
+    return bool(detection.get("crashes") and detection.get("missed"))
+
+
+def _lacks_recovery(summary: Summary) -> bool:
+    times = filter(None, (summary.get("recovery"), summary.get("agreement")))
+    return summary.get("spreads_metrics", True) and any(each["seconds"] is None for each in times)
+
+
 NOT_CONVERGED = Caveat("not converged", "the cluster did not converge", _lacks_convergence)
 UNDELIVERED = Caveat(
     "undelivered", "most updates never arrived, so there is no saving", _loses_most_updates
 )
 FALSE_DEATHS = Caveat(
     "false deaths", "running, reachable nodes were declared dead", _has_false_deaths
+)
+UNNOTICED = Caveat(
+    "unnoticed crashes",
+    "crashes went unnoticed by some or all nodes, which the median detection time may hide",
+    _has_unnoticed_crashes,
+)
+NOT_RECOVERED = Caveat(
+    "not recovered", "the cluster had not recovered from its faults by the end", _lacks_recovery
+)
+SPLIT = Caveat(
+    "split overlay",
+    "faults split the overlay, which stops gossip but not probes and reads "
+    "(`role: underlay` models a physical cut)",
+    lambda summary: bool(summary.get("overlay_split")),
 )
 SATURATED = Caveat(
     "saturated",
@@ -85,7 +118,8 @@ NOT_COMPARED = Caveat(
     lambda summary: VERDICT_KEY in summary and summary[VERDICT_KEY] is None,
 )
 LIVE_CAVEATS = (VIOLATION, NOT_COMPARED, OVERLOADED, DISAGREES)  # the first names a run's outcome
-CAVEATS = (NOT_CONVERGED, UNDELIVERED, FALSE_DEATHS, SATURATED, TOO_SHORT, *LIVE_CAVEATS)
+FAULT_CAVEATS = (FALSE_DEATHS, UNNOTICED, NOT_RECOVERED, SPLIT)
+CAVEATS = (NOT_CONVERGED, UNDELIVERED, *FAULT_CAVEATS, SATURATED, TOO_SHORT, *LIVE_CAVEATS)
 WITHOUT_SAVING = (SATURATED, UNDELIVERED)
 
 

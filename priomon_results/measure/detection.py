@@ -69,6 +69,17 @@ class Detection(NamedTuple):
     t100: float | None
 
 
+class StopOutcome(NamedTuple):
+    """How the news of a crash or leave at `at` (ns) ended."""
+
+    at: int
+    node: int
+    seconds: float | None  # until the latest observer learned of the stop or of a restart
+    is_declared: bool  # some observer declared the node dead or gone
+    is_incomplete: bool  # some observer has learned nothing
+    is_parted: bool  # a partition kept some nodes out of the audience
+
+
 @dataclass(slots=True)
 class _Stop:
     """A node's crash or leave, with the observers yet to detect it and the detection times."""
@@ -79,6 +90,13 @@ class _Stop:
     waiting: set[int]
     suspected: int | None = None
     noticed: list[int] = field(default_factory=list)
+    is_parted: bool = False
+    last_learned: int | None = None
+
+    def outcome(self) -> StopOutcome:
+        seconds = None if self.last_learned is None else (self.last_learned - self.at) / 1e9
+        flags = bool(self.noticed), bool(self.waiting), self.is_parted
+        return StopOutcome(self.at, self.node, seconds, *flags)
 
     def detection(self) -> Detection:
         audience = len(self.noticed) + len(self.waiting)
@@ -137,6 +155,7 @@ class DetectionTracker:
         self._declared_dead_by: defaultdict[int, set[int]] = defaultdict(set)
         self._stops: dict[int, _Stop] = {}  # by instance
         self._detections: list[Detection] = []
+        self._outcomes: list[StopOutcome] = []
 
     def current_instance(self, node: int) -> int:
         """Return the ID of a running node's current instance, which changes at each restart."""
@@ -160,12 +179,16 @@ class DetectionTracker:
         self._archive_detected_stops()
         # Observers that already consider the node dead, or cannot reach it, have nothing to detect.
         audience = (self._running & set(knowing)) - self._declared_dead_by.pop(instance, set())
+        is_parted = False
         for partition in self._partitions.values():
             if partition.until is None:
+                is_parted |= node in partition.sources or node in partition.targets
                 audience = {
                     other for other in audience if not partition.separates(self._nodes[other], node)
                 }
-        self._stops[instance] = _Stop(at, node, "leave" if announced else "crash", audience)
+        self._stops[instance] = _Stop(
+            at, node, "leave" if announced else "crash", audience, is_parted=is_parted
+        )
 
     def on_start(self, instance: int, at: int) -> None:
         """Record that a stopped node has restarted as `instance`."""
@@ -213,16 +236,27 @@ class DetectionTracker:
         elif stop is not None and observer in stop.waiting:
             stop.waiting.remove(observer)
             stop.noticed.append(at)
+            stop.last_learned = at
 
     def on_declared_alive(self, observer: int, subject: int) -> None:
         """Record that the instance `observer` considers the instance `subject` alive again."""
         if subject in self._declared_dead_by:
             self._declared_dead_by[subject].discard(observer)
 
-    def on_newer_generation(self, observer: int, subject: int) -> None:
+    def on_newer_generation(self, observer: int, subject: int, at: int | None = None) -> None:
         """Record that `observer` has learned that the node instance `subject` has restarted."""
-        if subject in self._stops:
-            self._stops[subject].waiting.discard(observer)
+        stop = self._stops.get(subject)
+        if stop is not None and observer in stop.waiting:
+            stop.waiting.remove(observer)
+            stop.last_learned = at
+
+    def has_unaware_observers(self) -> bool:
+        """Return whether a node that is not paused has yet to learn of a stop."""
+        return any(stop.waiting - self._paused for stop in self._stops.values())
+
+    def outcomes(self) -> list[StopOutcome]:
+        """Return the outcome of every crash and leave so far."""
+        return self._outcomes + [stop.outcome() for stop in self._stops.values()]
 
     def detections(self) -> list[Detection]:
         """Return the detection times of every crash and leave so far, ordered by time and node."""
@@ -240,7 +274,7 @@ class DetectionTracker:
         Detection times are given in seconds and in gossip periods (`period` is in ns). `crashed`
         has the `names` of the first nodes that crashed, and `accused` counts the distinct nodes
         that were wrongly suspected or declared dead. Undetected crashes sort last in the quantiles,
-        and are left out of the mean and the maximum.
+        and are left out of the mean and the maximum; `never` counts them for each stage.
         """
         stops = self.detections()
         crashes = [stop for stop in stops if stop.kind == "crash" and stop.audience]
@@ -255,6 +289,7 @@ class DetectionTracker:
             "leaves": sum(stop.kind == "leave" for stop in stops),
             "unnoticed": sum(stop.first is None for stop in crashes),
             "missed": sum(stop.missed for stop in stops),
+            "never": {name: values.count(None) for name, values in seconds.items()},
             "seconds": {name: _describe_times(values, 1) for name, values in seconds.items()},
             "periods": {
                 name: _describe_times(values, period / 1e9) for name, values in seconds.items()
@@ -269,7 +304,9 @@ class DetectionTracker:
     def _archive_detected_stops(self) -> None:
         """Finalize each crash or leave that all of its expected observers have detected."""
         for instance in [instance for instance, stop in self._stops.items() if not stop.waiting]:
-            self._detections.append(self._stops.pop(instance).detection())
+            stop = self._stops.pop(instance)
+            self._detections.append(stop.detection())
+            self._outcomes.append(stop.outcome())
 
     def _record_if_false(self, kind: Accusation, at: int, observer: int, subject: int) -> None:
         """Record a suspicion or death verdict as false, unless a pause or partition explains it."""

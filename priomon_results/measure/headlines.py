@@ -31,10 +31,12 @@ ACCURACY = "accuracy"
 TRAFFIC = "traffic"
 SAVING = "bandwidth saving"
 DETECTION = "detection time"
+RECOVERY = "recovery"
+AGREEMENT = "agreement time"
 QUERIES = "query success"
 BUDGET = "data budget used"
 HIGHER_IS_BETTER = (DELIVERY, ACCURACY, SAVING, QUERIES)
-AWAITED = (CONVERGENCE, REACTION, DETECTION)  # for these, a missing value means never
+AWAITED = (CONVERGENCE, REACTION, DETECTION, RECOVERY, AGREEMENT)  # a missing value means never
 IN_PERCENT = (DELIVERY, ACCURACY, QUERIES, BUDGET)
 
 
@@ -113,6 +115,8 @@ def select_headlines(names: Collection[str], metrics: Iterable[str]) -> list[Hea
         # A sweep can have a baseline of its own.
         Headline(SAVING, "saving" if "saving" in names else COMPUTED_SAVING_ENTRY.name),
         Headline(DETECTION, DETECTION_TIME),
+        Headline(RECOVERY, RECOVERY),
+        Headline(AGREEMENT, AGREEMENT),
         Headline(QUERIES, "query success"),
         Headline(BUDGET, "data budget used max"),
     ]
@@ -123,7 +127,8 @@ def read_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]:
     """Return the figure of each headline for which at least one run had something to measure."""
     measures = {measure.name: measure for measure in measures_in(common_entries(summaries))}
     figures = {}
-    for headline in select_headlines(measures, metrics_of(summaries[0])):
+    custom = {name for summary in summaries for name in summary.get("custom_measures", ())}
+    for headline in select_headlines(measures.keys() - custom, metrics_of(summaries[0])):
         measure = measures[headline.name].for_display()
         values = {
             position: math.inf if value is None else value

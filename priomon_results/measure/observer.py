@@ -22,6 +22,7 @@ from priomon_results.measure.intervals import Arrivals, Sample
 from priomon_results.measure.intervals import ClusterSnapshot as ClusterSnapshot
 from priomon_results.measure.latency import REACTION_PREFIX, TRUE_PREFIX, named_histograms
 from priomon_results.measure.queries import Query
+from priomon_results.measure.recovery import RecoveryTracker
 from priomon_results.measure.stages import Workload
 from priomon_results.measure.staleness import (
     Distributions,
@@ -83,12 +84,12 @@ class Observer:
         origins = choose_origins(nodes, followed)
         self.tracking = Tracking(origins, nodes, metrics, self.windows, workload)
         self.detection = detection
+        self.views = RecoveryTracker()
         self.queries: list[Query] = []
         self.unconverged_node = 0
         """A node that did not know all others in the latest snapshot."""
         self._false_positive_ids = count()
         self._writer = writer
-        self._recovered_at = 0
 
     def track_updates(
         self,
@@ -146,7 +147,7 @@ class Observer:
         self._writer.add("sample", _sample_rows(seconds, len(live.versions), measured, traffic))
         self._writer.add("node_sample", _node_rows(snapshot, measured, traffic))
         self._writer.add("metric_sample", _metric_rows(seconds, self.metrics, measured, traffic))
-        self._note_recovery(snapshot, measured.lag.maximum)
+        self.views.add_probe(snapshot, measured, self.detection)
 
         downtime = 0 if self.detection is None else self.detection.downtime(snapshot.now)
         self.windows.add(Window(snapshot.now, measured, traffic, downtime))
@@ -165,17 +166,7 @@ class Observer:
         """
         if self.detection is None or self.detection.healed_at is None:
             return None
-        elapsed = self._recovered_at - self.detection.healed_at
-        return {"seconds": elapsed / 1e9 if elapsed >= 0 else None}
-
-    def _note_recovery(self, snapshot: ClusterSnapshot, longest_lag: float) -> None:
-        healed_at = None if self.detection is None else self.detection.healed_at
-        if healed_at is None or self._recovered_at >= healed_at:
-            return
-        believed, live = snapshot.believed_alive, snapshot.live
-        sees_all = believed is None or (believed[live] >= live.sum()).all()
-        if sees_all and longest_lag <= (snapshot.now - healed_at) / 1e9:
-            self._recovered_at = snapshot.now
+        return {"seconds": self.views.seconds_to_recover(self.detection.healed_at)}
 
     def split(self) -> WarmupSplit:
         """Return the measurements so far, split into the warm-up and the steady state."""

@@ -52,10 +52,12 @@ def summarise_queries(queries: Iterable[Query], since: int = 0) -> dict[str, Any
     if not included:
         return None
     answered = [query for query in included if query.latency is not None]
+    outdated = sum(bool(query.behind) for query in answered)
     return {
         "count": len(included),
         "success": sum(query.ok for query in included) / len(included),
         "partial": sum(query.partial for query in included) / len(included),
+        "outdated": outdated / len(answered) if answered else None,
         "messages_per_query": sum(query.messages for query in included) / len(included),
         "latency_seconds": percentiles(
             np.array([query.latency for query in answered], float) / 1e9

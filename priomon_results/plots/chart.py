@@ -112,6 +112,7 @@ class Axis:
     log: bool = False
     formatter: Callable[[float], str] = format_tick
     names: Mapping[float, str] | None = None
+    min_characters: int = 0  # the room for the tick labels of a y axis
 
     @property
     def end(self) -> float:
@@ -289,7 +290,7 @@ class Panel:
         if len(x_ticks) < 3 and is_short:
             x_ticks = self.x.ticks(width / 55)
         longest = max((len(text) for _, lines in y_labels for text in lines), default=0)
-        left_margin = 8 + CHARACTER_WIDTH_PX * longest
+        left_margin = 8 + CHARACTER_WIDTH_PX * max(longest, self.y.min_characters)
         if self.y.label:
             left_margin += LINE_HEIGHT_PX
         tick_characters = int((width - left_margin) / max(len(x_ticks), 1) / CHARACTER_WIDTH_PX)

@@ -64,27 +64,34 @@ def plot_alive(run: RunRows) -> Chart:
     """Plot the number of running nodes, and the number that the nodes consider alive."""
     title = "Running nodes, and nodes considered alive"
     sample = run.rows("sample")
-    alive = run.rows("belief")
     if not len(sample["t"]):
         return make_chart(title, {"": [run]}, reason="No samples of the nodes were stored.")
     panel = Panel(
         Axis("time since the start (s)", high=float(sample["t"][-1]) or None),
         Axis("nodes", high=run.run.nodes * 1.05),
     )
-    if len(alive["t"]):
-        panel.area(alive["t"], alive["low"], alive["high"], PALETTE[0], "considered alive: range")
-        panel.line(alive["t"], alive["median"], PALETTE[0], "considered alive: median")
-    panel.steps(sample["t"], sample["live"], PALETTE[1], "running and not paused", 1.5, "5 2")
+    draw_alive(panel, run)
     mark_faults(panel, [run])
     return make_chart(title, {"": [run]}, [panel])
 
 
-def mark_faults(panel: Panel, runs: Sequence[RunRows]) -> None:
-    """Mark the faults that are common to all runs on a time-series panel.
+def draw_alive(panel: Panel, run: RunRows) -> None:
+    """Draw the curves of `plot_alive`."""
+    sample, alive = run.rows("sample"), run.rows("belief")
+    if len(alive["t"]):
+        panel.area(alive["t"], alive["low"], alive["high"], PALETTE[0], "considered alive: range")
+        panel.line(alive["t"], alive["median"], PALETTE[0], "considered alive: median")
+    panel.steps(sample["t"], sample["live"], PALETTE[1], "running and not paused", 1.5, "5 2")
+
+
+def mark_faults(panel: Panel, runs: Sequence[RunRows], *others: Sequence[RunRows]) -> None:
+    """Mark the faults that are common to all runs of a group on a time-series panel.
 
     Crashes and leaves are drawn as vertical lines or dots, and other faults as shaded time spans.
     """
-    common = set.intersection(*(_fault_spans(run) for run in runs))
+    common = {
+        span for group in (runs, *others) for span in set.intersection(*map(_fault_spans, group))
+    }
     last = max(float(run.rows("sample")["t"].max(initial=0.0)) for run in runs)
     for kind, colour in SPAN_COLOURS.items():
         spans = [

@@ -41,6 +41,7 @@ from priomon_results.plots.faults import plot_alive, plot_detection
 from priomon_results.plots.groups import Groups, group_by_scenario, has_cold_start, make_chart
 from priomon_results.plots.render import save_chart
 from priomon_results.plots.saving import plot_saving
+from priomon_results.plots.timeline import has_faults, plot_timeline
 from priomon_results.plots.traffic import (
     plot_convergence,
     plot_published_filtered,
@@ -112,6 +113,16 @@ def _has_visible_structure(run: RunRows) -> bool:
 
 
 PLOTS = (
+    Plot(
+        "timeline",
+        (
+            "Where more nodes are considered alive than are running, a stop is not yet known. "
+            "Where fewer are, running nodes count as dead, or a restarted node is still learning. "
+            "The lag of such a node counts from the others' first updates."
+        ),
+        lambda runs: plot_timeline(group_by_scenario(runs)),
+        has_faults,
+    ),
     Plot(
         "reaction",
         (
@@ -213,7 +224,7 @@ PLOTS = (
             "labelled."
         ),
         lambda runs: plot_lag_by_node(runs[-1]),
-        lambda runs: bool(len(runs[-1].rows("fault")["t"])),
+        lambda runs: has_faults(runs[-1:]),
     ),
     Plot(
         "detection",
@@ -298,7 +309,7 @@ PLOTS = (
 
 
 # The plots that also apply to a protocol that spreads no metrics.
-PLOTS_WITHOUT_METRICS = ("traffic", "traffic_by_strategy", "alive", "custom")
+PLOTS_WITHOUT_METRICS = ("timeline", "traffic", "traffic_by_strategy", "alive", "custom")
 
 
 def available_plots(runs: Sequence[RunRows]) -> list[Plot]:
@@ -337,6 +348,7 @@ OVERLAYS: dict[str, Callable[[Groups], Chart]] = {
     "age": lambda groups: plot_distribution(groups, "age"),
     "priorities": plot_compared_priorities,
     "reaction": lambda groups: plot_compared_priorities(groups, REACTION),
+    "timeline": plot_timeline,
     "traffic": plot_traffic,
 }
 OVERLAY_PLOTS = {"coverage": "convergence", "dissemination": "spread"}
@@ -349,6 +361,7 @@ def draw_comparison(groups: Groups, folder: Path) -> list[Path]:
     runs = list(chain(*groups.values()))
     applies = {
         "coverage": has_cold_start(runs),
+        "timeline": has_faults(runs),
         "alarms": has_alarms(runs),
         "custom": has_custom_measures(runs),
         "delivery": has_deliveries(runs),

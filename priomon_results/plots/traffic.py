@@ -153,7 +153,7 @@ def plot_traffic(groups: Groups) -> Chart:
             title, groups, reason="Fewer than two samples of the traffic were stored."
         )
     panel = Panel(Axis(TIME_LABEL), Axis("sent per node and second", formatter=format_bytes))
-    curves = {label: [_traffic_curve(run) for run in members] for label, members in sampled.items()}
+    curves = {label: [traffic_curve(run) for run in members] for label, members in sampled.items()}
     draw_bands(panel, curves)
     if len(sampled) == 1:
         (members,) = sampled.values()
@@ -245,7 +245,7 @@ def _estimate_early_coverage(run: RunRows) -> list[tuple[float, float]]:
     return list(zip(times.tolist(), coverage.tolist(), strict=True))
 
 
-def _traffic_curve(run: RunRows) -> Curve:
+def traffic_curve(run: RunRows) -> Curve:
     """Return the mean bytes per second sent by a running node, over time."""
     sample = run.rows("sample")
     ends = _step_ends(sample["t"])

@@ -18,6 +18,7 @@ from priomon_results.formatting import format_count, format_number, with_unit
 from priomon_results.measure.catalog import resolve_measure_name
 from priomon_results.measure.caveats import CAVEATS, LIVE_CAVEATS, Caveat
 from priomon_results.measure.definitions import find_redefining
+from priomon_results.measure.headlines import AGREEMENT, CONVERGENCE, RECOVERY
 from priomon_results.measure.names import (
     DETECTION_TIME,
     SHARE_MEASURES,
@@ -102,7 +103,8 @@ def _choose_lead_measures(table: SweepTable) -> list[str]:
     accuracy = varying_measures(table, ["accuracy", "within bound"])[:1]
     basics = [name for name in varying if name == "bytes per node"]
     basics += [name for name in accuracy if not find_redefining(name, varied)]
-    others = [name for name in ("convergence time", DETECTION_TIME, *varying) if name in varying]
+    first = (RECOVERY, DETECTION_TIME, AGREEMENT, CONVERGENCE)
+    others = [name for name in (*first, *varying) if name in varying]
     others = [name for name in others if not find_redefining(name, varied)]
     names = dict.fromkeys([*asked[: MAX_LEAD_PANELS - len(basics)], *basics, *others])
     return [*names][:MAX_LEAD_PANELS]
@@ -145,9 +147,13 @@ def explain_marks(table: SweepTable, measures: Sequence[str]) -> str:
     text = ""
     if any(_count_finished(table.rows_of(measure)) for measure in measures):
         text += f" · {FINISHED_NOTE}"
-    if marks := _list_marks(table, LIVE_CAVEATS):
-        text += f" · {CAVEAT_MARK}: {marks}"
-    return text + explain_live_points(table, measures)
+    return text + explain_caveats(table, measures)
+
+
+def explain_caveats(table: SweepTable, measures: Sequence[str]) -> str:
+    """Return the end of a caption, which explains the warnings at simulated and live points."""
+    marks = _list_marks(table, LIVE_CAVEATS)
+    return (f" · {CAVEAT_MARK}: {marks}" if marks else "") + explain_live_points(table, measures)
 
 
 def _list_marks(table: SweepTable, omitted: Sequence[Caveat] = ()) -> str:

@@ -30,9 +30,9 @@ from priomon_results.formatting import (
 )
 from priomon_results.formatting import with_unit as with_unit
 from priomon_results.measure.built_in import CHURN_ENTRY
-from priomon_results.measure.caveats import CAVEATS, Caveat
+from priomon_results.measure.caveats import CAVEATS, UNNOTICED, Caveat
 from priomon_results.measure.definitions import explain_redefinition, find_redefining
-from priomon_results.measure.headlines import select_headlines
+from priomon_results.measure.headlines import AGREEMENT, CONVERGENCE, RECOVERY, select_headlines
 from priomon_results.measure.names import DETECTION_TIME, SHARE_MEASURES, measure_label
 from priomon_results.settings import flatten_settings
 from priomon_results.stats.quantiles import (
@@ -379,11 +379,13 @@ def headline_measures(table: SweepTable) -> list[str]:
     its own unit is shown instead.
     """
     measured = {row.measure for row in table.rows if row.finished}
-    if "convergence time" in table.measures:
-        measured.add("convergence time")  # no value means never
-    if any(row.median for row in table.rows_of("unnoticed crashes")):
+    measured |= table.measures.keys() & {CONVERGENCE, RECOVERY, AGREEMENT}  # no value means never
+    measured -= {*table.custom}
+    if any(UNNOTICED in row.caveats for row in table.rows_of(DETECTION_TIME)):
         measured.add(DETECTION_TIME)
     names = [headline.name for headline in select_headlines(measured, _main_metrics(table))]
+    if any(row.median for row in table.rows_of("unnoticed crashes")):
+        names.append("unnoticed crashes")
     for missed in (f"{metric}: missed changes" for metric in _main_metrics(table)):
         if any((row.median or 0) >= MIN_MISSED_PERCENT for row in table.rows_of(missed)):
             names.append(missed)
@@ -454,6 +456,8 @@ def mark_points(table: SweepTable, omitted: Sequence[Caveat] = ()) -> dict[int, 
     """Return the marks of each point's caveats, except for the caveats that all points share."""
     points = {row.point: row.caveats for row in table.rows}
     shared = [each for each in CAVEATS if all(each in caveats for caveats in points.values())]
+    if UNNOTICED in shared:  # without its mark, a detection time looks fine
+        shared.remove(UNNOTICED)
     return {
         point: [caveat.mark for caveat in caveats if caveat not in (*shared, *omitted)]
         for point, caveats in points.items()

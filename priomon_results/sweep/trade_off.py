@@ -9,16 +9,23 @@ import numpy as np
 from priomon_core.errors import SettingError
 from priomon_results.formatting import format_count
 from priomon_results.measure.catalog import resolve_measure_name
+from priomon_results.measure.caveats import LIVE_CAVEATS
 from priomon_results.plots.chart import PALETTE, Chart, Panel
 from priomon_results.plots.colours import assign_colours
 from priomon_results.sweep.live_marks import (
     add_modes_to_legend,
     draw_live_point,
-    explain_live_points,
 )
-from priomon_results.sweep.plots import check_varied, describe_points, fit_measure_axis, sweep_chart
+from priomon_results.sweep.plots import (
+    CAVEAT_MARK,
+    check_varied,
+    describe_points,
+    explain_caveats,
+    fit_measure_axis,
+    sweep_chart,
+)
 from priomon_results.sweep.store import SweepError
-from priomon_results.sweep.table import SweepRow, SweepTable, Value
+from priomon_results.sweep.table import SweepRow, SweepTable, Value, mark_points
 
 Pair = tuple[SweepRow, SweepRow]  # the two measures at one point
 
@@ -61,7 +68,13 @@ def plot_trade_off(table: SweepTable, x: str, y: str, by: str = "") -> Chart:
     if table.has_modes:
         add_modes_to_legend(panel)
 
-    note = describe_points(table) + explain_live_points(table, [x, y])
+    marks = mark_points(table, LIVE_CAVEATS)
+    panel.notes += [
+        (xs[point].median or 0, ys[point].median or 0, CAVEAT_MARK)
+        for point in sorted(xs.keys() & ys.keys())
+        if marks[point]
+    ]
+    note = describe_points(table) + explain_caveats(table, [x, y])
     points = {row.point for row in table.rows if not row.is_baseline}
     if omitted := len(points) - sum(map(len, groups.values())):
         note += f" · not shown: {format_count(omitted, 'point')} without a value"

@@ -26,6 +26,7 @@ from priomon_results.store import Store
 
 DEFAULT_WIDTH = 120  # in characters, if the output is not a terminal
 SUMMARY_WIDTH = 80
+SUMMARY_LINES = 23  # and one for the path of the report
 MAX_SUMMARY_METRICS = 5
 UNBROKEN = re.compile(r"`[^`]*`|\d m?s\b")  # a line to copy, or a time with its unit
 NO_BREAK = "\N{NO-BREAK SPACE}"
@@ -40,19 +41,34 @@ def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
     from priomon_results.report import seeds_section
 
     run = _read_last_run(summaries)
-    _print_paragraph(overview.introduce(run))
-    click.echo()
-    _print_grid(overview_rows(run), numbers=[1])
-    metrics = metric_section(run, MAX_SUMMARY_METRICS)
-    if metrics.rows:
-        numbers = range(metrics.text_columns, len(metrics.headings))
-        _print_grid([metrics.headings, *metrics.rows], numbers)
-    _print_paragraph([metrics.note, *overview.describe_scope(run), "--details has all measures."])
+    warnings = [*_wrap(overview.list_warnings(run)), *_wrap(overview.warn_of_seeds(summaries))]
+    warnings += _wrap_notes(summaries)
+    lines = _wrap(overview.introduce(run))
+    for sentence in overview.list_faults(run):
+        lines += _wrap([sentence])
+    lines += ["", *_render_grid(overview_rows(run), numbers=[1])]
+    _print_lines(lines + _render_metrics(run, SUMMARY_LINES - len(lines) - len(warnings)))
     if len(summaries) > 1:
         print_section(seeds_section(summaries, "All seeds", details=False))
-    _print_paragraph(overview.list_warnings(run))
-    _print_paragraph(overview.warn_of_seeds(summaries))
-    _print_notes(summaries)
+    _print_lines(warnings)
+
+
+def _render_metrics(run: Run, room: int) -> list[str]:
+    """Return the table of metrics with its footnote.
+
+    A run's faults matter more: to fit into `room` lines, the table's note and then the table go.
+    """
+    metrics, table = metric_section(run, MAX_SUMMARY_METRICS), []
+    if metrics.rows:
+        numbers = range(metrics.text_columns, len(metrics.headings))
+        table = _render_grid([metrics.headings, *metrics.rows], numbers)
+    scope = [*overview.describe_scope(run), "--details has all measures."]
+    full, short = table + _wrap([metrics.note, *scope]), table + _wrap(scope)
+    if len(full) <= room or not run.summary.get("faults"):
+        return full
+    if len(short) <= room:
+        return short
+    return _wrap([describe_warmup(run.summary), "--details has the metrics and all measures."])
 
 
 def _read_last_run(summaries: Sequence[dict[str, Any]]) -> Run:
@@ -60,16 +76,25 @@ def _read_last_run(summaries: Sequence[dict[str, Any]]) -> Run:
         return with_saving_runs(store.run(), store)
 
 
+def _print_lines(lines: Sequence[str]) -> None:
+    for line in lines:
+        click.echo(line)
+
+
 def _print_paragraph(sentences: Sequence[str]) -> None:
+    _print_lines(_wrap(sentences))
+
+
+def _wrap(sentences: Sequence[str]) -> list[str]:
     width = min(_make_console().width, SUMMARY_WIDTH)
     text = " ".join(filter(None, sentences))
     text = UNBROKEN.sub(lambda match: match[0].replace(" ", NO_BREAK), text)
-    for line in wrap(text, width, break_on_hyphens=False, break_long_words=False):
-        click.echo(line.replace(NO_BREAK, " "))
+    lines = wrap(text, width, break_on_hyphens=False, break_long_words=False)
+    return [line.replace(NO_BREAK, " ") for line in lines]
 
 
-def _print_grid(rows: Sequence[Sequence[str]], numbers: Sequence[int]) -> None:
-    """Print a table without borders, in which the columns `numbers` stand out."""
+def _render_grid(rows: Sequence[Sequence[str]], numbers: Sequence[int]) -> list[str]:
+    """Return the lines of a table without borders, in which the columns `numbers` stand out."""
     table = Table.grid(padding=(0, 3))
     for column in range(max(map(len, rows), default=0)):
         if column in numbers:
@@ -78,8 +103,10 @@ def _print_grid(rows: Sequence[Sequence[str]], numbers: Sequence[int]) -> None:
             table.add_column(overflow="fold")
     for row in rows:
         table.add_row(*map(escape, row))
-    _make_console().print(table, width=SUMMARY_WIDTH)
-    click.echo()
+    console = _make_console()
+    with console.capture() as captured:
+        console.print(table, width=SUMMARY_WIDTH)
+    return [*captured.get().splitlines(), ""]
 
 
 def print_details(summaries: Sequence[dict[str, Any]]) -> None:
@@ -100,16 +127,16 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
         run = _read_last_run(summaries)
         for section in (metric_section(run), error_section(run), _details_section(title, first)):
             print_section(section)
+        _print_paragraph(overview.list_faults(run))
         _print_paragraph([*overview.list_warnings(run), *overview.list_details(run)])
         if first["settled"] is False:
             click.echo(describe_warmup(first))
-    _print_notes(summaries)
+    _print_lines(_wrap_notes(summaries))
 
 
-def _print_notes(summaries: Sequence[dict[str, Any]]) -> None:
+def _wrap_notes(summaries: Sequence[dict[str, Any]]) -> list[str]:
     notes = [note for summary in summaries for note in summary["notes"]]
-    for note in dict.fromkeys(notes):
-        _print_paragraph([f"note: {note}"])
+    return [line for note in dict.fromkeys(notes) for line in _wrap([f"note: {note}"])]
 
 
 def _details_section(title: str, summary: dict[str, Any]) -> Section:

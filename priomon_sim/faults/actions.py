@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import ClassVar, Literal
 
 from priomon_sim.network.conditions import LinkChange
-from priomon_sim.network.links import LinkModel, Links
+from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.network.routes import ActiveFault
 
 
@@ -137,6 +137,12 @@ Action = (
     | SkewClock
 )
 TimedAction = tuple[int, Action]  # the time is in ns
+
+
+def drops_everything(action: DegradeLinks | DegradeEdges) -> bool:
+    """Return whether no datagram passes the links that an action changes."""
+    change = action.fault.change
+    return change is None or ("loss" in change.keys and change.values.loss == Loss(1.0))
 
 
 def change_links(links: Links, action: Action) -> None:

@@ -66,6 +66,18 @@ def fault_intervals(actions: Iterable[TimedAction]) -> list[FaultInterval]:
     return intervals
 
 
+def distinct_faults(actions: Iterable[TimedAction]) -> list[FaultInterval]:
+    """Return the faults like `fault_intervals`, but only one direction of each partition."""
+    faults: dict[object, FaultInterval] = {}
+    for index, fault in enumerate(fault_intervals(actions)):
+        match fault.action:
+            case CutLinks(_, sources, targets):
+                faults.setdefault((fault.start, frozenset([sources, targets])), fault)
+            case _:
+                faults[index] = fault
+    return [*faults.values()]
+
+
 def _key_of_started_fault(action: StartingAction) -> _Key:
     match action:
         case CutLinks(cut):

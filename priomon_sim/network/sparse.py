@@ -111,7 +111,11 @@ class SparseGraph(Adjacency):
         return np.asarray(self._targets[self._starts[nodes][:, None] + positions], np.intp)
 
     def count_components(self) -> int:
-        """Return the number of connected components of an undirected graph.
+        """Return the number of connected components of an undirected graph."""
+        return int(np.count_nonzero(self.label_components() == np.arange(len(self))))
+
+    def label_components(self) -> NDArray[np.int32]:
+        """Return the lowest node of each node's connected component.
 
         Each node points to the lowest node that it is known to be connected to (Shiloach and
         Vishkin, 1982). This takes few passes even if the graph has long paths.
@@ -122,7 +126,7 @@ class SparseGraph(Adjacency):
             ours, theirs = np.repeat(roots, degrees), roots[self._targets]
             is_lower = theirs < ours
             if not is_lower.any():
-                return int(np.count_nonzero(roots == np.arange(len(self))))
+                return roots
             np.minimum.at(roots, ours[is_lower], theirs[is_lower])
             while not np.array_equal(next_roots := roots[roots], roots):
                 roots = next_roots

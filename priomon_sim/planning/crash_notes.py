@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from priomon_sim.faults.actions import CutLinks, DegradeLinks, StopNode
-from priomon_sim.network.links import Loss
+from priomon_sim.faults.actions import CutLinks, DegradeLinks, StopNode, drops_everything
 from priomon_sim.planning.network_plan import NetworkPlan
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.scenario.model import Scenario
@@ -25,7 +24,7 @@ def note_forwarding_vertices(network: NetworkPlan, timeline: Timeline) -> Iterat
         return
     blocked: set[int] = set()
     for _, planned in timeline.actions:
-        if isinstance(planned, DegradeLinks) and _drops_everything(planned):
+        if isinstance(planned, DegradeLinks) and drops_everything(planned):
             blocked |= planned.nodes
     # Churn without replicas is not among the actions, but the first node that it stops is known.
     for action in (*(action for _, action in timeline.actions), *timeline.first_actions.values()):
@@ -47,11 +46,6 @@ def note_forwarding_vertices(network: NetworkPlan, timeline: Timeline) -> Iterat
             "conditions: {loss: 100%}`"
         )
         return
-
-
-def _drops_everything(action: DegradeLinks) -> bool:
-    change = action.fault.change
-    return change is not None and "loss" in change.keys and change.values.loss == Loss(1.0)
 
 
 def _joins_neighbours(nodes: frozenset[int], neighbours: Sequence[Sequence[int]]) -> bool:

@@ -22,7 +22,7 @@ from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.network.routes import ActiveFault, Pair
 from priomon_sim.planning.crash_notes import note_forwarding_vertices, note_undetected_crashes
 from priomon_sim.planning.network_plan import NetworkPlan, Rule
-from priomon_sim.planning.sampling import note_idle_checks
+from priomon_sim.planning.sampling import note_frequent_refreshes, note_idle_checks
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.scenario.errors import join_words
 from priomon_sim.scenario.faults import Churn, Degrade
@@ -44,6 +44,7 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *_note_idle_tcp(scenario),
         *_note_idle_filter_parameters(scenario),
         *note_idle_checks(scenario),
+        *note_frequent_refreshes(scenario),
         *_note_idle_faults(scenario, timeline),
         *(note_undetected_crashes(scenario, timeline) if can_detect else ()),
         *note_forwarding_vertices(network, timeline),

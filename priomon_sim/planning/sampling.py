@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
+from statistics import fmean
 
 from priomon_core.alarm_checks import (
     CHECK_WINDOW_NS,
@@ -15,6 +17,8 @@ from priomon_core.alarm_checks import (
 from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.scenario.errors import join_words
 from priomon_sim.scenario.model import Scenario
+
+MAX_REFRESH_SHARE = 1 / 3  # of the samples; more get a note
 
 
 def _count_rows_per_sample(scenario: Scenario, step: int) -> int:
@@ -49,6 +53,20 @@ def note_instant_samples(scenario: Scenario, step: int) -> Iterator[str]:
         yield (
             f"a sample of {join_words(names)} reads one of {rows:,} rows, but a real agent reports "
             f"their mean; set `metrics: {{{settings}}}`"
+        )
+
+
+def note_frequent_refreshes(scenario: Scenario) -> Iterator[str]:
+    """Yield a note if so many samples are refreshes that the filter has little to skip."""
+    shares = [
+        1 / math.ceil(metric.longest_silence * 1e9 / scenario.sample_interval)
+        for metric in scenario.enabled_metrics()
+        if metric.filter != "none"
+    ]
+    if scenario.level == "replica" and shares and fmean(shares) > MAX_REFRESH_SHARE:
+        yield (
+            f"refreshes publish {fmean(shares):.0%} of the samples even if nothing changes, which "
+            "leaves the filter little to skip; give the metrics a longer `silence`"
         )
 
 

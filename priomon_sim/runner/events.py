@@ -25,7 +25,7 @@ from priomon_sim.faults.actions import (
     StopNode,
     TimedAction,
 )
-from priomon_sim.faults.intervals import StartingAction, fault_intervals
+from priomon_sim.faults.intervals import StartingAction, distinct_faults, fault_intervals
 
 MAX_LISTED_NODES = 3  # for more nodes, the fault table shows their number instead of names
 
@@ -76,13 +76,18 @@ class EventDispatcher:
         del self._pending[:dispatched]
         self._dispatch_actions(now, observers_of)
 
+    @property
+    def applied(self) -> Sequence[TimedAction]:
+        """The actions that have been dispatched so far."""
+        return self._actions[: self._next_action]
+
     def fault_rows(self) -> list[FaultRow]:
         """Return the `fault` table's rows for the faults that have started so far."""
-        return fault_rows(self._actions[: self._next_action], self._generations.names)
+        return fault_rows(self.applied, self._generations.names)
 
     def count_faults(self) -> int:
         """Return the number of faults that have started so far."""
-        return count_faults(self._actions[: self._next_action])
+        return count_faults(self.applied)
 
     def _dispatch_actions(self, now: int, observers_of: ObserversOf) -> None:
         while self._next_action < len(self._actions):
@@ -128,7 +133,7 @@ class EventDispatcher:
             case Refuted():
                 self.verdicts.on_declared_alive(observer, subject)
             case Restarted():
-                self.verdicts.on_newer_generation(observer, subject)
+                self.verdicts.on_newer_generation(observer, subject, at)
 
 
 def max_suspicion_time(settings: DetectionSettings, nodes: int, period: int) -> int:
@@ -146,12 +151,7 @@ def fault_rows(actions: Sequence[TimedAction], names: Sequence[str]) -> list[Fau
 
 def count_faults(actions: Sequence[TimedAction]) -> int:
     """Return the number of faults. The two directions of a partition count as one."""
-    intervals = fault_intervals(actions)
-    cuts = [
-        (fault.start, fault.action) for fault in intervals if isinstance(fault.action, CutLinks)
-    ]
-    partitions = {(start, frozenset([cut.sources, cut.targets])) for start, cut in cuts}
-    return len(intervals) - len(cuts) + len(partitions)
+    return len(distinct_faults(actions))
 
 
 def _describe_targets(action: StartingAction, names: Sequence[str]) -> str:

@@ -13,7 +13,9 @@ from priomon_results.store import RunWriter
 from priomon_sim.engine.array_driver import ArrayDriver
 from priomon_sim.engine.measuring import MeasureHooks
 from priomon_sim.faults.actions import Action, StartNode, StopNode, TimedAction
+from priomon_sim.faults.intervals import distinct_faults
 from priomon_sim.runner.events import FaultRow, count_faults, fault_rows
+from priomon_sim.runner.fault_summary import group_faults
 from priomon_sim.runner.lean_build import LeanSimulation
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault
@@ -118,9 +120,17 @@ class LeanProber:
             **summary,
             "step_seconds": driver.step / 1e9 if isinstance(driver, ArrayDriver) else None,
             "faults": planned + count_faults(self._injected),
+            "fault_groups": self._group_faults(now),
             "churn": self._simulation.plan.timeline.departures.summarise(now),
             "custom_measures": driver.measures.summary(),
         }
+
+    def _group_faults(self, now: int) -> list[dict[str, Any]]:
+        """Return the summary's `fault_groups`. They lack churn, whose actions are not stored."""
+        plan = self._simulation.plan
+        planned = [each for each in plan.timeline.actions if each[0] <= now]
+        actions = sorted([*planned, *self._injected], key=lambda each: each[0])
+        return group_faults(distinct_faults(actions), plan.names)
 
     def _downtime(self, now: int) -> int:
         """Return the total time (ns) for which nodes have been stopped."""

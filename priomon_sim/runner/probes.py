@@ -32,6 +32,7 @@ from priomon_sim.protocol import Protocol
 from priomon_sim.runner.arrivals import ArrivalLogs
 from priomon_sim.runner.build import ClusterPlan, Simulation
 from priomon_sim.runner.events import EventDispatcher
+from priomon_sim.runner.fault_summary import summarise_faults
 from priomon_sim.scenario.document import Scenario
 
 MILLISECOND = 1_000_000  # ns
@@ -277,7 +278,9 @@ def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
         narrowest_line=narrowest_line(simulation.plan),
         overhead=simulation.plan.overhead,
     )
+    actions = simulation.dispatcher.applied
     return summarise(observer, facts) | {
+        **summarise_faults(simulation.scenario, simulation.plan, actions, observer, driver.now),
         "spreads_metrics": _spreads_metrics(simulation),
         "churn": simulation.plan.timeline.departures.summarise(driver.now),
         "custom_measures": driver.measures.summary(),

@@ -52,7 +52,11 @@ def available_measures(scenario: Scenario) -> dict[str, Measure]:
     if scenario.detection.detector != "none":
         entries += built_in.DETECTION_ENTRIES
     if scenario.queries is not None:
-        entries += built_in.QUERY_ENTRIES
+        entries += [*built_in.QUERY_ENTRIES, built_in.OUTDATED_ENTRY]
+    if any(fault.kind != "spike" for fault in scenario.faults):
+        entries.append(built_in.AGREEMENT_ENTRY)
+    if any(fault.kind == "partition" for fault in scenario.faults):
+        entries.append(built_in.RECOVERY_ENTRY)
     measures = list(catalog.measures_in(entries))
     measures += [catalog.metric_error_measure(metric.name, metric.unit) for metric in metrics]
     return {measure_identifier(measure.name): measure for measure in measures}

@@ -148,7 +148,7 @@ def test_summary_sentences_reflect_the_results(make_run: MakeRun) -> None:
         "40 nodes gossiped for 30 s with the scuttlebutt strategy (seed 1).",
         "Every node knew every other node after 14 s.",
         "90% of the updates arrived within 5 s.",
-        "A node sent 1 kB/s, 25 times less than in baseline-demon.",
+        "A node sent 1 kB/s on average (the busiest 3 kB/s), 25 times less than in baseline-demon.",
     ]
     worse = {
         **run.summary,
@@ -181,7 +181,7 @@ def test_detection_appears_in_the_overview_and_the_measures(make_run: MakeRun) -
     assert found["Detection time"].value == "6.25 s"
     shown = {entry.name: entry.format(with_detection) for entry in common_entries([with_detection])}
     assert (shown["crashes"], shown["unnoticed crashes"]) == ("5", "1")
-    assert shown["first holds it dead"] == "4 s (p50), 5 s (max)"
+    assert shown["first holds it dead"] == "4 s (p50), never (max)"
     assert shown["false suspicions"] == "0"
     assert shown["false deaths"] == "1,002 (2 healthy, 1,000 starved subject)"
 

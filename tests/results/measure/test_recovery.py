@@ -1,6 +1,13 @@
-"""Tests the time that a cluster needs to recover from a partition."""
+"""Tests the time that a cluster needs to recover from a partition, and to agree after any fault."""
+
+from itertools import permutations
+from random import Random
+
+import pytest
 
 import priomon_sim as sim
+from priomon_core.failure.liveness import State
+from priomon_sim.runner import probes
 
 
 def recovery(latency, lasts="5 s"):
@@ -24,3 +31,76 @@ def test_recovery_lasts_until_the_missed_updates_have_arrived():
 
 def test_run_that_ends_first_has_no_recovery_time():
     assert recovery("2 s", lasts="24 s") == {"seconds": None}
+
+
+def inspect_nodes(driver, since):
+    """Ask every live node about every other. Return whether they have (recovered, agreed)."""
+    live = [node for node in range(len(driver.nodes)) if driver.is_awake(node)]
+    log, is_current = driver.publications, True
+    for observer, origin in permutations([driver.slots[node] for node in live], 2):
+        lacking = range(driver.versions[observer, origin] + 1, log.newest[origin] + 1)
+        is_current &= all(log.times[origin, version] >= since * 1e9 for version in lacking)
+    nodes = [driver.nodes[node] for node in live]
+    views = [
+        {
+            origin.key
+            for origin in driver.generations.origins
+            if node.replica.known(origin.key) is not None
+            and node.detection.membership.state(origin.key) < State.DEAD
+        }
+        for node in nodes
+    ]
+    truth = {node.replica.key for node in nodes}
+    return (
+        is_current and all(len(view) >= len(truth) for view in views),
+        is_current and all(view == truth for view in views),
+    )
+
+
+@pytest.mark.parametrize(
+    "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.verify) for seed in range(2, 8))]
+)
+def test_recovery_and_agreement_match_the_nodes_own_state(monkeypatch, seed):
+    random = Random(seed)
+    period = [1, 60, 1, 5][seed % 4]
+    healed, last = 20 * period, random.choice([20, 22, 30]) * period
+    other = random.choice(
+        [
+            {"kind": "crash", "at": last},
+            {"kind": "leave", "at": last},
+            {"kind": "crash", "at": last - 2 * period, "back_after": 2 * period},
+            {"kind": "pause", "at": last - 8 * period, "lasts": 8 * period},
+        ]
+    )
+    recovered, agreed, count = {}, {}, probes.live_counts
+
+    def inspect(driver):
+        if (now := driver.now / 1e9) >= healed:
+            recovered[now - healed] = inspect_nodes(driver, healed)[0]
+        if now >= last:
+            agreed[now - last] = inspect_nodes(driver, last)[1]
+        return count(driver)
+
+    monkeypatch.setattr(probes, "live_counts", inspect)
+    cut = random.choice([3, 15]) * period
+    run = sim.run(
+        nodes=6,
+        seed=seed,
+        start="known",
+        duration=50 * period,
+        gossip={"period": period},
+        measure={"every": f"{900 * period} ms"},
+        topology={"kind": random.choice(["ring", "complete"])},
+        network={"loss": random.choice(["0%", "20%"])},
+        detection={"detector": "swim"},
+        faults=[
+            {"kind": "partition", "at": healed - cut, "lasts": cut, "nodes": 2},
+            other | {"nodes": 1},
+        ],
+        quiet=True,
+    )
+    first = min((at for at, is_right in recovered.items() if is_right), default=None)
+    assert run.recovery["seconds"] == pytest.approx(first)
+    last_wrong = max((at for at, is_right in agreed.items() if not is_right), default=-1)
+    lasting = min((at for at in agreed if at > last_wrong), default=None)
+    assert run.agreement == {"since": last, "seconds": pytest.approx(lasting)}

@@ -222,8 +222,8 @@ def changed(run, tables=(), **summary):
         (["query"], {}, {"queries"}),
         (["edge"], {}, {"topology"}),
         (["belief"], {}, {"detection"}),
-        (["fault"], {}, {"detection", "lag_by_node"}),
-        (["belief", "fault"], {}, {"alive", "detection", "lag_by_node"}),
+        (["fault"], {}, {"detection", "lag_by_node", "timeline"}),
+        (["belief", "fault"], {}, {"alive", "detection", "lag_by_node", "timeline"}),
         ([], {"start": "known"}, {"convergence", "topology"}),
         ([], {"delivery": {}}, {"delivery", "priorities"}),
         ([], {"custom_measures": {}}, {"custom"}),
@@ -239,7 +239,13 @@ def test_report_leaves_out_exactly_the_plots_without_data(make_run, tables, summ
 def test_protocol_that_spreads_no_metrics_gets_only_the_plots_that_apply(make_run, has_nodes):
     run = changed(make_run(), [] if has_nodes else ["node"], spreads_metrics=False)
     names = {plot.name for plot in available_plots([run])}
-    assert names - {"traffic_by_node"} == {"traffic", "traffic_by_strategy", "alive", "custom"}
+    assert names - {"traffic_by_node"} == {
+        "traffic",
+        "traffic_by_strategy",
+        "alive",
+        "custom",
+        "timeline",
+    }
     assert ("traffic_by_node" in names) == has_nodes
 
 

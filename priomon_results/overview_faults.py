@@ -1,0 +1,108 @@
+"""Describes the faults of a run in sentences: what happened, and how it ended."""
+
+from __future__ import annotations
+
+from priomon_results.formatting import format_moment, format_number, format_percent, format_seconds
+from priomon_results.measure.built_in import AGREEMENT_ENTRY, OUTDATED_ENTRY, RECOVERY_ENTRY
+from priomon_results.measure.catalog import spreads_metrics
+from priomon_results.measure.caveats import count_incomplete_crashes
+from priomon_results.measure.entry import Summary
+
+EVENTS = {
+    "crash": "{} crashed",
+    "leave": "{} left",
+    "pause": "{} paused",
+    "starve": "{} stalled",
+    "partition": "a partition cut off {}",
+    "degrade": "the network degraded at {}",
+    "skew": "the clock rate of {} changed",
+}
+
+
+def describe_faults(summary: Summary) -> list[str]:
+    """Return a sentence for each group of faults. Releases before 0.9.0 stored none."""
+    return [
+        f"{_describe_event(group)}{_describe_end(group)}{_describe_detection(group)}."
+        for group in summary.get("fault_groups", ())
+    ]
+
+
+def _describe_event(group: Summary) -> str:
+    event = EVENTS[group["kind"]].format(group["who"])
+    first, last = format_moment(group["at"]), format_moment(group["last_at"])
+    if first == last:
+        return f"At {first}, {event}"
+    return f"From {first} to {last}, {event} ({group['count']:,} times in all)"
+
+
+def _describe_end(group: Summary) -> str:
+    ended, is_stop = group["ended"], group["kind"] in ("crash", "leave")
+    if not ended:
+        return " for good"
+    ends = dict.fromkeys(format_number(group["lasted_seconds"][end]) for end in ("min", "max"))
+    length = f"{' to '.join(ends)} s"
+    lasting = group["count"] - ended
+    if not is_stop:
+        return f" for {length}" + (f", and {lasting:,} of these never ended" if lasting else "")
+    if lasting:
+        return f"; {ended:,} restarted {length} later, and {lasting:,} stayed down"
+    return f" and restarted {length} later"
+
+
+def _describe_detection(group: Summary) -> str:
+    detection = group["detection"]
+    if not detection:
+        return ""
+    if detection["incomplete"]:
+        return "; not all nodes learned of it" if detection["declared"] else "; no node noticed"
+    if not detection["declared"]:
+        return ", before being declared dead" if detection["seconds"] is not None else ""
+    who = "all on the same side" if detection["parted"] else "all"
+    what = " of the crash" if group["ended"] and group["kind"] == "crash" else ""
+    return f"; {who} knew{what} within {format_seconds(detection['seconds'])}"
+
+
+def describe_recovery(summary: Summary) -> list[str]:
+    """Say how soon the faults were over, if they were, and what they did to the reads."""
+    if not summary.get("faults") or not spreads_metrics(summary):
+        return []
+    result = []
+    if (agreed := AGREEMENT_ENTRY.value(summary)) is not None:
+        last = f"the last event, which was at {format_moment(summary['agreement']['since'])}"
+        result.append(f"All running nodes agreed again {format_seconds(agreed)} after {last}.")
+    if (recovered := RECOVERY_ENTRY.value(summary)) not in (None, agreed):
+        result.append(f"Recovery from the last partition took {format_seconds(recovered)}.")
+    if (outdated := OUTDATED_ENTRY.value(summary)) is not None:
+        result.append(f"{format_percent(outdated / 100)} of the answers were outdated.")
+    return result
+
+
+def describe_unnoticed(summary: Summary) -> str:
+    """Say how many crashes some or all of the nodes never learned of."""
+    crashes, by_all = (summary["detection"][key] for key in ("crashes", "unnoticed"))
+    incomplete = count_incomplete_crashes(summary)
+    if not by_all:
+        count = "Some" if incomplete is None else f"{incomplete:,}"
+        return f"{count} of {crashes:,} crashes went unnoticed by some of the nodes."
+    by_some = (incomplete or by_all) - by_all
+    more = f", and {by_some:,} more by some" if by_some else ""
+    return f"{by_all:,} of {crashes:,} crashes went unnoticed by every node{more}."
+
+
+def describe_disagreement(summary: Summary) -> str:
+    """Say that the cluster did not recover, and how much time it had."""
+    text = "The cluster had not recovered when the run ended"
+    if agreement := summary.get("agreement"):
+        waited = summary["virtual_seconds"] - agreement["since"]
+        text += f", {format_seconds(waited)} after the last event"
+    return f"{text}."
+
+
+def describe_split(summary: Summary) -> str:
+    """Say how faults split the overlay, and what that means for the results."""
+    split = summary["overlay_split"]
+    return (
+        f"Faults split the overlay into {split['parts']:,} parts for "
+        f"{format_seconds(split['seconds'])}. Gossip cannot cross between them, but probes and "
+        "reads still do; for a physical cut, set the topology's `role: underlay`."
+    )

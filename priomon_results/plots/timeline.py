@@ -1,0 +1,77 @@
+"""Plots what faults did: the nodes' beliefs, their lag and their traffic on one axis of time."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from itertools import chain
+
+import numpy as np
+
+from priomon_results.formatting import format_bytes
+from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel
+from priomon_results.plots.faults import draw_alive, mark_faults
+from priomon_results.plots.groups import Groups, draw_bands, groups_with_rows, make_chart
+from priomon_results.plots.traffic import TIME_LABEL, traffic_curve
+from priomon_results.schema import RunRows
+
+TITLE = "Timeline of the faults"
+PANEL_HEIGHT_PX = 135
+TICK_CHARACTERS = 7  # as in "1.25 kB"; equal margins align the panels
+
+
+def has_faults(runs: Iterable[RunRows]) -> bool:
+    """Return whether any of the runs had a fault."""
+    return any(len(run.rows("fault")["t"]) for run in runs)
+
+
+def plot_timeline(groups: Groups) -> Chart:
+    """Plot a single run in detail, or else the median and the band of each group."""
+    sampled = groups_with_rows(groups, "sample")
+    if not sampled:
+        return make_chart(TITLE, groups, reason="Fewer than two samples were stored.")
+    runs = [*chain(*sampled.values())]
+    alive = Panel(y=Axis(high=1.05 * max(run.run.nodes for run in runs)), title="Nodes")
+    lag = Panel(title="Lag of the node that is furthest behind (s)")
+    traffic = Panel(
+        Axis(TIME_LABEL), Axis(formatter=format_bytes), "Mean traffic per node and second"
+    )
+    if len(runs) == 1:
+        sampled = {"": runs}
+        draw_alive(alive, runs[0])
+    else:
+        alive.title = "Nodes that the median node considers alive"
+        _draw_column(alive, groups_with_rows(sampled, "belief"), "belief", "median")
+        _draw_running(alive, sampled)
+    _draw_column(lag, sampled, "sample", "lag_max")
+    draw_bands(traffic, {label: [*map(traffic_curve, group)] for label, group in sampled.items()})
+
+    has_lag = all(np.isfinite(run.rows("sample")["lag_max"]).any() for run in runs)
+    panels = [alive, lag, traffic] if has_lag else [alive, traffic]
+    for panel in panels:
+        panel.x.high = max(float(run.rows("sample")["t"][-1]) for run in runs)
+        panel.y.min_characters = TICK_CHARACTERS
+        mark_faults(panel, *sampled.values())
+        _mark_agreement(panel, runs)
+    return make_chart(TITLE, sampled, panels, height=PANEL_HEIGHT_PX)
+
+
+def _draw_column(panel: Panel, groups: Groups, table: str, column: str) -> None:
+    curves = {
+        label: [(run.rows(table)["t"], np.nan_to_num(run.rows(table)[column])) for run in group]
+        for label, group in groups.items()
+    }
+    draw_bands(panel, curves)
+
+
+def _draw_running(panel: Panel, groups: Groups) -> None:
+    for first, *_ in groups.values():
+        sample = first.rows("sample")
+        panel.steps(sample["t"], sample["live"], TEXT, "running and not paused", 1)
+
+
+def _mark_agreement(panel: Panel, runs: Sequence[RunRows]) -> None:
+    agreement = runs[0].run.summary.get("agreement")
+    if len(runs) == 1 and agreement and agreement["seconds"] is not None:
+        at = agreement["since"] + agreement["seconds"]
+        panel.line([at, at], [-math.inf, math.inf], PALETTE[2], "all agree again")

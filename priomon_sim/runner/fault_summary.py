@@ -1,0 +1,130 @@
+"""Summarises the faults of a simulated or live run: what happened, and how it ended."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from priomon_core.formatting import format_names
+from priomon_results.formatting import format_count
+from priomon_results.measure.detection import StopOutcome
+from priomon_results.measure.observer import Observer
+from priomon_sim.faults.actions import (
+    CutLinks,
+    DegradeEdges,
+    DegradeLinks,
+    SkewClock,
+    StopNode,
+    TimedAction,
+)
+from priomon_sim.faults.intervals import FaultInterval, distinct_faults
+from priomon_sim.faults.splits import summarise_splits
+from priomon_sim.planning.plan import Plan
+from priomon_sim.scenario.model import Scenario
+
+MAX_GROUPS = 3  # beyond this, all faults of a kind form one group
+
+
+def summarise_faults(
+    scenario: Scenario, plan: Plan, actions: Sequence[TimedAction], observer: Observer, now: int
+) -> dict[str, Any]:
+    """Return the summary's entries about the `actions` that have been applied by `now` (ns)."""
+    if not (faults := distinct_faults(actions)):
+        return {"fault_groups": [], "overlay_split": None, "agreement": None}
+    verdicts = observer.detection if scenario.detection.detector != "none" else None
+    split = None
+    if scenario.topology.role != "underlay":
+        split = summarise_splits(plan.graph.neighbours, faults, now / 1e9)
+
+    last_at, last = actions[-1]
+    lasting = [fault.action for fault in faults if fault.end is None]
+    is_divided = (split and not split["healed"]) or any(
+        isinstance(action, CutLinks) and len(action.sources | action.targets) == scenario.nodes
+        for action in lasting
+    )
+    seconds = None if is_divided else observer.views.seconds_to_agree(last_at)
+    # A lasting condition has no "afterwards", and only a detector can learn of a stop.
+    is_meaningless = isinstance(last, CutLinks | DegradeLinks | DegradeEdges | SkewClock) or (
+        verdicts is None and any(isinstance(action, StopNode) for action in lasting)
+    )
+    agreement = {"since": last_at / 1e9, "seconds": seconds}
+    return {
+        "fault_groups": group_faults(faults, plan.names, verdicts.outcomes() if verdicts else ()),
+        "overlay_split": split,
+        "agreement": None if is_meaningless and seconds is not None else agreement,
+    }
+
+
+def group_faults(
+    faults: Sequence[FaultInterval], names: Sequence[str], outcomes: Sequence[StopOutcome] = ()
+) -> list[dict[str, Any]]:
+    """Return the summary's `fault_groups`: the faults by kind, and by time if there are few."""
+    are_few = len({(fault.kind, fault.start) for fault in faults}) <= MAX_GROUPS
+    groups = defaultdict(list)
+    for fault in faults:
+        groups[fault.kind, fault.start if are_few else None].append(fault)
+    by_stop = {(outcome.at / 1e9, outcome.node): outcome for outcome in outcomes}
+    return [
+        _describe_group(group, names) | {"detection": _describe_detection(group, by_stop)}
+        for group in groups.values()
+    ]
+
+
+def _describe_group(faults: Sequence[FaultInterval], names: Sequence[str]) -> dict[str, Any]:
+    lengths = [round(fault.end - fault.start, 9) for fault in faults if fault.end is not None]
+    return {
+        "kind": faults[0].kind,
+        "who": _describe_targets(faults, names),
+        "count": len(faults),
+        "at": faults[0].start,
+        "last_at": faults[-1].start,
+        "ended": len(lengths),
+        "lasted_seconds": {"min": min(lengths), "max": max(lengths)} if lengths else None,
+    }
+
+
+def _describe_targets(faults: Sequence[FaultInterval], names: Sequence[str]) -> str:
+    """Name or count the nodes and edges. A partition affects the nodes on its smaller side."""
+    nodes: set[int] = set()
+    edges: set[tuple[int, int]] = set()
+    for fault in faults:
+        match action := fault.action:
+            case CutLinks():
+                nodes |= min(action.sources, action.targets, key=len)
+            case DegradeLinks():
+                nodes |= action.nodes
+            case DegradeEdges():
+                edges.update((min(edge), max(edge)) for edge in action.edges)
+            case _:
+                nodes.add(action.node)
+    parts = []
+    if nodes:
+        parts.append(names[min(nodes)] if len(nodes) == 1 else format_count(len(nodes), "node"))
+    if edges:
+        a, b = (names[node] for node in min(edges))
+        one = f"the edge between {a} and {b}"
+        parts.append(one if len(edges) == 1 else format_count(len(edges), "edge"))
+    return format_names(parts)
+
+
+def _describe_detection(
+    faults: Sequence[FaultInterval], by_stop: Mapping[tuple[float, int], StopOutcome]
+) -> dict[str, Any] | None:
+    if not by_stop:
+        return None
+    stops = [
+        by_stop[fault.start, fault.action.node]
+        for fault in faults
+        if isinstance(fault.action, StopNode)
+    ]
+    if not stops:
+        return None
+    incomplete = sum(stop.is_incomplete for stop in stops)
+    times = [stop.seconds for stop in stops if stop.seconds is not None]
+    return {
+        "declared": sum(stop.is_declared for stop in stops),
+        "incomplete": incomplete,
+        "parted": any(stop.is_parted for stop in stops),
+        "seconds": None if incomplete else max(times, default=None),
+    }
