@@ -273,7 +273,7 @@ HEURISTICS: dict[str, tuple[str, Any]] = {
     "local-first": ("tree.sites.NEW_ROUNDS", 0),
     "nearer-sites": ("tree.sites.NEARER_FACTOR", math.inf),
     "stepping-down": ("congestion.Congestion.is_slower_than_peers", nothing),
-    "copy-breaker": ("tree.redundancy.Redundancy.is_paused", nothing),
+    "copy-breaker": ("tree.redundancy.CRITICAL_FAILURE_RATE", 1),
 }
 
 

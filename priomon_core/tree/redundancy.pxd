@@ -1,14 +1,18 @@
-# Cython type declarations for redundancy.py. Benchmarks patch `Redundancy`, so it is a plain class.
+# Cython type declarations for redundancy.py. Benchmarks patch `CRITICAL_FAILURE_RATE`.
 
 cimport cython
 
-cdef double ONE_COPY_LOSS_RATE, TWO_COPIES_LOSS_RATE, MIN_EXCESS_LOSSES, MAX_EXCESS_LOSSES
+cdef double ONE_COPY_LOSS_RATE, TWO_COPIES_LOSS_RATE, HIGH_FAILURE_RATE, MIN_EXCESS_LOSSES, MAX_EXCESS_LOSSES
 
-cdef class LossLevel:
-    cdef readonly int level
-    cdef double _low_excess, _high_excess
+cdef class Redundancy:
+    cdef double _low_excess, _high_excess, _excess_failures
+    cdef long long _paused_until
     cpdef reset(self)
-    cpdef note_push(self, int copies, bint is_resent)
+    cpdef int count_high_copies(self, long long now) except -1
+    cpdef bint allows_critical_copies(self, long long now) except -1
+    cpdef note_push(self, int copies, bint is_resent, long long now)
+    cpdef note_critical_push(self, bint is_resent, long long now)
+    cdef _note_repeated(self, double allowed_rate, bint has_failed, long long now)
 
 @cython.locals(expected=double, _=int)
 cdef double _add_excess(double excess, double rate, int copies, bint is_lost) except -1

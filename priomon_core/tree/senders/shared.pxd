@@ -6,7 +6,6 @@ from priomon_core.state.messages cimport Push
 from priomon_core.repair cimport Repair
 from priomon_core.tree.links cimport Flow, Link
 from priomon_core.tree.neighbours cimport Neighbours
-from priomon_core.tree.redundancy cimport LossLevel
 from priomon_core.tree.senders.base cimport Sender
 from priomon_core.state.update_log cimport Entries, PeerGroup, has_alarm, has_critical_update
 from priomon_core.state.table cimport Values
@@ -15,7 +14,6 @@ cdef int KEEPALIVE_PERIODS, SUBTREE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_
 cdef long long NEVER, NO_LIMIT
 
 cdef class SharedSender(Sender):
-    cdef LossLevel _loss_level
     cdef bint fills_datagrams, _has_room
     cdef long long _round_bytes, _mean_round_bytes
     @cython.locals(link=Link)

@@ -5,7 +5,10 @@ from random import Random
 import pytest
 
 import priomon_sim as sim
-from priomon_core.tree.redundancy import LossLevel
+from priomon_core.config import SECOND
+from priomon_core.tree.redundancy import Redundancy
+
+BURSTS = {"kind": "bursts", "lasts": "200 ms", "apart": "800 ms", "of": "link"}
 
 
 def high_and_medium(**settings):
@@ -33,35 +36,45 @@ def test_high_priority_is_fresher_and_costs_more_under_random_loss():
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize("loss", ["0%", "2%"], ids=["none", "rare"])
+@pytest.mark.parametrize("loss", [BURSTS, "2%", "0%"], ids=["bursts", "rare", "none"])
 def test_high_priority_costs_little_more_where_copies_do_not_help(loss):
     high, medium = high_and_medium(network={"loss": loss})
     assert high.bytes_per_node_per_second < 1.15 * medium.bytes_per_node_per_second
 
 
-def run_pushes(level, loss, count, random):
-    """Send pushes with as many copies as the level says, and return the level after each."""
+def run_pushes(redundancy, loss, count, random, in_bursts=False, start=0):
+    """Send a push in each second, and return how many copies each one got."""
     levels = []
     is_lost = False
-    for _ in range(count):
-        copies = level.level
-        level.note_push(copies, is_resent=is_lost)
-        is_lost = random.random() < loss ** (copies + 1)
-        levels.append(level.level)
+    for second in range(start, start + count):
+        copies = redundancy.count_high_copies(second * SECOND)
+        redundancy.note_push(copies, is_lost, second * SECOND)
+        if copies:
+            redundancy.note_high_push(is_lost, second * SECOND)
+        is_lost = random.random() < loss ** (1 if in_bursts else copies + 1)
+        levels.append(copies)
     return levels
 
 
 @pytest.mark.parametrize(("loss", "copies"), [(0, 0), (0.02, 0), (0.12, 1), (0.3, 2)])
 def test_copies_follow_the_loss_that_they_hide(loss, copies):
-    levels = run_pushes(LossLevel(), loss, 5000, Random(1))
+    levels = run_pushes(Redundancy(), loss, 5000, Random(1))
     assert levels.count(copies) > 0.6 * len(levels)
     assert abs(sum(levels) / len(levels) - copies) < 0.4
 
 
 def test_copies_end_after_a_long_time_of_loss():
-    level, random = LossLevel(), Random(1)
-    assert run_pushes(level, 0.4, 5000, random)[-1] == 2
-    assert run_pushes(level, 0, 3000, random)[-1] == 0
+    redundancy, random = Redundancy(), Random(1)
+    assert run_pushes(redundancy, 0.4, 5000, random)[-1] == 2
+    assert run_pushes(redundancy, 0, 3000, random, start=5000)[-1] == 0
+
+
+def test_copies_pause_in_bursts_of_loss_and_return_with_random_loss():
+    redundancy, random = Redundancy(), Random(1)
+    # A trial takes about 35 pushes, and a pause 120.
+    assert run_pushes(redundancy, 0.2, 5000, random, in_bursts=True).count(0) > 0.7 * 5000
+    assert redundancy.allows_critical_copies(5000 * SECOND)
+    assert all(run_pushes(redundancy, 0.2, 500, random, start=5000)[200:])
 
 
 @pytest.mark.verify

@@ -114,9 +114,10 @@ def test_copies_are_limited_when_critical_updates_are_frequent():
 def test_copies_pause_if_many_critical_pushes_are_still_resent(resent_every, is_paused):
     redundancy = Redundancy()
     for number in range(200):
-        redundancy.note_push(number % resent_every == 0, 0)
-    assert redundancy.is_paused(119 * SECOND) == is_paused
-    assert not redundancy.is_paused(120 * SECOND)
+        if redundancy.allows_critical_copies(0):
+            redundancy.note_critical_push(number % resent_every == 0, 0)
+    assert redundancy.allows_critical_copies(119 * SECOND) != is_paused
+    assert redundancy.allows_critical_copies(120 * SECOND)
 
 
 def test_retransmissions_of_critical_pushes_pause_the_copies():
