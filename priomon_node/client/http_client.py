@@ -40,6 +40,8 @@ class ClientError(PriomonError):
         self.advice = advice
         self.response: Json = {}
         """The agent's error response, if there was one."""
+        self.status: int | None = None
+        """The HTTP status with which the agent refused the request, if it did."""
         if advice:
             self.add_note(advice)
 
@@ -232,9 +234,11 @@ class Client:
         if code == NO_SUCH_ROUTE or is_old_wording:
             return ReleaseError(path)
         if status == 401:
-            return ClientError(f"{self.url}: {reason}", "pass the token's file with --token-file")
-        error = ClientError(reason)
-        error.response = response
+            error = ClientError(f"{self.url}: {reason}", "pass the token's file with --token-file")
+        else:
+            error = ClientError(reason)
+            error.response = response
+        error.status = status
         return error
 
     def _error_from_exception(self, error: Exception) -> ClientError:

@@ -11,6 +11,7 @@ from contextlib import closing, suppress
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any
 
+from priomon_core.formatting import format_duration
 from priomon_core.shared.status import StatusItem
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.nat_addresses import nat_group_of
@@ -72,17 +73,29 @@ class PeerClient:
 
         This call blocks. Raises `ClientError`.
         """
-        from priomon_node.client.http_client import Client, UntrustedError
-        from priomon_node.network.tokens import sign_ticket
+        from priomon_node.client.http_client import Client, ClientError, UntrustedError
+        from priomon_node.network.tokens import TICKET_TTL_SECONDS, sign_ticket
 
         keys = self._tokens.keys
         ticket = sign_ticket(keys[0]) if keys else None
 
         def request(fingerprint: str | None) -> dict[str, Any]:
             with closing(Client(url, ticket, fingerprint=fingerprint)) as client:
-                return client.request("GET", path, field, max_bytes=MAX_RESPONSE_BYTES)
+                try:
+                    return client.request("GET", path, field, max_bytes=MAX_RESPONSE_BYTES)
+                except ClientError as error:
+                    offset = client.clock_offset if ticket and error.status == 401 else None
+                    # Both the ticket and the peer's time are in whole seconds.
+                    if offset is None or abs(offset) < TICKET_TTL_SECONDS - 2:
+                        raise
+                    raise ClientError(_describe_clock_offset(offset)) from None
 
         if fingerprint := self._fingerprints.get(url):
             with suppress(UntrustedError):  # a proxy may have a valid certificate of its own
                 return request(fingerprint)
         return request(None)
+
+
+def _describe_clock_offset(offset: float) -> str:
+    side = "behind" if offset > 0 else "ahead of"
+    return f"the peer's clock is {format_duration(abs(offset))} {side} this machine's"

@@ -2,6 +2,7 @@
 
 import asyncio
 import io
+from email.utils import formatdate
 from errno import ECONNREFUSED
 
 from priomon_core.state.identity import Address
@@ -52,6 +53,7 @@ class HttpConnection:
 
     def request(self, method, path, body, headers):
         server = self._find_server()
+        self._date = server.context.copy().run(formatdate, usegmt=True)
         headers = {name.lower(): value for name, value in headers.items()}
         headers["host"] = str(self._address)
         content = body.encode() if isinstance(body, str) else body
@@ -69,7 +71,8 @@ class HttpConnection:
             raise TimeoutError
 
     def getresponse(self):
-        return HttpResponse(*self._response)
+        status, headers, body = self._response
+        return HttpResponse(status, {**headers, "Date": self._date}, body)
 
     def close(self):
         pass
