@@ -21,6 +21,7 @@ from priomon_core.shared.filesystems import FileSystem, get_filesystems
 from priomon_core.state.description import parse_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import State
+from priomon_node.cluster.last_sign import date_failure
 from priomon_node.cluster.readings import Reading
 
 if TYPE_CHECKING:
@@ -51,6 +52,8 @@ class Machine(NamedTuple):
     """Whether the host rejects datagrams, which means that it is up but its agent is not."""
     only_sends: bool = False
     """Whether a dead machine still sends to this agent, which means that it receives nothing."""
+    failed_at_ns: int | None = None
+    """The time of a dead machine's last sign of life, if this agent has seen it die."""
     filesystems: tuple[FileSystem, ...] = ()
     check_failures: tuple[tuple[str, str], ...] = ()
     """The name and reason of each failing local check."""
@@ -76,8 +79,8 @@ class Machine(NamedTuple):
 # A node's key, or the name of a member that has not been heard from since this agent started.
 MachineKey = int | str
 Machines = Mapping[MachineKey, Machine]
-Liveness = tuple[State, int | None, int, bool, bool]  # the fields from `state` to `only_sends`
-NEVER_SUSPECTED: Liveness = State.ALIVE, None, 0, False, False
+Liveness = tuple[State, int | None, int, bool, bool, int | None]  # from `state` to `failed_at_ns`
+NEVER_SUSPECTED: Liveness = State.ALIVE, None, 0, False, False, None
 
 
 def collect_machines(
@@ -142,14 +145,15 @@ def read_liveness(agent: Agent, slot: int, now: int) -> Liveness | None:
     if detection is None or peer is None:
         return NEVER_SUSPECTED
     if peer.state < State.DEAD:
-        return peer.state, peer.since, 0, False, False
+        return peer.state, peer.since, 0, False, False, None
     identity = values.identity(slot)
     if agent.registry.is_removed(identity.name, now):
         return None
     accuser_count = len(peer.suspicion.accusers) if peer.suspicion else 0
     host_responds = agent.is_port_closed(str(identity.address))
     is_deaf = only_sends(detection, identity.key, now)
-    return peer.state, peer.since, accuser_count, host_responds, is_deaf
+    failed_at = date_failure(agent, slot) if peer.state == State.DEAD else None
+    return peer.state, peer.since, accuser_count, host_responds, is_deaf, failed_at
 
 
 def read_machine(agent: Agent, slot: int, previous: Machine | None, now: int) -> Machine | None:

@@ -75,6 +75,7 @@ def describe_machine(agent: Agent, machine: Machine, now: int) -> Json:
 
     These keys can be None: `release` if the node is too old to report it, `age_seconds` if it has
     no sample, `state` if failure detection is off, and `state_seconds` if its state never changed.
+    For a dead machine, `state_seconds` counts from its last sign of life.
     """
     own = agent.identity
     return {
@@ -94,7 +95,7 @@ def describe_machine(agent: Agent, machine: Machine, now: int) -> Json:
 def _describe_state(agent: Agent, machine: Machine | None, now: int) -> Json:
     if machine is None:  # it has just been removed from the cluster
         return {"state": "left", "state_seconds": None}
-    since = machine.state_since_ns
+    since = machine.state_since_ns if machine.failed_at_ns is None else machine.failed_at_ns
     has_state = agent.detection is not None or since is not None
     return {
         "state": machine.state.name.lower() if has_state else None,

@@ -130,7 +130,7 @@ class Absences:
         if machine.state == State.LEFT and since < started:
             # The whole cluster may have been shut down, so the machine gets time to boot.
             return holds._replace(not_before=started + RETURN_TIMEOUT_SECONDS * SECOND)
-        return holds
+        return holds._replace(began=machine.failed_at_ns)
 
     def _has_lost_all_peers(self, view: View) -> bool:
         """Return whether other permanent machines should be running, but none is alive."""

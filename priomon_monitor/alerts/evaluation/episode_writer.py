@@ -113,11 +113,12 @@ class EpisodeWriter:
         # What a machine without a majority believed is no news once it is back.
         is_summarized = incident.rule != CUT_OFF and not is_own_view
         unix_now = self._agent.store_time()
+        began = seen.date_start(alert.observed_since)
         episode = Episode(
             severity=max(
                 (alert.rule.severity, *(each.severity for each in effects)), key=severity_rank
             ),
-            since=max(0, int(unix_now - (view.now - alert.observed_since) / SECOND)),
+            since=max(0, int(unix_now - (view.now - began) / SECOND)),
             is_due=is_summarized and not evaluation.is_held_back(key),
             is_own_view=is_own_view,
             evidence=seen.evidence,

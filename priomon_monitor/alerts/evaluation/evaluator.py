@@ -27,6 +27,7 @@ from priomon_monitor.alerts.dependencies import Dependencies
 from priomon_monitor.alerts.evaluation.absences import Absences
 from priomon_monitor.alerts.evaluation.assessor import Assessor
 from priomon_monitor.alerts.evaluation.causes import Causes
+from priomon_monitor.alerts.evaluation.crossings import find_crossings
 from priomon_monitor.alerts.evaluation.episode_writer import EpisodeWriter, Evaluation
 from priomon_monitor.alerts.evaluation.forecasts import SeriesReader
 from priomon_monitor.alerts.evaluation.lifecycle import Alert, advance_alerts
@@ -381,15 +382,18 @@ class AlertEvaluator:
         now = self._agent.now_ns()
         silences = self.silences()
         notices = list(agent_notices(self._agent, self.problem_sources))
+        shown = dict(find_crossings(self.machines.values(), self.rulebook, now))
         for incident, alert in self.alerts.items():
             if (alert.rule.name, alert.node) == (STATE_FAILING, self._agent.identity.name):
                 continue  # the agent's own notices say the same in full
             is_shown = alert.state == "firing" or alert.rule.is_shown_while_pending
             is_shown |= incident in self.causes.effects
             if is_shown and self.holds(incident):
-                is_silenced = bool(silences) and self.is_silenced(incident, silences)
-                notice = alert_notice(alert, self.texts.describe(alert), is_silenced, now)
-                notices.append(notice | {"id": incident, "cause": self.causes.root(incident)})
+                shown[incident] = alert
+        for incident, alert in shown.items():
+            is_silenced = self.is_silenced(incident, silences)
+            notice = alert_notice(alert, self.texts.describe(alert), is_silenced, now)
+            notices.append(notice | {"id": incident, "cause": self.causes.root(incident)})
         return sorted(notices, key=notice_order)
 
     async def run_forecasts(self) -> None:

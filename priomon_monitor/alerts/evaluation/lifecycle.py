@@ -140,6 +140,7 @@ def _alert_for(
     if seen.has_waited:
         observed = min(observed, now - ceil(seen.rule.wait * SECOND))
         since = min(since, observed)
+    since = seen.date_start(since)
     alert = Alert(
         rule=seen.rule,
         node=subject.node,

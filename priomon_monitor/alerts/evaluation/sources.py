@@ -46,6 +46,12 @@ class Holds(NamedTuple):
     """Whether the condition is known to have held for the rule's wait time."""
     resolves: str = ""
     """The value at which the alert ends, such as "at 85%", if it is about a threshold."""
+    began: int | None = None
+    """The start to report (ns), if it precedes `since`, from which the rule's wait counts."""
+
+    def date_start(self, observed_since: int) -> int:
+        """Return the start to report for a condition that was observed since a time (ns)."""
+        return observed_since if self.began is None else min(self.began, observed_since)
 
 
 class Clear(NamedTuple):

@@ -233,7 +233,8 @@ def test_down_alert_fires_immediately_and_includes_last_known_resource_usage(
         "firing",
     )
     observer.wait(1)
-    assert observer.alerts.notices()[0]["since_seconds"] == 60
+    assert notice["since_seconds"] < 1  # its minute of silence was normal
+    assert observer.alerts.notices()[0]["since_seconds"] == notice["since_seconds"] + 60
     observer.announce(State.ALIVE, "web-3")
     observer.alerts.evaluate()
     assert observer.notice_texts() == []
