@@ -44,6 +44,13 @@ from priomon_monitor.history.blocks import (
     merge_blocks,
 )
 from priomon_monitor.history.salvage import PAGE_BYTES, PageReader, Row
+from priomon_monitor.history.silent_periods import (
+    DOWNTIME_PREFIX,
+    LAST_VALUE_SECONDS,
+    SilentPeriod,
+    decode_downtimes,
+    is_downtime,
+)
 from priomon_node.state.directory import make_private
 
 # SQLite's `user_version` is this number followed by one byte for the schema version.
@@ -137,10 +144,14 @@ class Archive:
         Data that is past its retention at `now` (Unix seconds) is then downsampled, and the oldest
         data is deleted if the file is over its size limit.
         """
+        blocks, events = list(blocks), list(events)
         with self._transaction() as database:
             for block in blocks:
                 _put_block(database, block, replace)
             database.executemany("INSERT OR IGNORE INTO event VALUES (?, ?, ?, ?)", events)
+            reported = decode_downtimes(events, now)
+            for downtime in sorted({*reported, *_find_downtimes(database, blocks, now)}):
+                _erase(database, downtime)
             _downsample_old_blocks(database, now)
             while _used_bytes(database) > self._limit:
                 if not _drop_oldest(database):
@@ -149,6 +160,12 @@ class Archive:
         if _scalar(database, "PRAGMA page_count") * PAGE_BYTES > self._limit:
             # With `execute`, this pragma would release only one page.
             database.executescript(f"PRAGMA incremental_vacuum({VACUUM_PAGES})")
+
+    def erase(self, periods: Iterable[SilentPeriod]) -> None:
+        """Erase the values that were only held during silent periods."""
+        with self._transaction() as database:
+            for period in periods:
+                _erase(database, period)
 
     def read(self, node: str, since: float, until: float) -> tuple[list[Block], list[HistoryEvent]]:
         """Return a node's blocks and events from `since` to `until` (Unix seconds).
@@ -186,7 +203,8 @@ class Archive:
         with self._transaction() as database:
             query = "SELECT * FROM event WHERE at > ? AND at < ? AND node = ''"
             # The rows at time 0 are backups of the lists of metrics.
-            return [HistoryEvent(*row) for row in database.execute(query, (max(since, 0), until))]
+            rows = map(HistoryEvent._make, database.execute(query, (max(since, 0), until)))
+            return [row for row in rows if not is_downtime(row)]
 
     def span(self, tier: Tier, before: float, node: str | None = None) -> Span | None:
         """Return the blocks and events of the newest stored period that starts before `before`.
@@ -388,8 +406,8 @@ def _copy_rows(database: sqlite3.Connection, read_table: Callable[[str], Iterabl
         )
         statement = f"INSERT OR IGNORE INTO {tier.name} VALUES (?, ?, ?, ?)"
         count += database.executemany(statement, rows).rowcount
-    # Events without a node are the backups that `_metrics_id` writes.
-    events = (event for event in read_table("event") if event[1])
+    # The rows at time 0 are the backups that `_metrics_id` writes.
+    events = (event for event in read_table("event") if event[0])
     database.executemany("INSERT OR IGNORE INTO event VALUES (?, ?, ?, ?)", events)
     return count
 
@@ -466,6 +484,32 @@ def _put_block(database: sqlite3.Connection, block: Block, replace: bool = False
         stored = block._replace(track=row[0])
         [block] = merge_blocks([block, stored] if replace else [stored, block])
     database.execute(f"INSERT OR REPLACE INTO {table} VALUES (?, ?, ?, ?)", (*key, block.track))
+
+
+def _find_downtimes(
+    database: sqlite3.Connection, blocks: Iterable[Block], now: float
+) -> Iterator[SilentPeriod]:
+    """Yield the stored downtimes that overlap any of some blocks."""
+    exact = [block for block in blocks if block.tier is EXACT]
+    earliest = min((block.start for block in exact), default=math.inf)
+    query = "SELECT * FROM event WHERE at > ? AND node = '' AND kind GLOB ?"
+    rows = database.execute(query, (earliest, f"{DOWNTIME_PREFIX}*")).fetchall()
+    for downtime in decode_downtimes(map(HistoryEvent._make, rows), now):
+        if any(downtime.overlaps(block) for block in exact if block.node == downtime.node):
+            yield downtime
+
+
+def _erase(database: sqlite3.Connection, period: SilentPeriod) -> None:
+    # A clock that was once wrong may have left blocks years ago.
+    since = max(period.since - LAST_VALUE_SECONDS, period.until - 2 * EXACT.retention)
+    blocks = list(_read_blocks(database, EXACT, period.node, since, period.until))
+    period = period.after_last_change(blocks)
+    statement = f"UPDATE {EXACT.name} SET track = ? WHERE start = ? AND node = ? AND metrics = ?"
+    for block in blocks:
+        with suppress(TrackError):
+            if (rest := period.erase_from(block)) != block:
+                key = block.start, block.node, _metrics_id(database, block.metrics)
+                database.execute(statement, (rest.track, *key))
 
 
 def _metrics_id(database: sqlite3.Connection, text: str) -> int:

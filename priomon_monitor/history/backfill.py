@@ -5,7 +5,7 @@ An agent that has just come back also misses the ends of alerts that it never sa
 again after `CATCH_UP_SECONDS`. The gap stays open, even across restarts, until a peer has
 responded. Agents with a data budget neither send nor receive these requests.
 
-The peer may have gaps itself. The agent takes them over, and fetches them from their machines.
+The peer may have gaps itself. The agent takes them over, and closes them like its own.
 
 Release 0.1.0 does not accept the tickets of requests. If only such peers can have the missing
 history, the gap stays open until one of them has been upgraded.
@@ -18,8 +18,9 @@ from collections.abc import Iterable
 from math import inf
 from random import sample
 
+from priomon_core.config import SECOND
 from priomon_core.state.identity import Identity
-from priomon_monitor.history.fetcher import MAX_BACKFILL_SECONDS, Fetcher
+from priomon_monitor.history.fetcher import MAX_BACKFILL_SECONDS, Fetcher, NoHistoryError
 from priomon_monitor.history.gaps import Gap
 from priomon_monitor.history.service import History
 from priomon_node.agent import Agent
@@ -30,7 +31,7 @@ from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.runtime.logs import Log
 
 POLL_SECONDS = 5.0  # between checks whether the agent is cut off or a peer was upgraded
-DETECTION_SECONDS = 60.0  # an agent may be cut off for this long before it notices
+DETECTION_SECONDS = 60.0  # a gap begins at least this long before the agent notices it
 CATCH_UP_SECONDS = 120.0
 RETRY_SECONDS = (60.0, 600.0, 3600.0)  # after failed attempts; the last delay repeats
 CANDIDATES = 5  # the number of peers sampled; the two with the longest uptime are asked
@@ -53,16 +54,20 @@ class Backfill:
         since = await history.newest() or history.now() - MAX_BACKFILL_SECONDS
         is_returning = True
         while True:
+            history.is_catching_up = not is_returning
             await history.open_gap(since)
             clock_jumps = history.clock_jumps
             await self._fill_open_gap()
             await history.record_outage()
             # If the agent stops before it has caught up, its next run asks for this time.
             if is_returning:
+                history.is_catching_up = True
                 await history.open_gap(self._asked_at)
             until = history.now() + CATCH_UP_SECONDS if is_returning else inf
             is_returning = await self._wait_for_gap(clock_jumps, until)
-            since = history.now() - DETECTION_SECONDS
+            # It takes many rounds to declare all peers dead.
+            silence = (self._agent.now_ns() - self._agent.last_heard) / SECOND
+            since = history.now() - max(silence, DETECTION_SECONDS)
             if history.clock_jumps != clock_jumps:
                 since = await history.newest() or since
 
@@ -88,6 +93,8 @@ class Backfill:
                 if peer.name in history.awaited_upgrades and _accepts_tickets(peer)
             ]
             source, is_complete = await self._ask_any(upgraded or self._reachable_peers())
+            if source is None and history.backfill_error is None:
+                continue  # the peers that were asked keep no history
             old_peers = sorted(
                 peer.name for peer in self._reachable_peers() if not _accepts_tickets(peer)
             )
@@ -135,19 +142,24 @@ class Backfill:
         candidates = sample(peers, min(CANDIDATES, len(peers)))
         # Peers that run 0.1.0 come last. They respond only in a cluster without a key.
         candidates.sort(key=lambda peer: (not _accepts_tickets(peer), peer.generation))
+        failure = None
         for peer in candidates[:2]:
             url = self._client.url_of(peer)
             if url is None:
                 continue
             try:
                 fetched = await self._fetcher.fetch(url, since, now)
+            except NoHistoryError:
+                self._history.peers_without_history[peer.name] = peer.key
+                continue
             except Exception as error:  # a bad response from a peer must never stop this task
-                self._history.backfill_error = f"{peer.name}: {error}"
+                failure = f"{peer.name}: {error}"
                 self._log.info("no history from peer", peer=url, reason=str(error))
                 continue
             self._history.backfill_error = None
             self._take_over(fetched.gaps, peer, since)
             return peer, fetched.is_complete
+        self._history.backfill_error = failure
         return None, False
 
     def _take_over(self, gaps: Iterable[Gap], peer: Identity, since: float) -> None:
@@ -158,14 +170,17 @@ class Backfill:
                 continue
             if gap.until > since and gap.since <= now:
                 until = inf if gap.until == inf else min(gap.until, now)
-                self._history.gaps.add(gap._replace(since=max(gap.since, since), until=until))
+                start = max(gap.since, since)
+                self._history.gaps.add(
+                    Gap(gap.node, start, until, gap.is_shown, is_from_start=True)
+                )
 
     def _reachable_peers(self) -> list[Identity]:
         """Return the live peers that may be asked over HTTP."""
         return [
             peer
             for peer in live_peers(self._agent)
-            if not peer.budget and self._client.url_of(peer)
+            if self._history.may_ask(peer) and self._client.url_of(peer)
         ]
 
 

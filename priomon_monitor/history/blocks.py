@@ -35,6 +35,8 @@ from priomon_node.cluster.readings import finite_value
 
 TICK_NS = SECOND // 10  # the age of a gossiped value is no more precise than this
 TICKS_PER_SECOND = SECOND // TICK_NS
+# The largest tolerated difference between clocks. A larger jump means that the clock was set.
+MAX_CLOCK_SKEW_SECONDS = 30.0
 
 Change = tuple[int, int, int | None]  # tick, channel, level
 Track = list[Change]

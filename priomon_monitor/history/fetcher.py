@@ -17,8 +17,10 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, field
 from functools import partial
+from http import HTTPStatus
 from urllib.parse import urlencode
 
+from priomon_core.errors import PriomonError
 from priomon_monitor.history.blocks import EXACT, TIERS, Span, Tier
 from priomon_monitor.history.gaps import Gap, decode_gaps
 from priomon_monitor.history.service import History
@@ -31,6 +33,10 @@ from priomon_node.runtime.types import Json
 
 MAX_BACKFILL_SECONDS = 30 * 86_400
 REQUEST_PAUSE_SECONDS = 0.5
+
+
+class NoHistoryError(PriomonError):
+    """The peer keeps no history."""
 
 
 @dataclass
@@ -65,6 +71,12 @@ class Fetcher:
             self._log.info("history filled", peer=url, spans=fetched.spans)
         return fetched
 
+    async def fetch_gaps(self, url: str) -> list[Gap]:
+        """Return the gaps in a peer's history. Any exception is a failure."""
+        path = f"/v1/history?incidents_before=1&tier={EXACT.name}&before=1"  # nothing is that old
+        response, _ = await self._worker.call(partial(self._request_span, url, path, EXACT, 1))
+        return list(decode_gaps(response["gaps"]))
+
     async def _fetch_tier(
         self, url: str, tier: Tier, since: float, until: float, node: str | None, fetched: Fetched
     ) -> None:
@@ -91,6 +103,7 @@ class Fetcher:
             missing = find_missing(span.events, own.events if own else ())
             # All agents make the same row of an incident, so its time does not matter.
             events = [each for each in missing if not each.node or since <= each.at < until]
+            events = [each for each in events if not await history.is_known_death(each)]
             has_room = await history.add(span.blocks, events, replace=node is not None)
             if has_room is None:
                 raise OSError(f"the history cannot be written: {history.problem}")
@@ -105,7 +118,14 @@ class Fetcher:
         self, url: str, path: str, tier: Tier, before: float
     ) -> tuple[Json, Span | None]:
         """Return a peer's response, and the span in it. This call blocks."""
-        response = self._client.get(url, path, "blocks")
+        from priomon_node.client.http_client import ClientError  # a lone agent never needs it
+
+        try:
+            response = self._client.get(url, path, "blocks")
+        except ClientError as error:
+            if error.status == HTTPStatus.CONFLICT:
+                raise NoHistoryError from None
+            raise
         span = decode_span(response, tier, before, self._history.now())
         if span is not None:
             received = sum(len(response.get(key, ())) for key in ("blocks", "events", "incidents"))

@@ -22,13 +22,15 @@ class Gap(NamedTuple):
     """A period without values. `until` is infinite while the machine is unreachable.
 
     A gap is fetched even if probably nothing is missing, as after a clean restart. It is then not
-    `is_shown` to users.
+    `is_shown` to users. A gap `is_from_start` if it was taken over from a peer, or precedes this
+    agent's first news of the machine; see joint_start.py.
     """
 
     node: str
     since: float
     until: float = inf
     is_shown: bool = True
+    is_from_start: bool = False
 
 
 class GapState(StrEnum):
@@ -107,14 +109,15 @@ class Gaps:
 
 def _join(first: Gap, second: Gap) -> Gap:
     until = max(first.until, second.until)
-    return Gap(first.node, first.since, until, first.is_shown or second.is_shown)
+    is_from_start = first.is_from_start and second.is_from_start
+    return Gap(first.node, first.since, until, first.is_shown or second.is_shown, is_from_start)
 
 
 def encode_gaps(gaps: Iterable[Gap]) -> list[list[Any]]:
     """Return gaps as JSON rows, for the state file and for peers."""
     return [
         [node, since, None if until == inf else until, is_shown]
-        for node, since, until, is_shown in gaps
+        for node, since, until, is_shown, _ in gaps
     ]
 
 

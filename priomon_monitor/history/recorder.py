@@ -23,12 +23,14 @@ from priomon_core.state.messages import State
 from priomon_monitor.history.attribution import Attribution
 from priomon_monitor.history.blocks import (
     EXACT,
+    MAX_CLOCK_SKEW_SECONDS,
     TICK_NS,
     Block,
     NodeTrack,
     encode_metrics,
     read_track,
 )
+from priomon_monitor.history.silent_periods import SilentPeriod
 from priomon_node.agent import Agent
 
 # If a node publishes more than this in five minutes, the rest is not recorded.
@@ -37,8 +39,6 @@ MAX_TRACK_BYTES = 16_384
 # only from the next span on.
 MAX_TRACKS_PER_NODE = 8
 MAX_DELAY_ROUNDS = 10  # gossip rounds that an update may take to arrive
-# The largest tolerated difference between clocks. A larger jump means that the clock was set.
-MAX_CLOCK_SKEW_SECONDS = 30.0
 SPAN_NS = EXACT.span * SECOND
 
 
@@ -58,18 +58,21 @@ class Recorder:
         self._attribution = Attribution(agent, saved)
         self._sources: dict[str, Identity] = {}  # the node that last wrote to each track
         self._subjects: set[str] = set()  # the keys in `_tracks` of current checks and heartbeats
+        self._resumed: set[int] = set()  # the keys of the nodes that have returned in this span
         self._start = clock() // SPAN_NS * SPAN_NS
         self._clock_offset = clock() - agent.now_ns()
         self.clock_jumps = 0
         """The number of times that the clock has been set."""
         self.finished: list[Block] = []
         """Blocks that will not change any more. The caller removes them after saving them."""
+        self.on_update: Callable[[Identity, int, int], None] = lambda *_: None
+        """Called with the origin, version and sample time (ns) of each update that arrives."""
         latest = agent.replica.latest
         for slot, version in enumerate(agent.replica.versions):
             times = latest.sampled(slot, version)
             for metric, level in latest.changes(slot, 0, version):
                 self._record(slot, [(metric, level)], times[metric])
-        latest.recorder = self._record
+        latest.recorder = self._receive
 
     def open_blocks(self, node: str) -> list[Block]:
         """Return a node's unfinished blocks of history, which cover the current five minutes."""
@@ -90,6 +93,7 @@ class Recorder:
         """Record the values of a node that has returned. It sends only those that have changed."""
         replica = self._agent.replica
         if (slot := replica.latest.find(identity.key)) is not None:
+            self._resumed.add(identity.key)
             changes = replica.latest.changes(slot, 0, replica.versions[slot])
             self._record(slot, changes, self._agent.now_ns())
 
@@ -100,6 +104,16 @@ class Recorder:
             end(node)
         else:
             self._attribution.submit(identity, end)
+
+    def erase(self, period: SilentPeriod) -> None:
+        """Erase the unsaved values that were only held during a silent period."""
+        node = period.node
+        period = period.after_last_change(self.unsaved_blocks(node))
+        self.finished[:] = map(period.erase_from, self.finished)
+        tracks = self._tracks.get(node, [])
+        for index, block in enumerate(self.open_blocks(node)):
+            tracks[index] = NodeTrack(tracks[index].metrics)
+            period.copy_rest(block, tracks[index])
 
     def _end_track(self, ended_at: int, name: str) -> None:
         self._attribution.vacate(name)
@@ -167,6 +181,7 @@ class Recorder:
             elif node in self._subjects and follows_directly:
                 self._tracks[node] = [_continue_track(tracks[-1], tracks[-1].metrics, 0)]
         self._sources = {name: each for name, each in self._sources.items() if name in self._tracks}
+        self._resumed = set()
 
     def _shift_tracks(self, jump: int) -> None:
         """Shift the timestamps in the unfinished blocks after the clock has jumped by `jump` (ns).
@@ -187,6 +202,13 @@ class Recorder:
                 tracks[index] = second if is_first_span_over else first
         if is_first_span_over:
             self._start += SPAN_NS
+
+    def _receive(self, slot: int, changes: Sequence[Change], sampled_at: int) -> None:
+        self._record(slot, changes, sampled_at)
+        if changes:
+            latest, (metric, _) = self._agent.replica.latest, changes[0]
+            version = latest.changed[slot * latest.metrics + metric]
+            self.on_update(latest.identity(slot), version, sampled_at)
 
     def _record(self, slot: int, changes: Sequence[Change], sampled_at: int) -> None:
         """Append a node's changed values to its history. This is called for every gossip update.
@@ -266,6 +288,8 @@ class Recorder:
         slot = None if identity is None else latest.find(identity.key)
         if identity is None or slot is None:
             return None
+        if identity.key in self._resumed:  # its first update may be a round away
+            return identity
         max_silence = (
             2 * min(metric.longest_silence for metric in identity.metrics) * SECOND
             + MAX_DELAY_ROUNDS * self._agent.period

@@ -16,8 +16,9 @@ from priomon_core.cluster.live_nodes import rank_of
 from priomon_core.config import SECOND
 from priomon_core.conflicts import NAMESAKE_TIMEOUT_NS
 from priomon_core.state.identity import Identity
-from priomon_monitor.history.fetcher import MAX_BACKFILL_SECONDS, Fetcher
+from priomon_monitor.history.fetcher import MAX_BACKFILL_SECONDS, Fetcher, NoHistoryError
 from priomon_monitor.history.gaps import Gap, GapState
+from priomon_monitor.history.joint_start import JointStart
 from priomon_monitor.history.service import History
 from priomon_node.agent import Agent
 from priomon_node.client.peers import PeerClient
@@ -31,7 +32,7 @@ DISCOVERY_NS = 15 * SECOND  # after a start, a member that is still unknown is u
 SETTLE_NS = NAMESAKE_TIMEOUT_NS
 TURN_NS = SECOND // 10  # between the peers that ask one machine
 RETRY_SECONDS = (15, 60, 600, 3600)  # after failed attempts; the last delay repeats
-# A machine's last values count as current until it is declared dead, which takes at most this long.
+# A gap may be dated this much too late, above all by agents before 0.9.0.
 DETECTION_SECONDS, DETECTION_ROUNDS = 60, 10
 
 
@@ -50,6 +51,7 @@ class Returns:
         self._client = client
         self._log = log
         self._fetcher = Fetcher(history, client, log)
+        self._joint_start = JointStart(agent, history, client, self._fetcher, log)
         self._attempts: dict[str, _Attempt] = {}  # by machine
 
     async def run(self) -> None:
@@ -62,22 +64,28 @@ class Returns:
                 has_discovered = True
                 self._open_gaps_of_absent_members()
             while self._gaps.by_node and (due := self._find_due()):
-                await self._ask(*due)
+                for gap in await self._joint_start.take(list(due)):
+                    del due[gap]
+                if not due:
+                    break
+                # When many machines return at once, their peers do not all start with the same one.
+                await self._ask(*choice(list(due.items())))
 
     def _open_gaps_of_absent_members(self) -> None:
         registry = self._agent.registry
         for name, member in registry.members.items():
             if not registry.is_present(name):
-                self._gaps.add(Gap(name, self._history.started_at(), is_shown=not member.away))
+                since = self._history.started_at()
+                self._gaps.add(Gap(name, since, is_shown=not member.away, is_from_start=True))
 
-    def _find_due(self) -> tuple[Gap, Identity] | None:
-        """End the gaps of the machines that have returned, and return one to fetch now."""
+    def _find_due(self) -> dict[Gap, Identity]:
+        """End the gaps of the machines that have returned, and return those to fetch now."""
         agent, registry, now = self._agent, self._agent.registry, self._agent.now_ns()
         self._drop_obsolete_gaps()
         live = {peer.name: peer for peer in live_peers(agent)}
         first_attempt = _Attempt(now + SETTLE_NS + rank_of(agent.node) * TURN_NS)
         attempts, self._attempts = self._attempts, {}
-        due = []
+        due = {}
         for name, gaps in self._gaps.by_node.items():
             if (peer := live.get(registry.find_original(name))) is None:
                 continue
@@ -86,9 +94,8 @@ class Returns:
                 attempts.pop(name, None)
             self._attempts[name] = attempts.get(name, first_attempt)
             if self._attempts[name].due <= now:
-                due.append((gaps[-1], peer))
-        # When many machines return at once, their peers do not all start with the same one.
-        return choice(due) if due else None
+                due[gaps[-1]] = peer
+        return due
 
     def _drop_obsolete_gaps(self) -> None:
         registry, oldest = self._agent.registry, self._history.now() - MAX_BACKFILL_SECONDS
@@ -120,6 +127,8 @@ class Returns:
             await asyncio.shield(self._history.write())
             try:
                 await self._fetcher.fetch(url, since, gap.until + SETTLE_NS / SECOND, gap.node)
+            except NoHistoryError:
+                self._gaps.close(gap)
             except Exception as error:  # a bad response from a peer must never stop this task
                 self._log.info("no history from peer", peer=url, reason=str(error))
                 self._postpone(gap, GapState.FAILED, f"the machine has not sent it ({error})")

@@ -25,6 +25,7 @@ from priomon_core.state.identity import Identity
 from priomon_monitor.history.archive import ADVICE_BY_CODE, Archive, RepairedError
 from priomon_monitor.history.blocks import (
     EXACT,
+    MAX_CLOCK_SKEW_SECONDS,
     Block,
     HistoryEvent,
     Span,
@@ -35,9 +36,12 @@ from priomon_monitor.history.blocks import (
     read_segments,
 )
 from priomon_monitor.history.gaps import Gap, Gaps, decode_gaps, encode_gaps
-from priomon_monitor.history.recorder import MAX_CLOCK_SKEW_SECONDS, Recorder
+from priomon_monitor.history.interruptions import Interruptions
+from priomon_monitor.history.recorder import Recorder
+from priomon_monitor.history.silent_periods import SilentPeriod, decode_downtimes, encode_downtime
 from priomon_monitor.history.timeline import (
     CHECK,
+    DIED,
     INTERRUPTED,
     OUTAGE,
     build_timeline,
@@ -47,6 +51,7 @@ from priomon_monitor.history.timeline import (
 )
 from priomon_monitor.history.transfer import MAX_INCIDENT_DELAY_SECONDS, encode_span, select_node
 from priomon_node.agent import Agent
+from priomon_node.cluster.last_sign import date_failure
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.concurrency import DiskWorker, sleep_until_tick
 from priomon_node.runtime.logs import EVENTS, UP, Log, format_event, style_for
@@ -67,6 +72,8 @@ MAX_EVENTS_PER_ANSWER = 2000
 DISCOVERY_NS = 60 * SECOND
 # While a machine has been unreachable for less than this, the own values are saved at every write.
 CHECKPOINT_SECONDS = 86_400
+# Two agents can date one death this far apart. Those before 0.9.0 take the time of the verdict.
+SAME_DEATH_PERIODS = 10
 MIN_OUTAGE_SECONDS = 5.0  # a shorter time without values may only be clock skew
 
 Result = TypeVar("Result")
@@ -86,6 +93,10 @@ class History:
         """The current error of the history file, or the reason why it was just repaired."""
         self.missing_since: float | None = None
         """The start of a gap that no peer has filled yet (Unix seconds)."""
+        self.is_catching_up = False
+        """Whether that gap is only a precaution, because the agent was already recording."""
+        self.peers_without_history: dict[str, int] = {}
+        """The keys of the peers that have answered that they keep none, by name."""
         self.awaited_upgrades: list[str] = []
         """Peers that may have the missing history, but must be upgraded before they send it."""
         self.backfill_error: str | None = None
@@ -106,15 +117,20 @@ class History:
         self._save_lock = asyncio.Lock()
         # These events have times on the agent's monotonic clock, because the wall clock may jump.
         self._unsaved: list[HistoryEvent] = []
+        self._unerased: list[SilentPeriod] = []  # those whose values may still be on disk
+        self._failed_at: dict[str, int] = {}  # of the dead machines that have no event yet (ns)
         # When the agent met its first peer; its network may come up late.
         self._first_peer_ns: int | None = None
         self._recorder: Recorder
+        self._interruptions: Interruptions
         self._agent: Agent
 
     def start(self, agent: Agent, saved: Iterable[Member] = ()) -> None:
         """Start recording the values and events of the nodes that `agent` knows."""
         self._agent = agent
         self._recorder = Recorder(agent, self._clock, saved)
+        self._interruptions = Interruptions(agent, self._open_hidden_gap)
+        self._recorder.on_update = self._interruptions.note_update
         self._record_event(agent.identity.name, "started", UP.singular)
         self._log.listeners.append(self._on_report)
 
@@ -217,6 +233,14 @@ class History:
             "oldest_unix_seconds": self._oldest(),
         }
 
+    async def is_known_death(self, event: HistoryEvent) -> bool:
+        """Return whether a peer's event is a death that this agent has under another date."""
+        if event.kind != DIED:
+            return False
+        margin = SAME_DEATH_PERIODS * self._agent.period / SECOND
+        nearby = await self.query_node(event.node, event.at - margin, event.at + margin, 1)
+        return any(each["kind"] == DIED for each in nearby["events"])
+
     async def series(
         self, node: str, metric: str, since: float, until: float
     ) -> list[tuple[float, float]]:
@@ -242,9 +266,16 @@ class History:
         """Continue the record of a machine that has returned, with the values that it has now."""
         self._recorder.resume(identity)
 
+    def may_ask(self, peer: Identity) -> bool:
+        """Return whether a peer may have a history, and can afford to send it."""
+        return not peer.budget and self.peers_without_history.get(peer.name) != peer.key
+
     def started_at(self) -> float:
         """Return the agent's start time (Unix seconds), adjusted for any later clock change."""
-        return self.now() - (self._agent.now_ns() - self._agent.started_ns) / SECOND
+        return self._to_unix(self._agent.started_ns)
+
+    def _to_unix(self, at_ns: int) -> float:
+        return self.now() - (self._agent.now_ns() - at_ns) / SECOND
 
     def now(self) -> float:
         """Return Unix time in seconds."""
@@ -293,7 +324,7 @@ class History:
     def _list_all_gaps(self) -> Iterator[Gap]:
         """Yield the gaps of other machines, and this agent's own as a gap of every member."""
         yield from self.gaps
-        if self.missing_since is not None:
+        if self.missing_since is not None and not self.is_catching_up:
             for name in self._agent.registry.members:
                 yield Gap(name, self.missing_since, self.now(), is_shown=False)
 
@@ -304,6 +335,8 @@ class History:
 
         Return whether there is room for earlier ones, or None if the disk fails.
         """
+        for downtime in decode_downtimes(events, self.now()):
+            self._recorder.erase(downtime)
         # Stored values take precedence, so this agent's own must get to the file first.
         keys = set() if replace else {(each.tier, each.start, each.node) for each in blocks}
         unsaved = self._recorder.unsaved_blocks() if keys else []
@@ -345,6 +378,8 @@ class History:
         peer_starts = [peer.generation / 1000 for peer in live_peers(self._agent)]
         if last_run is None or not peer_starts:
             return
+        if self.clock_jumps:  # the start was dated wrongly at first
+            await self._record_downtime(last_run)
         first_start = min(self.started_at(), *peer_starts)
         if first_start - last_run.seen_at < MIN_OUTAGE_SECONDS:
             return
@@ -418,6 +453,13 @@ class History:
                 self.gaps.add(gap)
             if not last_run.has_shut_down:
                 await self._record_crash(last_run.seen_at)
+            await self._record_downtime(last_run)
+
+    async def _record_downtime(self, last_run: LastRun) -> None:
+        """Record the time in which this agent has certainly not run."""
+        since = last_run.seen_at + (0 if last_run.has_shut_down else WRITE_SECONDS)
+        if since < (until := self.started_at()):
+            await self.add([], [encode_downtime(self._agent.identity.name, since, until)])
 
     async def _record_crash(self, at: float) -> None:
         own = self._agent.identity
@@ -437,16 +479,15 @@ class History:
         """Record an event that the agent reports, if it belongs in the history."""
         if kind == "node joined" and self._was_already_running(fields["name"]):
             return
-        if kind in ("node died", "node left", "node restarted", "node joined"):
-            self._open_gap_of(fields["name"], kind)
-        if (
-            kind == "node refuted"
-            and fields["was_dead"]
-            and fields["name"] == self._agent.identity.name
-        ):
-            self._open_all_gaps()
         if kind in ("node died", "node left"):
             self._recorder.end(fields["name"])
+            self._interruptions.forget(fields["name"])
+        if kind in ("node refuted", "node restarted", "node joined"):
+            self._failed_at.pop(fields["name"], None)
+        if kind in ("node died", "node left", "node restarted", "node joined"):
+            self._open_gap_of(fields["name"], kind)
+        if kind == "node refuted":
+            self._interruptions.note_refutation(fields["name"])
         style = style_for(kind, fields)
         if not style.history_kind:
             return
@@ -460,30 +501,37 @@ class History:
             text = format_event(kind, fields)
         else:
             text = style.singular
-        self._record_event(fields["name"], style.history_kind, text)
+        at_ns = self._failed_at.pop(fields["name"], None) if style.history_kind == DIED else None
+        self._record_event(fields["name"], style.history_kind, text, at_ns)
 
     def _open_gap_of(self, name: str, event: str) -> None:
         """Note that a machine may have a history that this agent has not seen."""
         identity = self._agent.replica.latest.current(name)
         if identity is None or self._agent.registry.wanted_name(identity) != name:
             return  # a name with an address lasts only as long as a name conflict
-        since = now = self.now()
-        if event == "node joined" and name not in self.gaps.by_node:
+        now, slot = self.now(), self._agent.replica.latest.find(identity.key)
+        if event == "node died" and slot is not None:
+            self._record_failure(name, date_failure(self._agent, slot))
+        elif event == "node joined":
             # It may have started on the other side of a partition.
             since = min(max(identity.generation / 1000, self.started_at()), now)
-        self.gaps.add(Gap(name, since, is_shown=event == "node died"))
+            self.gaps.add(Gap(name, since, is_shown=False, is_from_start=True))
+        else:
+            self.gaps.add(Gap(name, now, is_shown=False))
 
-    def _open_all_gaps(self) -> None:
-        """Note that this agent, which its peers took for dead, may have missed any machine.
+    def _record_failure(self, name: str, failed_at_ns: int) -> None:
+        """Turn the values that were held for a machine since its failure into a gap."""
+        self._failed_at[name] = failed_at_ns
+        # Values from before this agent's start have come from peers, which knew better.
+        since = self._to_unix(max(failed_at_ns, self._agent.started_ns))
+        self.gaps.add(Gap(name, since))
+        if not self._agent.registry.is_held_by_copy(name):
+            period = SilentPeriod(name, since, self.now())
+            self._recorder.erase(period)
+            self._unerased.append(period)
 
-        An agent that is cut off doubts itself, and is slow to declare the others dead.
-        """
-        agent, latest = self._agent, self._agent.replica.latest
-        for peer in latest.identities():
-            slot = latest.find(peer.key)
-            if slot is not None and agent.registry.is_present(peer.name):
-                silence = max(agent.now_ns() - latest.published[slot], 0) / SECOND
-                self.gaps.add(Gap(peer.name, self.now() - silence, is_shown=False))
+    def _open_hidden_gap(self, name: str, since_ns: int) -> None:
+        self.gaps.add(Gap(name, self._to_unix(since_ns), is_shown=False))
 
     def _was_already_running(self, node: str) -> bool:
         """Return whether a newly discovered node was already running when this agent started.
@@ -501,14 +549,14 @@ class History:
         )
         return now - self._first_peer_ns < DISCOVERY_NS and not started_later
 
-    def _record_event(self, node: str, kind: str, text: str) -> None:
+    def _record_event(self, node: str, kind: str, text: str, at_ns: int | None = None) -> None:
         if len(self._unsaved) >= MAX_UNSAVED_EVENTS:
             self._log.warning(
                 "event not recorded in the history",
                 reason=f"{MAX_UNSAVED_EVENTS} events are waiting to be written",
             )
             return
-        at = self._agent.now_ns() / SECOND
+        at = (self._agent.now_ns() if at_ns is None else at_ns) / SECOND
         # The primary key is (time, node, kind), so alerts that fire together need distinct times.
         for earlier in reversed(self._unsaved):
             if earlier.at < at - EVENT_SPACING_SECONDS:
@@ -582,7 +630,8 @@ class History:
             else:
                 expired = now - MAX_UNSAVED_SECONDS
                 finished[:] = [block for block in finished if block.start > expired]
-                del self._unsaved[: sum(event.at <= expired for event in events)]
+                oldest = self._agent.now_ns() / SECOND - MAX_UNSAVED_SECONDS
+                self._unsaved = [event for event in self._unsaved if event.at > oldest]
 
     def _is_failing(self) -> bool:
         """Return whether the history file has an error, as opposed to a recent repair notice."""
@@ -590,9 +639,13 @@ class History:
 
     async def _run_on_disk(self, work: Callable[[], Result]) -> Result | None:
         """Run `work` in the disk thread and return its result, or None if the disk fails."""
+        # No later read or write may find the values that have been taken back.
+        unerased, self._unerased = self._unerased, []
 
         def retry_after_repair() -> Result:
             try:
+                if unerased:
+                    self._archive.erase(unerased)
                 return work()
             except RepairedError as error:
                 # Report it later: the caller may have timed out during a long repair.

@@ -29,6 +29,7 @@ MAX_TEXT_LENGTH = 200
 
 # Event kinds. These strings are stored in the history, so they cannot change.
 START_KINDS = ("started", "joined", "restarted", "returned")  # peers record all but "started"
+DIED = "died"
 INTERRUPTED = "interrupted"  # the agent ended without shutting down, as in a crash or a power cut
 OUTAGE = "outage"  # no machine was running; recorded at the time when the first one started again
 # An event of a check or heartbeat. Its `node` is a `subject_key`, and its text a whole sentence.

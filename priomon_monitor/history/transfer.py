@@ -9,8 +9,15 @@ from typing import Any
 from priomon_core.alerting.episodes import MAX_DOUBLINGS, RESOLVE_DELAY_NS
 from priomon_core.config import SECOND
 from priomon_core.state.identity import Address, Identity
-from priomon_monitor.history.blocks import Block, HistoryEvent, Span, Tier, TrackError
-from priomon_monitor.history.recorder import MAX_CLOCK_SKEW_SECONDS
+from priomon_monitor.history.blocks import (
+    MAX_CLOCK_SKEW_SECONDS,
+    Block,
+    HistoryEvent,
+    Span,
+    Tier,
+    TrackError,
+)
+from priomon_monitor.history.silent_periods import DOWNTIME_PREFIX, is_downtime
 from priomon_monitor.history.timeline import OUTAGE, shorten
 
 # The exceptions that JSON of an unexpected shape can cause.
@@ -23,6 +30,7 @@ def select_node(span: Span, node: str) -> Span:
     """Return one machine's part of a span, with all incidents."""
     blocks = [block for block in span.blocks if block.node == node]
     events = [each for each in span.events if each.node in (node, "") and each.kind != OUTAGE]
+    events = [it for it in events if not is_downtime(it) or it.kind == DOWNTIME_PREFIX + node]
     return Span(span.start, blocks, events)
 
 

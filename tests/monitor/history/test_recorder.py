@@ -118,6 +118,15 @@ def test_values_of_a_silent_node_are_not_carried_into_the_next_block(recording: 
     assert recording.known() == [(0, 300, 5)]
 
 
+def test_values_of_a_node_that_has_just_returned_are_carried_into_the_next_block(recording):
+    recording.publish((0, 10))
+    recording.recorder.end("b")
+    recording.wait(290)
+    recording.recorder.resume(OTHER)
+    recording.wait(20)
+    assert recording.known() == [(290, 300, 5), (300, 600, 5)]
+
+
 def test_closing_the_recorder_ends_all_series_at_the_current_time(recording: Recording) -> None:
     recording.publish((0, 10))
     recording.wait(100)

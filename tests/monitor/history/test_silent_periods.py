@@ -1,0 +1,50 @@
+"""Tests which stored values a machine's report of its downtime erases."""
+
+from contextlib import closing
+from itertools import permutations
+
+import pytest
+
+from priomon_core.metrics import CPU
+from priomon_monitor.history.archive import Archive
+from priomon_monitor.history.blocks import EXACT, Block, TrackWriter, build_chart, encode_metrics
+from priomon_monitor.history.silent_periods import encode_downtime
+
+START, SECONDS = 300 * 5_000_000, 900
+
+
+def build_blocks(node, values):
+    for start in range(0, SECONDS, EXACT.span):
+        track = TrackWriter(1)
+        for second, value in enumerate(values[start : start + EXACT.span]):
+            track.put(10 * second, 0, CPU.level(value))
+        yield Block(EXACT, START + start, node, encode_metrics([CPU]), bytes(track.data))
+
+
+@pytest.mark.parametrize(
+    ("change", "since", "until", "erased"),
+    [
+        (50, 100, 700, range(100, 700)),
+        (50, 300, 600, range(300, 600)),
+        (100, 100, 200, range(101, 200)),  # the last value stays visible
+        (450, 100, 700, range(451, 700)),  # the machine ran for longer than it remembers
+        (695, 100, 700, range(100, 700)),  # the next run, on a clock that is a little behind
+        (50, 100, 90_000, ()),  # a clock that is far ahead
+    ],
+)
+def test_downtime_erases_only_held_values_whichever_arrives_first(
+    tmp_path, change, since, until, erased
+):
+    values = [10] * change + [90] * (SECONDS - change)
+    rest = [None if second in erased else value for second, value in enumerate(values)]
+    blocks = [*build_blocks("db", values), *build_blocks("web", values)]
+    report = encode_downtime("db", START + since, START + until)
+    for number, saves in enumerate(permutations([(blocks, []), ([], [report])])):
+        with closing(Archive(tmp_path / f"{number}.db", 10**6)) as archive:
+            for save in saves:
+                archive.save(*save, START + SECONDS)
+            for node, expected in (("db", rest), ("web", values)):
+                stored, _ = archive.read(node, START, START + SECONDS)
+                chart = build_chart(stored, START, START + SECONDS, SECONDS)
+                assert chart["metrics"]["cpu"]["mean"] == expected
+            assert archive.incidents(0) == []
