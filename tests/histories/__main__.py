@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from tests.histories import clones, player
-from tests.histories.history import History, generate
+from tests.histories.history import PERIOD_SECONDS, History, generate
 from tests.histories.shrink import shrink
 
 
@@ -23,6 +23,7 @@ def parse_arguments():
     add = parser.add_argument
     add("--seeds", type=parse_seeds, default="1..20", metavar="A..B", help="default: 1..20")
     add("--clones", action="store_true", help="play histories in which a machine is cloned")
+    add("--period", type=int, default=PERIOD_SECONDS, help="in seconds; default: %(default)s")
     add("--file", type=Path, help="play the printed history in this file instead")
     add("--timeline", action="store_true", help="print the steps, messages and agents' logs")
     add("--shrink", action="store_true", help="print a short history for each kind of violation")
@@ -36,7 +37,9 @@ def shrink_to(kind, history, play):
 def main():
     arguments = parse_arguments()
     create, play = (clones.generate, clones.play) if arguments.clones else (generate, player.play)
-    histories = {f"seed {seed}": create(seed) for seed in arguments.seeds}
+    histories = {
+        f"seed {seed}": create(seed)._replace(period=arguments.period) for seed in arguments.seeds
+    }
     if arguments.file:
         histories = {arguments.file.name: eval(arguments.file.read_text(), {"History": History})}
     gc.freeze()  # searching the imported modules for garbage would take much of the time

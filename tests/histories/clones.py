@@ -60,7 +60,7 @@ def generate(seed):
 
 def play(history, timeline=None):
     """Play a history, and return an object that has its `violations` and `alerts`."""
-    with Cluster(history="10 MB", period=2, disable=["cpu", "network"]) as cluster:
+    with Cluster(history="10 MB", period=history.period, disable=["cpu", "network"]) as cluster:
         cluster.replace(DiskWorker, "call", Worker.call)  # so that peers get history at once
         if timeline is not None:
             cluster.log = lambda text: print(f"{cluster.loop.now:8.1f} {text}", file=timeline)

@@ -18,7 +18,6 @@ from tests.histories.receivers import Receivers, channel_url
 from tests.support.fake_host import item
 from tests.support.programs import START_TIME, Cluster, Host
 
-PERIOD_SECONDS = 2
 MAX_CLOCK_ERROR_SECONDS = 2.0
 SHOP_ADDRESS = "10.9.9.1"  # no socket is ever opened to it
 SHOP = {"target": "https://shop.invalid/", "every": "10s", "timeout": "5s", "public": "Shop"}
@@ -156,7 +155,7 @@ class HistoryCluster(Cluster):
 
     def __init__(self, truth, on_message, log):
         super().__init__(
-            period=PERIOD_SECONDS,
+            period=truth.period,
             disable=["cpu", "network"],
             disable_health=["process"],
             notify=[channel_url(SETTINGS_CHANNEL)],
@@ -180,7 +179,7 @@ class HistoryCluster(Cluster):
         for name in self.truth.machines:
             self[name].start()
             self.wait(0.3)
-        self.wait(3 * PERIOD_SECONDS)
+        self.wait(3 * self.truth.period)
         host = self["a1"]
         requests = [
             *[("/v1/alerts/channels", {"add": channel_url(name)}) for name in SHARED_CHANNELS],
@@ -194,7 +193,7 @@ class HistoryCluster(Cluster):
         for name, schedule in {"backup": {"every": "300d"}, "cron": CRON}.items():
             response = host.expect("POST", "/v1/heartbeats", {"name": name, **schedule})
             self._ping_paths[name] = response["heartbeat"]["ping_path"]
-        self.wait(10)
+        self.wait(10 + self.truth.allow_rounds(2))
 
     def ping(self, name, job, outcome="success"):
         """Report a job's run to a machine. Return whether the machine recorded it."""

@@ -22,6 +22,8 @@ GUEST_EXPIRY_SECONDS = 3600
 PROBING_MACHINES = 3
 
 CLOCK_ERROR_SECONDS = 5
+LAG_ROUNDS = 3  # a sample, a second one that ends the wait, and the way to the peers
+VERDICT_ROUNDS = 15
 
 
 class Incident(NamedTuple):
@@ -97,6 +99,9 @@ def find_conditions(truth):
             condition = _first_hand(truth, machine, measured[path] > 60, lag=40)
             conditions[Incident("disk_full", name, path)] = _only(condition, truth.configured)
     for incident, condition in conditions.items():
+        condition.lag += truth.allow_rounds(
+            VERDICT_ROUNDS if incident.rule == "down" else LAG_ROUNDS
+        )
         if truth.garbled in incident:
             _only(condition, set())
     return {key: _apply_removals(truth, key, each) for key, each in conditions.items()}

@@ -12,7 +12,7 @@ from tests.histories.conditions import (
 from tests.histories.dependencies import has_known_host, possible_causes
 from tests.histories.history import PHONE_CHANNEL
 from tests.histories.routing import may_pass, may_wait, must_pass, must_wait
-from tests.histories.truth import SYNC_SECONDS, Fact
+from tests.histories.truth import Fact
 
 DEADLINE_SECONDS = 15 * 60
 PROMPT_SECONDS = 90  # the deadline without faults, after the time that it takes to notice a change
@@ -97,7 +97,7 @@ class Deliveries:
         senders = truth.senders(channel)
         # An observer that cannot reach the channel passes the incident on to one that can.
         able = {each for each in condition.observers if senders & each.contacts.keys()}
-        is_calm = truth.now - truth.last_fault > MAX_BACKOFF_SECONDS + SYNC_SECONDS
+        is_calm = truth.now - truth.last_fault > MAX_BACKOFF_SECONDS + truth.sync_seconds
         is_prompt = is_calm and able & condition.witnesses
         if incident == UNREACHABLE:
             if not all(self._knows_of_outage(channel, each) for each in able):
@@ -185,7 +185,7 @@ class Deliveries:
         if must_wait(truth, channel, sender, item["severity"]):
             return "ignored quiet hours"
         last = self._received.get((incident, channel))
-        was_calm = last is None or truth.last_fault < last.time - SYNC_SECONDS
+        was_calm = last is None or truth.last_fault < last.time - truth.sync_seconds
         # After a fault, a sender may not know that the channel has had the resolution.
         is_followed = last is not None and (last.is_firing or not was_calm)
         needs_filter = item.get("is_reminder") or not is_followed

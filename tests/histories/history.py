@@ -52,6 +52,7 @@ from random import Random
 from typing import NamedTuple
 
 # Memory is full at 95%, but one machine's settings file says 80%.
+PERIOD_SECONDS = 2
 MEMORY_LEVELS = (40, 85, 99)
 DISK_LEVEL_OF_SHARED_RULE = 70  # the built-in rule would not fire yet
 MOUNT_POINTS = ("/", "/var")
@@ -91,11 +92,15 @@ class History(NamedTuple):
 
     machines: str
     steps: list
+    period: int = PERIOD_SECONDS
 
     def __str__(self):
         """Return the history as Python source, for a regression test."""
         steps = "".join(f"        {step!r},\n" for step in self.steps)
-        return f"History(\n    {self.machines!r},\n    [\n{steps}    ],\n)".replace("'", '"')
+        period = "" if self.period == PERIOD_SECONDS else f"    period={self.period},\n"
+        return f"History(\n    {self.machines!r},\n    [\n{steps}    ],\n{period})".replace(
+            "'", '"'
+        )
 
 
 def generate(seed):

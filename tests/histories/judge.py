@@ -48,7 +48,7 @@ from tests.histories.conditions import (
 )
 from tests.histories.deliveries import Deliveries
 from tests.histories.dependencies import has_known_host, possible_hosts
-from tests.histories.truth import SPREAD_SECONDS, SYNC_SECONDS
+from tests.histories.truth import SPREAD_SECONDS
 
 RESOLVE_SECONDS = 60  # doubles with each recurrence,
 MAX_RESOLVE_SECONDS = 32 * 60  # up to this
@@ -156,7 +156,8 @@ class Judge:
             machine: view if view and view[0] == condition.holds else (condition.holds, now)
             for machine, view in seen.items()
         }
-        needed = condition.lag + (0 if condition.holds else track.resolve_seconds + SYNC_SECONDS)
+        resolving = track.resolve_seconds + self.truth.sync_seconds
+        needed = condition.lag + (0 if condition.holds else resolving)
         for machine, (_, since) in track.watching.items():
             if now - since >= needed:
                 track.beliefs[machine] = condition.holds, now

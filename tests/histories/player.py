@@ -2,13 +2,13 @@
 
 from tests.histories.cluster import HistoryCluster
 from tests.histories.conditions import CLOCK_ERROR_SECONDS, CRON_INTERVAL_SECONDS
+from tests.histories.history import PERIOD_SECONDS
 from tests.histories.judge import Judge
-from tests.histories.truth import SYNC_SECONDS, Truth
+from tests.histories.truth import Truth
 from tests.support.programs import START_TIME
 
 TICK_SECONDS = 5
 INSPECTION_SECONDS = 120  # between two reports of a root service that finds no change
-MIN_SETTLE_SECONDS = SYNC_SECONDS + 3 * TICK_SECONDS
 MAX_SETTLE_SECONDS = 3600
 MAX_MESSAGE_WAIT_SECONDS = 30
 # A machine that reaches no other cannot tell a wrong clock from a long downtime, and believes its
@@ -22,7 +22,7 @@ def play(history, timeline=None):
     Machines that are off at the end stay off. Each step, message and log line is printed to the
     stream `timeline`, if there is one.
     """
-    player = Player(history.machines.split(), timeline)
+    player = Player(history.machines.split(), timeline, history.period)
     truth = player.truth
     with HistoryCluster(truth, player.receive, player.log) as player.cluster:
         player.set_up()
@@ -39,8 +39,8 @@ def play(history, timeline=None):
 
 
 class Player:
-    def __init__(self, names, timeline):
-        self.truth = Truth(names)
+    def __init__(self, names, timeline, period=PERIOD_SECONDS):
+        self.truth = Truth(names, period=period)
         self.judge = Judge(self.truth)
         self.cluster = None
         self._timeline = timeline
@@ -240,7 +240,7 @@ class Player:
 
     def _settle(self):
         end = self.now + MAX_SETTLE_SECONDS
-        self._wait(MIN_SETTLE_SECONDS)
+        self._wait(self.truth.sync_seconds + 3 * TICK_SECONDS)
         while self.judge.is_waiting and self.now < end:
             self._wait(TICK_SECONDS)
         if self._ntp_stepped_at == self.now:

@@ -1,7 +1,5 @@
 """Reduces a failing history to a short one, by delta debugging (Zeller and Hildebrandt, 2002)."""
 
-from tests.histories.history import History
-
 
 def shrink(history, fails):
     """Return a history from which no step or machine can be left out while `fails` stays true."""
@@ -27,7 +25,8 @@ def _drop_steps(history, fails):
 def _drop_machines(history, fails):
     for name in reversed(history.machines.split()[1:]):  # the first one sets up the cluster
         machines = " ".join(each for each in history.machines.split() if each != name)
-        candidate = History(machines, [step for step in history.steps if name not in step])
+        steps = [step for step in history.steps if name not in step]
+        candidate = history._replace(machines=machines, steps=steps)
         if fails(candidate):
             history = candidate
     return history

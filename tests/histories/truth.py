@@ -8,9 +8,10 @@ import math
 from dataclasses import dataclass, field
 from itertools import count
 
-from tests.histories.history import MOUNT_POINTS, SETTINGS_CHANNEL, SHARED_CHANNELS
+from tests.histories.history import MOUNT_POINTS, PERIOD_SECONDS, SETTINGS_CHANNEL, SHARED_CHANNELS
 
 SYNC_SECONDS = 45  # for two agents to find each other and to compare their stores
+SYNC_ROUNDS = 4
 WARM_UP_SECONDS = 20  # for an agent to trust its own data after a start or a suspend
 SPREAD_SECONDS = 5  # for a change to reach an agent that is in sync
 SAVE_SECONDS = 10  # for an agent to save what it has learned
@@ -119,7 +120,9 @@ class Silence:
 class Truth:
     """The state of the world. It starts with a cluster that is configured and in sync."""
 
-    def __init__(self, names, now=0.0):
+    def __init__(self, names, now=0.0, period=PERIOD_SECONDS):
+        self.period = period
+        self.sync_seconds = SYNC_SECONDS + self.allow_rounds(SYNC_ROUNDS)
         self.now = now
         self.machines = {name: Machine(name, state="running") for name in names}
         everyone = list(self.machines.values())
@@ -166,6 +169,10 @@ class Truth:
 
     # Queries
 
+    def allow_rounds(self, rounds):
+        """Return how much longer some rounds take than at the period that the limits assume."""
+        return rounds * max(self.period - PERIOD_SECONDS, 0)
+
     @property
     def running(self):
         return [machine for machine in self.machines.values() if machine.is_running]
@@ -205,7 +212,7 @@ class Truth:
         return {
             other
             for other, since in machine.contacts.items()
-            if self.now - since >= (WARM_UP_SECONDS if other is machine else SYNC_SECONDS)
+            if self.now - since >= (WARM_UP_SECONDS if other is machine else self.sync_seconds)
         }
 
     # Changes

@@ -1,7 +1,8 @@
 """Plays random traces on whole agents, and compares their notifications with a reference.
 
 The reference sees only the raw samples, and shares no code with the product. As a script, this
-module prints the outcomes of the seeds FIRST to LAST; see benchmarks/threshold_alerts.py.
+module prints the outcomes of the seeds FIRST to LAST, optionally at another gossip period; see
+benchmarks/threshold_alerts.py.
 """
 
 import json
@@ -77,14 +78,14 @@ def find_alerts(case, samples):
     return alerts
 
 
-def play(cases):
+def play(cases, period=1):
     """Run a machine for each named case. Return their timed samples and notifications."""
     samples, notifications = {name: [] for name in cases}, {name: [] for name in cases}
     rules = {
         f"rule_{name}": case.rule | {"for": f"{case.rule['for']}s", "nodes": name}
         for name, case in cases.items()
     }
-    with Cluster(ALERTS, alerts=rules) as cluster:
+    with Cluster(ALERTS, alerts=rules, period=period, sample_every=1) as cluster:
         receive = cluster.channel.receive
 
         def read(*_):
@@ -117,10 +118,10 @@ def is_open(notifications):
     return bool(notifications) and notifications[-1][1]["state"] == "firing"
 
 
-def compare(cases):
+def compare(cases, period=1):
     """Play cases, given by seed, in one cluster. Return the `Outcome` of each."""
     named = {f"n{seed}": case for seed, case in cases.items()}
-    samples, notifications = play(named)
+    samples, notifications = play(named, period)
     return [judge(case, samples[name], notifications[name]) for name, case in named.items()]
 
 
@@ -150,9 +151,10 @@ def judge(case, samples, notifications):
 
 
 if __name__ == "__main__":
-    first, last = map(int, sys.argv[1:])
+    first, last, *period = map(int, sys.argv[1:])
     for start in range(first, last + 1, MACHINES):
         seeds = range(start, min(start + MACHINES, last + 1))
         # Earlier releases have no `resolve_at`.
-        for outcome in compare({seed: generate(seed, may_set_end=False) for seed in seeds}):
+        cases = {seed: generate(seed, may_set_end=False) for seed in seeds}
+        for outcome in compare(cases, *period):
             print(json.dumps(outcome._asdict()), flush=True)

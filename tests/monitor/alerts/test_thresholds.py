@@ -48,9 +48,9 @@ def run_command(site, *words):
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize("first", range(0, 12, MACHINES))
-def test_random_traces_raise_the_alerts_of_the_reference(first):
-    outcomes = compare({seed: generate(seed) for seed in range(first, first + MACHINES)})
+@pytest.mark.parametrize(("first", "period"), [(12, 60), (15, 10), (0, 1), (3, 1), (6, 1), (9, 1)])
+def test_random_traces_raise_the_alerts_of_the_reference(first, period):
+    outcomes = compare({seed: generate(seed) for seed in range(first, first + MACHINES)}, period)
     assert any(outcome.delays for outcome in outcomes)
     for outcome in outcomes:
         assert (outcome.false, outcome.missed, outcome.wrong) == ([], [], [])
