@@ -95,14 +95,14 @@ class LoneTree:
     def offer(self, peer, pulse, asks=False):
         return self.receive(peer, Summary(self.keys[peer], None, pulse, asks=asks))
 
-    def push(self, peer, lost=0, got=None, **fields):
+    def push(self, peer, lost=0, got=None, entries=None, **fields):
         """Deliver a peer's next push, after `lost` others. By default, it acknowledges all."""
         since = self._numbers[peer] + lost
         self._numbers[peer] = since + 1
         if got is None:
             got = self.tree.links[peer].sent + 1
         checksum = self.replica.roster_checksum
-        entries = new_entries(0)
+        entries = new_entries(0) if entries is None else entries
         push = Push(self.keys[peer], since + 1, since, got, checksum, False, entries, 30, **fields)
         return self.receive(peer, push)
 
