@@ -29,7 +29,7 @@ def record_samples(host):
 
 
 def read_published(host, metric):
-    [gate] = [each for each in host.agent.publisher.gates if each.rule.metric.name == metric.name]
+    gate = host.agent.publisher.gates[[each.name for each in host.agent.metrics].index(metric.name)]
     return metric.value(gate.held)
 
 
