@@ -9,5 +9,6 @@ cdef class Reconnector:
     cdef Membership _membership
     cdef Replica _replica
     cdef object _strategy, _directory, _random
+    cdef long long _period
     cdef double _reconnects_per_period
     cdef dict _contested

@@ -115,7 +115,7 @@ class TracedAgent(Tracer):
         self.agent.node.stores.start(0)
         self.agent.replica.trusts = True
         if assignment.is_sparse and self.agent.detection is not None:
-            self.agent.detection.watch_beyond_neighbours(assignment.gossip.period)
+            self.agent.detection.watch_beyond_neighbours()
 
     def _local_time(self) -> int:
         return self._local_time_at_change + int(

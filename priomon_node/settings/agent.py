@@ -84,10 +84,15 @@ def _parse_alarm_every(raw: RawValue) -> float | str:
         raise SettingError(f"expected auto, off, or 0.02 to 3600 s, found {found!r}") from None
 
 
-def _from_core(core_class: Any, name: str, unit: str, parse: Parser) -> Any:
-    """Return a field with the default and description of a core setting, with times in seconds."""
+def _from_core(core_class: Any, name: str, unit: str, parse: Parser, unset: str = "") -> Any:
+    """Return a field with the default and description of a core setting, with times in seconds.
+
+    `unset` is the word for a default of None.
+    """
     (core_field,) = (candidate for candidate in fields(core_class) if candidate.name == name)
     default: Any = core_field.default
+    if default is None:
+        return _setting(unset, unit, values.optional(unset, parse), core_field.metadata["reason"])
     if unit == "s":
         default /= SECOND
     return _setting(str(default), unit, parse, core_field.metadata["reason"], default=default)
@@ -253,6 +258,9 @@ class AgentSettings:
     suspicion: int = _from_core(
         DetectionSettings, "suspicion", "periods", values.small_count("periods")
     )
+    suspicion_unit: float | None = _from_core(
+        DetectionSettings, "suspicion_unit", "s", values.seconds_between(1, 3600), unset="period"
+    )
     tombstone: float = _from_core(
         DetectionSettings, "tombstone", "s", values.seconds_between(1, 10_000_000)
     )
@@ -370,7 +378,7 @@ class AgentSettings:
         for setting in fields(self):
             if setting.name in core_names:
                 value = getattr(self, setting.name)
-                is_time = setting.metadata["unit"] == "s"
+                is_time = setting.metadata["unit"] == "s" and value is not None
                 arguments[setting.name] = round(value * SECOND) if is_time else value
         return arguments
 
@@ -400,6 +408,7 @@ REPEATABLE = ("seeds", "disable", "disable_health", "notify", "tags")
 ADVANCED = (
     *("period", "fanout", "strategy", "flushes", "repair", "hot", "degree", "datagram_limit"),
     *("sample_every", "alarm_every", "detector", "probe_timeout", "suspicion", "tombstone"),
+    "suspicion_unit",
 )
 
 
@@ -506,6 +515,10 @@ def _find_warnings(
             "this machine; use only letters, digits and . _ - @ : [ ], and start with a letter or "
             "digit"
         )
+    if settings.suspicion_unit and (
+        unused := settings.detection.explain_unused_unit(settings.gossip)
+    ):
+        yield unused
     if file and notify_location.startswith(f"{file}:") and _leaks_password(file, settings.notify):
         yield (
             f"{notify_location}: notify has a password that others can read; "

@@ -45,6 +45,7 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *_note_idle_filter_parameters(scenario),
         *note_idle_checks(scenario),
         *note_frequent_refreshes(scenario),
+        *_note_idle_suspicion_unit(scenario),
         *_note_idle_faults(scenario, timeline),
         *(note_undetected_crashes(scenario, timeline) if can_detect else ()),
         *note_forwarding_vertices(network, timeline),
@@ -170,6 +171,13 @@ def _note_idle_tcp(scenario: Scenario) -> Iterator[str]:
         yield "network.tcp applies to this strategy only while a bandwidth is limited"
     elif not getattr(protocol, "reliable", False):
         yield "network.tcp has no effect, except on messages that are sent with reliable=True"
+
+
+def _note_idle_suspicion_unit(scenario: Scenario) -> Iterator[str]:
+    if scenario.detection.suspicion_unit is None:
+        return
+    if note := scenario.detection.settings().explain_unused_unit(scenario.gossip.settings()):
+        yield f"detection.{note}"
 
 
 def _note_idle_filter_parameters(scenario: Scenario) -> Iterator[str]:

@@ -322,6 +322,8 @@ def agent_settings(scenario: Scenario) -> dict[str, Any]:
         settings["detector"] = detection.detector
     if detection.detector != "none":
         settings["suspicion"] = detection.suspicion
+        if detection.suspicion_unit is not None:
+            settings["suspicion_unit"] = detection.suspicion_unit / SECOND
         for name in DETECTION_TIMES:
             settings[name] = getattr(detection, name) / SECOND
 
@@ -358,7 +360,15 @@ def _metric_changes(metric: Metric, built_in: Metric) -> dict[str, Any]:
 
 def _describe_omissions(scenario: Scenario) -> list[str]:
     """Return comments about the parts of a scenario that real agents will not reproduce."""
-    supported = {"sealed", "period", "fanout", "strategy", "detector", "suspicion"}
+    supported = {
+        "sealed",
+        "period",
+        "fanout",
+        "strategy",
+        "detector",
+        "suspicion",
+        "suspicion_unit",
+    }
     supported.update(PUSH_SETTINGS, DETECTION_TIMES)
     sections = (
         ("gossip", scenario.gossip, Gossip()),

@@ -85,6 +85,7 @@ def _list_machine_settings(scenario: Scenario) -> dict[str, Any]:
         **{name: getattr(gossip, name) for name in ("strategy", "fanout", *PUSH_SETTINGS)},
         "detector": (detection if chooses_detector(scenario) else DetectionSettings()).detector,
         "suspicion": detection.suspicion,
+        "suspicion_unit": (detection.suspicion_unit or 0) / SECOND or "period",
         **{name: getattr(detection, name) / SECOND for name in DETECTION_TIMES},
     }
     for metric in scenario.enabled_metrics():

@@ -401,3 +401,9 @@ def test_refusal_says_how_to_end_an_abandoned_recording(cluster):
     assert "try again in 20 min" in error
     host.request(*error.split()[-2:], token=admin_token(host))
     assert host.request(*start, token=admin_token(host))[0] == 200
+
+
+def test_export_keeps_the_suspicion_unit(cluster):
+    cluster.start("a1", "a2", period=2, suspicion_unit=1)
+    export(cluster)
+    assert load(SCENARIO).detection.suspicion_unit == 10**9
