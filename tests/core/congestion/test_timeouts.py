@@ -70,6 +70,31 @@ def test_reported_queue_gets_no_special_timeout_if_many_nodes_are_slow():
     assert 1 < factor <= 6
 
 
+@pytest.mark.parametrize(
+    ("slow", "round_trip", "lifetime"), [(1, 5, 15), (1, 100, 120), (4, 5, 120)]
+)
+def test_old_report_lengthens_a_suspicion_but_does_not_prevent_it(slow, round_trip, lifetime):
+    node = LoneNode()
+    for peer in range(1, 1 + slow):
+        reported(peer, round_trip=encode_age(round_trip * SECOND))(node)
+    about = node.congestion.controller, node.keys[1]
+    ends_at = node.now + lifetime * SECOND
+    assert timeouts.may_be_stuck(*about, ends_at - SECOND)
+    assert not timeouts.may_be_stuck(*about, ends_at + SECOND)
+    assert timeouts.suspicion_factor(*about, SECOND, ends_at + SECOND) == 15
+
+
+@pytest.mark.parametrize(("slow", "factor"), [(1, 6), (4, 15)])
+def test_endless_queue_of_a_rare_slow_node_gives_only_that_node_the_longest_time(slow, factor):
+    node = LoneNode()
+    for peer in range(2, 2 + slow):
+        reported(peer)(node)
+    measured(2, 10, 4001)(node)
+    controller = node.congestion.controller
+    assert timeouts.suspicion_factor(controller, node.keys[1], SECOND, node.now) == factor
+    assert timeouts.suspicion_factor(controller, node.keys[2], SECOND, node.now) == 15
+
+
 def test_slow_answer_lengthens_probes_for_a_while_except_on_the_local_network():
     node = LoneNode()
     node.measure(node.keys[3], MS)

@@ -4,6 +4,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.config import SECOND, STRATEGIES
+from priomon_core.congestion.line_reports import HEARSAY
 from priomon_core.congestion.symptoms import START_ROUNDS
 from priomon_core.events import Died
 from priomon_core.failure.liveness import RECENTLY_DEPARTED_PERIODS, SELF_DOUBT_PERIODS
@@ -95,13 +96,52 @@ def test_claims_go_only_to_witnesses():
     assert [len(message.claims) for _, message in node.sent()] == [0, MANY_SUSPECTS]
 
 
-@pytest.mark.parametrize(("seconds_ago", "is_called"), [(55, False), (65, True)])
+@pytest.mark.parametrize(("seconds_ago", "is_called"), [(40, False), (60, True)])
 def test_queue_prevents_a_roll_call_for_a_while(seconds_ago, is_called):
     node = prober()
     node.congestion.controller.paths.note_peak(4 * SECOND, node.now)
     node.now += seconds_ago * SECOND
     fail_probes(node, MANY_SUSPECTS)
     assert bool(called(node)) is is_called
+
+
+@pytest.mark.parametrize("milliseconds", [1200, 400])
+def test_distance_does_not_prevent_a_roll_call(milliseconds):
+    node = prober()
+    key, round_trip = node.keys[WITNESS], milliseconds * SECOND // 1000
+    for _ in range(3):
+        node.congestion.controller.paths.record(key, round_trip, node.now)
+    node.congestion.note_reply(key, round_trip, node.now)
+    fail_probes(node, MANY_SUSPECTS)
+    assert called(node)
+
+
+@pytest.mark.parametrize(
+    ("slow", "number", "is_called"), [(1, 1, True), (1, HEARSAY, False), (14, 1, False)]
+)
+def test_slow_lines_prevent_a_roll_call_only_if_they_are_guessed_or_common(slow, number, is_called):
+    node = prober()
+    for peer in range(10, 10 + slow):
+        node.slow_down(peer, number=number)
+    fail_probes(node, MANY_SUSPECTS)
+    assert bool(called(node)) is is_called
+
+
+def test_peer_stops_being_a_witness_after_ten_silent_rounds():
+    node = prober()
+    fail_probes(node, MAJORITY)
+    for number in range(1, 13):
+        node.round()
+        assert node.membership.has_witnesses is (number <= 10)
+
+
+def test_roll_call_of_a_majority_ends_nine_rounds_after_its_last_failed_probe():
+    node = prober()
+    fail_probes(node, MANY_SUSPECTS)
+    for number in range(1, 12):
+        node.receive(WITNESS)
+        node.round()
+        assert node.membership.has_witnesses is (number < 9)
 
 
 @pytest.mark.parametrize(("accusers", "is_called"), [(1, True), (2, False)])

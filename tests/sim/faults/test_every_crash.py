@@ -5,9 +5,13 @@ from random import Random
 import networkx as nx
 import pytest
 
+from benchmarks.crash_networks import CASES, measure
+from priomon_core.congestion.echoes import Echo
 from priomon_core.metrics import BUILT_IN
+from priomon_core.state.messages import Call
 from priomon_sim.invariants.check import check_scenario
 from priomon_sim.invariants.fuzz import parse_scenario
+from priomon_sim.runner.build import build_simulation
 
 IDLE = {metric.name: {"model": "constant", "value": 10} for metric in BUILT_IN}
 GRAPHS = [
@@ -51,3 +55,35 @@ def test_connected_survivors_learn_of_every_crash_on_random_graphs(seed):
     result = check_scenario(parse_scenario(draw_regional_crash(seed)))
     assert result.finding is None
     assert result.converged_after is not None
+
+
+@pytest.mark.parametrize(
+    ("case", "others_seconds", "last_seconds"),
+    [
+        ("24 of 30, one of them at 8 kbit/s", 60, 120),
+        ("24 of 30, with round trips of 0.4 s", 25, 25),
+        ("one of two linked racks of 8", 45, 45),
+        ("10 adjacent nodes of a grid of 36", 45, 45),
+        ("3 leaves of a star of 40", 45, 45),
+    ],
+)
+def test_all_survivors_soon_know_of_the_last_crash(case, others_seconds, last_seconds):
+    (*others, last), false_deaths = measure(CASES[case], seed=1)
+    assert max(others) <= others_seconds and last <= last_seconds
+    assert not false_deaths
+
+
+def test_only_probes_and_echoes_leave_the_edges_of_an_overlay():
+    scenario = parse_scenario(draw_regional_crash(0) | {"start": "cold"})
+    simulation = build_simulation(scenario)
+    driver = simulation.driver
+    beyond_edges = set()
+
+    def note_outbox(index, message, now):
+        neighbours = simulation.plan.peers[index]
+        outbox = driver.nodes[index].outbox
+        beyond_edges.update(type(sent) for peer, sent in outbox if peer not in neighbours)
+
+    driver.on_send = note_outbox
+    driver.clock.run_to(scenario.duration // 3)
+    assert beyond_edges - {Echo} == {Call}

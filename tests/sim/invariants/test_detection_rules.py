@@ -234,6 +234,27 @@ def test_crashed_node_must_not_be_considered_alive_after_the_last_fault(
     )
 
 
+@pytest.mark.parametrize(
+    ("changes", "is_overdue", "count"),
+    [
+        ({}, True, 1),
+        ({}, False, 0),
+        ({"all_watch": False}, True, 0),
+        ({"detection": DetectionSettings("count")}, True, 0),
+    ],
+)
+def test_swim_must_notice_a_crash_behind_a_crashed_neighbour(
+    cluster, snapshot, first_slots, convergence_seconds, changes, is_overdue, count
+):
+    a, b, c = first_slots
+    checker = Converges(replace(cluster, peers=[[1], [0, 2], [1]], **changes))
+    running = snapshot().running.copy()
+    running[[b, c]] = False
+    view = {"running": running, "states": {(a, b): State.DEAD}}
+    end = convergence_seconds + (1 if is_overdue else -1)
+    assert len(violations(checker, snapshot(0, **view), snapshot(end, **view))) == count
+
+
 def test_disconnected_nodes_need_not_know_each_other(
     cluster: ClusterInfo,
     snapshot: SnapshotFactory,
