@@ -378,14 +378,21 @@ def sweep(
     section = dict(settings.pop("sweep", None) or {})
     if grid is not None:
         section["grid"] = dict(section.get("grid", {})) | {
-            path: values if isinstance(values, Mapping) else list(values)
-            for path, values in grid.items()
+            path: _to_axis(path, values) for path, values in grid.items()
         }
     if seeds is not None:
         section["seeds"] = seeds
     source, base_folder = _merge_settings(file, settings | ({"sweep": section} if section else {}))
     with current_code(source.data):
         return _run_sweep(make_plan(source, base_folder), jobs, folder, quiet)
+
+
+def _to_axis(path: str, values: object) -> object:
+    if isinstance(values, str) or not isinstance(values, Iterable):
+        raise SettingError(
+            f"grid: {path}: found the single value {values!r}, expected a list such as [{values!r}]"
+        )
+    return values if isinstance(values, Mapping) else list(values)
 
 
 def _run_sweep(plan: Plan, jobs: int, folder: str | Path | None, quiet: bool) -> Sweep:

@@ -276,3 +276,9 @@ def test_query_outlives_its_run():
     rows = sim.run(nodes=3, duration="2 s", quiet=True).db.query("SELECT name FROM node")
     gc.collect(0)
     assert len(list(rows)) == 3
+
+
+@pytest.mark.parametrize("value", ["tree", 3])
+def test_grid_asks_for_a_list_instead_of_a_single_value(value):
+    with pytest.raises(PriomonError, match=rf"expected a list such as \[{value!r}\]"):
+        sim.sweep(grid={"gossip.strategy": value}, **SMALL)
