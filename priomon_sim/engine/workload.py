@@ -21,8 +21,9 @@ from priomon_core.metrics import Metric
 from priomon_results import workload_speed
 from priomon_results.formatting import format_duration, format_number
 from priomon_sim.inputs.folders import list_data_files
-from priomon_sim.inputs.trace import Trace, list_names, read_trace
+from priomon_sim.inputs.trace import Trace, read_trace
 from priomon_sim.inputs.trace_clock import align_machines
+from priomon_sim.inputs.trace_reading import list_names
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.fields import hash_file
 from priomon_sim.scenario.units import DURATION
@@ -108,6 +109,7 @@ def true_values(
     notes = [replay_note(trace, scenario.nodes, steps, start)]
     if any(reading):
         notes.append("; ".join(filter(None, reading)))
+    notes += [f"the trace may be misread: {warning}" for warning in trace.warnings]
     return replay_series(trace, scenario.nodes, scenario.seed, steps), step, notes
 
 
@@ -126,6 +128,8 @@ def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:
         time="time_s" if columns is None else columns.time,
         node=None if columns is None else columns.node,
         gaps=workload.gaps,
+        separator=workload.separator,
+        join_files=workload.join_files,
         needs_times=workload.every in (None, AS_RECORDED),
     )
     if trace.has_times:

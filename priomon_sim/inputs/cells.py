@@ -6,6 +6,7 @@ import codecs
 import csv
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache
 from itertools import islice, zip_longest
 from unicodedata import normalize
 
@@ -18,6 +19,12 @@ NUMBER = re.compile(
 )
 # A space or an apostrophe between groups of digits, as in 1 234.
 THOUSANDS_SEPARATOR = re.compile(r"(?<=\d)[ '\N{RIGHT SINGLE QUOTATION MARK}](?=\d{3})")
+# A space between digits that cannot separate thousands, as in 80.5 100 or 1234 567.
+MISPLACED_SPACE = re.compile(r"(?:[.,]\d+|\d{4}|\b(?<!\d )0\d*) \d|\d \d{4}")
+MISSING_VALUES = {"", "nan", "na", "n/a", "null", "none", "-", "--"}
+# Text that is no number, and may be a date in another format.
+OTHER_DATE = re.compile(r":|[^\W\d]{3}.*\d|^\d\d?[-/.]\d\d?[-/.]\d\d\b|^\d{8}T")
+_DIGITS_TO_ONES = str.maketrans("23456789", "1" * 8)
 PREFIXES = {
     "": 1.0,
     "k": 1e3,
@@ -78,6 +85,30 @@ def is_number(text: str) -> bool:
     return match is not None and (not match[3] or normalise_unit(match[3]) in KNOWN_UNITS)
 
 
+def is_value(cell: str) -> bool:
+    """Return whether a cell has exactly one well-formed number, or a missing value."""
+    text = normalise_number(cell)
+    if text.lower() in MISSING_VALUES:
+        return True
+    match = NUMBER.fullmatch(text)
+    if not match or not is_number(text) or MISPLACED_SPACE.search(cell) or text.endswith(","):
+        return False
+    try:
+        to_plain_digits(match[1], ".", "")
+    except ValueError:
+        return False
+    return True
+
+
+def list_shapes(texts: Iterable[str]) -> list[str]:
+    """Return the distinct lines or cells, with 1 in place of all digits except leading zeros.
+
+    A table has few shapes, so its format can be checked against all of its rows.
+    """
+    text = "\0".join(texts).translate(_DIGITS_TO_ONES)
+    return [*dict.fromkeys(re.sub(r"0(?<=[\d.]0)", "1", text).split("\0"))]
+
+
 def find_factor(unit: str, target: str) -> float | None:
     """Return the factor that converts from `unit` to `target`, or None if none is known."""
     target = normalise_unit(target)
@@ -87,6 +118,7 @@ def find_factor(unit: str, target: str) -> float | None:
     return 1.0 if unit == target else None
 
 
+@lru_cache(maxsize=4096)  # the files of a folder repeat their names
 def split_unit(name: str) -> tuple[str, str]:
     """Split a column name such as `Sent (kB/s)` or `sent_kbps` into a label and a unit, or ""."""
     plain = normalize("NFKC", name)
@@ -129,6 +161,7 @@ def split_records(
         raise RecordError(reader.line_num, str(error)) from None
 
 
+@lru_cache(maxsize=4096)
 def _decimal_mark(digits: str) -> str:
     """Return a number's decimal mark, "." or ",", or "" if it is unclear, as in 1234 and 1,234."""
     if "," in digits and "." in digits:
@@ -147,6 +180,11 @@ def _decimal_mark(digits: str) -> str:
     return other_mark if groups and could_be_thousands else ""
 
 
+def has_unclear_mark(digits: str) -> bool:
+    """Return whether a number such as 1,234 depends on the decimal mark of its column."""
+    return ("." in digits or "," in digits) and not _decimal_mark(digits)
+
+
 def find_decimal_marks(rows: Iterable[Sequence[str]]) -> list[str]:
     """Return the decimal mark of each column.
 
@@ -155,7 +193,7 @@ def find_decimal_marks(rows: Iterable[Sequence[str]]) -> list[str]:
     """
     marks_by_column = []
     for column in zip_longest(*rows, fillvalue=""):
-        matches = filter(None, map(NUMBER.fullmatch, column))
+        matches = filter(None, map(NUMBER.fullmatch, list_shapes(column)))
         marks_by_column.append({_decimal_mark(match[1]) for match in matches} - {""})
     all_marks = set[str]().union(*marks_by_column)
     fallback = next(iter(all_marks)) if len(all_marks) == 1 else ""

@@ -12,20 +12,24 @@ who sees the error may not be allowed to read it.
 from __future__ import annotations
 
 import gzip
+import io
 import math
 import re
 import zlib
-from collections.abc import Callable, Iterator, Sequence, Set
-from contextlib import contextmanager, suppress
+from collections.abc import Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from datetime import UTC, datetime
+from functools import cached_property
 from itertools import islice
 from pathlib import Path
-from typing import IO, Any, NamedTuple
+from typing import IO, Any
 
 from priomon_core.errors import PriomonError
 from priomon_sim.inputs.cells import (
     KNOWN_UNITS,
+    MISSING_VALUES,
     NUMBER,
+    OTHER_DATE,
     POINT_SEPARATORS,
     SEPARATORS,
     SPACES,
@@ -34,16 +38,18 @@ from priomon_sim.inputs.cells import (
     find_decimal_marks,
     find_factor,
     guess_encoding,
-    is_number,
+    has_unclear_mark,
+    list_shapes,
     normalise_number,
     normalise_unit,
     split_records,
     split_unit,
     to_plain_digits,
 )
+from priomon_sim.inputs.csv_header import Header, column_key
 
-SAMPLE_LINES = 200  # the format is detected from this many lines
-MISSING_VALUES = {"", "nan", "na", "n/a", "null", "none", "-", "--"}
+SAMPLE_LINES = 200  # the header is looked for in this many lines
+SMALL_FILE_BYTES = 1 << 16  # a smaller file is kept in memory
 # (threshold, divisor): a Unix time above the threshold is in nano-, micro- or milliseconds.
 TIMESTAMP_SCALES = ((1e17, 1e9), (1e14, 1e6), (1e11, 1e3))
 DATE_TIME = re.compile(
@@ -59,8 +65,6 @@ DATE_TIME = re.compile(
     """,
     re.ASCII | re.IGNORECASE | re.VERBOSE,
 )
-# Text that is no number, and may be a date in another format.
-OTHER_DATE = re.compile(r":|[^\W\d]{3}.*\d|^\d\d?[-/.]\d\d?[-/.]\d\d\b|^\d{8}T")
 MONTH_NAME = re.compile("jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec", re.IGNORECASE)
 DAY_AND_MONTH = re.compile(r"(\d\d?)([-/.])(\d\d?)\b")  # in either order
 ZONE_NAME = re.compile(r" [A-Za-z]{2,5}$")
@@ -73,70 +77,85 @@ class TraceError(PriomonError, ValueError):
     """A recording cannot be read. The message starts with the file and, if known, the line."""
 
 
-class NoHeaderError(TraceError):
-    """No line of a table is the expected header."""
-
-
-def column_key(name: str) -> str:
-    """Normalise a column name, so that case, spaces and punctuation do not matter."""
-    return re.sub(r"[\W_]+", "_", name.lower()).strip("_")
-
-
 class CsvFile:
     """A CSV file, optionally gzipped, of which at most `max_lines` lines are read.
 
-    `sample` holds its first lines. All methods raise `TraceError`.
+    All methods raise `TraceError`.
+
+    Attributes:
+        sample: Its first lines.
+        separators: The separators that it may have, which is only `separator` if that is given.
+        is_cut: Whether `records` has stopped at `max_lines`.
     """
 
-    def __init__(self, path: Path, max_lines: int | None = None) -> None:
-        self._path = path
+    def __init__(self, path: Path, max_lines: int | None = None, separator: str = "") -> None:
+        self.is_cut = False
+        self.path = path
         self._max_lines = max_lines
-        self._encoding = self._guess_encoding()
+        with self._open("rb") as file:
+            start = file.read(SMALL_FILE_BYTES)
+        self._encoding = guess_encoding(start)
+        if self._encoding is None:
+            raise self.error(0, "not a text file; if it is a spreadsheet, save it as CSV")
+        is_small = len(start) < SMALL_FILE_BYTES
+        self._text = start.decode(self._encoding, "replace") if is_small else None
         with self._open_text() as text:
             self.sample = list(islice(text, SAMPLE_LINES))
         if not "".join(self.sample).strip():
             raise self.error(1, "the file is empty; expected a header with column names")
+        self.separators = separator or self._list_separators()
 
-    def error(self, line: int, message: str, kind: type[TraceError] = TraceError) -> TraceError:
+    def error(self, line: int, message: str) -> TraceError:
         """Return an error for a line, or for the whole file if `line` is 0."""
-        location = f"{self._path}:{line}" if line else str(self._path)
-        return kind(f"{location}: {message}")
+        location = f"{self.path}:{line}" if line else str(self.path)
+        return TraceError(f"{location}: {message}")
 
     def records(self, separator: str) -> Iterator[tuple[int, list[str]]]:
         """Yield the line number and the cells of each non-empty record."""
         with self._open_text() as text:
             try:
                 yield from split_records(text, separator, strict=True, limit=self._max_lines)
+                self.is_cut = bool(text.readline())
             except RecordError as error:
                 message = f"not CSV ({error}); expected cells separated by commas"
                 raise self.error(error.line, message) from error
 
-    @property
-    def separators(self) -> str:
-        """The separators that the file may have."""
+    def read_lines(self) -> list[str]:
+        """Return all lines."""
+        with self._open_text() as text:
+            return list(islice(text, self._max_lines))
+
+    def has_only_points(self, separator: str) -> bool:
+        """Return whether a quick search shows that no number implies a decimal comma."""
+        if self._text is None or separator not in POINT_SEPARATORS:
+            return False
+        comma = r'"[-+\d. ]*,\d' if separator == "," else ","
+        return not (re.search(comma, self._text) or re.search(r"\.\d{3}\.", self._text))
+
+    def _list_separators(self) -> str:
         if declared := re.fullmatch(r'"?sep=(.)"?\s*', self.sample[0]):  # Excel's convention
             return declared[1]
-        last_line = next(line for line in reversed(self.sample) if line.strip()).strip()
-        has_only_spaces = SPACES in last_line and not re.search(r"[\t;|]|\D,|,\D", last_line)
-        return SEPARATORS + SPACES * has_only_spaces
+        text = "".join(self.sample)
+        rows = (line.strip() for line in reversed(self.sample) if not line.startswith("#"))
+        last_rows = "\n".join(islice(filter(None, rows), 2))  # the last one may be cut off
+        has_only_spaces = SPACES in last_rows and not re.search(
+            r"[\t;|]|\D,|,\D", last_rows.partition("\n")[0]
+        )
+        # The first separator also stands for a single column.
+        present = "".join(mark for mark in SEPARATORS[1:] if mark in text)
+        return SEPARATORS[0] + present + SPACES * has_only_spaces
 
-    def _guess_encoding(self) -> str:
-        with self._open("rb") as file:
-            if encoding := guess_encoding(file.read(1 << 16)):
-                return encoding
-        raise self.error(0, "not a text file; if it is a spreadsheet, save it as CSV")
-
-    @contextmanager
-    def _open_text(self) -> Iterator[IO[str]]:
-        with self._open("rt", encoding=self._encoding, errors="replace", newline="") as text:
-            yield text
+    def _open_text(self) -> AbstractContextManager[IO[str]]:
+        if self._text is not None:
+            return io.StringIO(self._text, newline="")
+        return self._open("rt", encoding=self._encoding, errors="replace", newline="")
 
     @contextmanager
     def _open(self, mode: str, **options: Any) -> Iterator[Any]:
         """Open the file, and convert errors while opening or reading it to `TraceError`."""
-        opener = gzip.open if self._path.suffix == ".gz" else open
+        opener = gzip.open if self.path.suffix == ".gz" else open
         try:
-            with opener(self._path, mode, **options) as file:
+            with opener(self.path, mode, **options) as file:
                 yield file
         except EOFError as error:
             raise self.error(0, "the gzip file is truncated; copy it again") from error
@@ -148,65 +167,43 @@ class CsvFile:
             raise self.error(0, message) from error
 
 
-class _Header(NamedTuple):
-    line: int
-    separator: str
-    names: list[str]
+class SimilarTables:
+    """Tables with the same columns, whose rows together settle how numbers and dates are written.
 
-    def rank(self) -> tuple[bool, int, bool]:
-        """Return a key that is highest for the most plausible separator."""
-        # Tabs can be mere padding after the real separator.
-        is_padding = len(self.names) > 1 and all(
-            name.endswith((*SEPARATORS,)) for name in self.names[:-1]
-        )
-        count = sum(map(bool, self.names))
-        return bool(count) and self.separator != SPACES, count, not is_padding
+    Attributes:
+        unclear_dates: The dates such as 1/2 that were read although their order is unknown.
+    """
 
+    def __init__(self) -> None:
+        self.tables: list[CsvTable] = []
+        self.unclear_dates: set[tuple[int, int]] = set()
+        self._marks: dict[int, str] = {}
+        self._day_first: dict[int, bool | None] = {}
 
-def _find_header(
-    sample: Sequence[str], separator: str, is_header: Callable[[Set[str]], bool]
-) -> _Header:
-    """Find the header, assuming the given separator. The result has no names if there is none."""
-    with suppress(RecordError):  # with the wrong separator, a cell can be too long
-        for line, cells in split_records(sample, separator):
-            names = [cell.lstrip("# ") for cell in cells]
-            # A title such as `Host:,web,Date:,today` has both labels and values.
-            is_title = len({name.endswith(":") for name in names if name}) > 1
-            if is_title and any(map(OTHER_DATE.search, (name.rstrip(":") for name in names))):
-                continue
-            labels = [split_unit(name)[0] for name in names]
-            if is_header({*map(column_key, names)}) or is_header({*map(column_key, labels)}):
-                return _Header(line, separator, names)
-    return _Header(0, separator, [])
+    @cached_property
+    def has_only_points(self) -> bool:
+        """Whether the decimal mark is a point, without a look at each cell."""
+        return all(table.file.has_only_points(table.separator) for table in self.tables)
 
+    def find_decimal_mark(self, index: int) -> str:
+        """Return the decimal mark of a column, or "" if it is unclear."""
+        if index not in self._marks:
+            shapes = {shape for table in self.tables for shape in list_shapes(table.cells(index))}
+            (self._marks[index],) = find_decimal_marks([shape] for shape in shapes)
+        return self._marks[index]
 
-def _find_header_above_numbers(sample: Sequence[str], separator: str) -> _Header:
-    """Return the line above the first row of numbers, or if there is none, made-up names."""
-    header = _Header(0, separator, [])
-    with suppress(RecordError):
-        records = [each for each in split_records(sample, separator) if each[1][0][:1] != "#"]
-        for index, (line, cells) in enumerate(records):
-            texts = [
-                text for text in map(normalise_number, cells) if text.lower() not in MISSING_VALUES
-            ]
-            if all(map(is_number, texts)):
-                # A separator that splits only some of the rows is a decimal mark.
-                if any(len(later) != len(cells) for _, later in records[index:]):
-                    break
-                columns = zip(*(later for _, later in records[index:]), strict=True)
-                names = [f"column{n}" if any(each) else "" for n, each in enumerate(columns, 1)]
-                return header if header.names else header._replace(names=names)
-            header = _Header(line, separator, cells)
-    return _Header(0, separator, [])
+    def is_day_first(self, index: int) -> bool | None:
+        """Return whether a column's dates start with the day, or None if that is unclear."""
+        if index not in self._day_first:
+            orders = {_find_day_first(table.cells(index)) for table in self.tables} - {None}
+            self._day_first[index] = orders.pop() if len(orders) == 1 else None
+        return self._day_first[index]
 
 
 class CsvTable:
     """A CSV file with a header, whose cells can be parsed as numbers and times.
 
-    The header is the first line for which `is_header`, given the normalised cell texts, returns
-    true. Without that function, it is the line above the first numbers, and `header_line` is 0 if
-    there is none. `expected` describes a valid header for the `NoHeaderError`. All methods raise
-    `TraceError`.
+    The table adds itself to the `similar` ones. All methods raise `TraceError`.
 
     Attributes:
         units: Each column's unit from the header or the line below it, or "".
@@ -214,48 +211,49 @@ class CsvTable:
         notes: The units that `parse_number` has converted, or could not convert.
     """
 
-    def __init__(
-        self, file: CsvFile, is_header: Callable[[Set[str]], bool] | None, expected: str = ""
-    ) -> None:
+    def __init__(self, file: CsvFile, header: Header, similar: SimilarTables | None = None) -> None:
         self.error = file.error
-        self._file = file
-        headers = [
-            _find_header(file.sample, mark, is_header)
-            if is_header
-            else _find_header_above_numbers(file.sample, mark)
-            for mark in file.separators
-        ]
-        header = max(headers, key=_Header.rank)
-        if not header.names:
-            raise self.error(1, f"found no header with {expected}", NoHeaderError)
+        self.file = file
+        self.similar = similar or SimilarTables()
+        self.similar.tables.append(self)
         self.header_line = header.line
         self.names = header.names
-        self._separator = header.separator
+        self.separator = header.separator
         self._labels, self.units = map(list, zip(*map(split_unit, self.names), strict=True))
         self.keys = [
             column_key(label if unit in KNOWN_UNITS else name)
             for name, label, unit in zip(self.names, self._labels, self.units, strict=True)
         ]
-        self._read_unit_row()
+        self._spellings = {*map(column_key, self.names + self._labels)}
         self.notes: list[str] = []
+        self._read_unit_row()
         self._factors: dict[tuple[int, str, str], float] = {}
 
-        rows = [cells for _, cells in islice(self.rows(), SAMPLE_LINES)]
-        if not rows:
+        first_row = next(self.rows(), None)
+        if first_row is None:
             raise self.error(0, "the file has a header but no rows; expected one row per sample")
-        self._marks = find_decimal_marks(rows)
-        self._default_mark = "." if self._separator in POINT_SEPARATORS else ""
+        self.first_row = first_row
+        self._marks: list[str] = []
+        self._default_mark = "." if self.separator in POINT_SEPARATORS else ""
         # For dates such as 1/2/2026: whether the day comes first, and the first such date seen.
         self._day_first: bool | None = None
         self._first_date: tuple[int, int] | None = None
         self._serial_column: int | None = None
 
     def _read_unit_row(self) -> None:
-        records = split_records(self._file.sample, self._separator)
+        records = split_records(self.file.sample, self.separator)
         cells = next((cells for line, cells in records if line > self.header_line), [])
-        if len(cells) > 1 and not any(map(str.isdigit, "".join(cells))):
+        if not self.header_line or any(map(str.isdigit, "".join(cells))):
+            return
+        if len(cells) == len(self.names) == 1 and cells[0] not in KNOWN_UNITS:
+            self.notes.append("the line below the header has no number, and was skipped")
+        if len(cells) > 1:
             for index, cell in enumerate(cells[: len(self.units)]):
                 self.units[index] = normalise_unit(cell.strip("#()[]-=: ")) or self.units[index]
+
+    def has_column(self, column: str) -> bool:
+        """Return whether at least one column has this name, with or without its unit."""
+        return column_key(column) in self._spellings
 
     def find_column(self, column: str) -> int | None:
         """Return the index of the column with this name, or None if there is none.
@@ -263,6 +261,8 @@ class CsvTable:
         If no name matches exactly, names are compared after normalising them with `column_key`,
         and then without their units.
         """
+        if not self.has_column(column):
+            return None
         keys = [column_key(name) for name in self.names]
         for names, name in ((self.names, column), (keys, column_key(column))):
             count = names.count(name)
@@ -292,10 +292,11 @@ class CsvTable:
         """Yield the line number and the cells of each data row, padded to the header's width."""
         width = len(self.names)
         is_first = self.header_line > 0
-        for line, cells in self._file.records(self._separator):
+        for line, cells in self.file.records(self.separator):
             is_comment = cells[0].startswith("#") and (len(cells) != width or not any(cells[1:]))
             is_unit_row = is_first and not any(map(str.isdigit, "".join(cells)))
-            if line <= self.header_line or is_comment or is_unit_row:
+            is_declaration = line == 1 and cells[0].startswith("sep=")
+            if line <= self.header_line or is_declaration or is_comment or is_unit_row:
                 continue
             if len(cells) < width - self.names.count("") or any(cells[width:]):
                 raise self.error(
@@ -303,6 +304,10 @@ class CsvTable:
                 )
             is_first = False
             yield line, (cells + [""] * width)[:width]
+
+    def cells(self, index: int) -> Iterator[str]:
+        """Yield the cells of one column."""
+        return (cells[index] for _, cells in self.rows())
 
     def parse_number(
         self, line: int, column: str, index: int, cell: str, target: str = ""
@@ -312,12 +317,14 @@ class CsvTable:
         The number is converted to the unit `target`. Without one, only a size or rate in the cell
         itself is converted, to bytes. `line` and `column` are only used in error messages.
         """
-        likely_mark = self._marks[index] or self._default_mark
-        if likely_mark == "." and "_" not in cell:  # the fast path; float() would accept 1_000
-            with suppress(ValueError):
-                value = float(cell)
-                if math.isfinite(value):
-                    return value * self._find_factor(index, "", target)
+        try:
+            value = math.nan if "_" in cell else float(cell)  # float() would accept 1_000
+        except ValueError:
+            value = math.nan
+        if math.isfinite(value) and (
+            cell[-4:-3] != "." or (self._find_mark(index) or self._default_mark) == "."
+        ):
+            return value * self._find_factor(index, "", target)
 
         text = normalise_number(cell)
         if text.lower() in MISSING_VALUES or text.startswith("#"):  # such as #DIV/0!
@@ -332,11 +339,20 @@ class CsvTable:
                 line, f"column {column!r}: expected a finite number, with a known unit or none"
             )
 
+        mark = self._find_mark(index) if has_unclear_mark(digits) else ""
         try:
-            digits = to_plain_digits(digits, self._marks[index], self._separator)
+            digits = to_plain_digits(digits, mark, self.separator)
         except ValueError as error:
             raise self.error(line, f"column {column!r}: {error}") from None
         return float(digits + exponent) * self._find_factor(index, unit, target)
+
+    def _find_mark(self, index: int) -> str:
+        """Return a column's decimal mark, from the first rows or else from all, or ""."""
+        if self.similar.has_only_points:
+            return "."
+        if not self._marks:
+            self._marks = find_decimal_marks(row for _, row in islice(self.rows(), SAMPLE_LINES))
+        return self._marks[index] or self.similar.find_decimal_mark(index)
 
     def _find_factor(self, index: int, cell_unit: str, target: str) -> float:
         """Return the factor from a cell's or else its column's unit to `target`, and note it."""
@@ -356,7 +372,7 @@ class CsvTable:
 
     def has_dates(self, index: int) -> bool:
         """Return whether a column starts with a date or a time of day, and not with a number."""
-        line, cells = next(self.rows())
+        line, cells = self.first_row
         try:
             return self._parse_date(line, "", index, cells[index]) is not None
         except (ValueError, OverflowError):
@@ -369,7 +385,7 @@ class CsvTable:
         samples of the first machine would otherwise be implausibly close together.
         """
         times: set[float] = set()
-        _, first = next(self.rows())
+        _, first = self.first_row
         for line, cells in self.rows():
             if node_index is None or cells[node_index] == first[node_index]:
                 time = self.parse_time(line, column, index, cells[index])
@@ -447,17 +463,24 @@ class CsvTable:
         date = int(match[1]), int(match[3])
         if self._first_date is None:
             self._first_date = date
-            for _, cells in self.rows():
-                match = DAY_AND_MONTH.match(cells[index])
-                if match and max(int(match[1]), int(match[3])) > 12:
-                    self._day_first = int(match[1]) > 12
-                    break
+            self._day_first = _find_day_first(self.cells(index))
+            if self._day_first is None:
+                self._day_first = self.similar.is_day_first(index)
+            if self._day_first is None:
+                self.similar.unclear_dates.add(date)
         if self._day_first is None and date != self._first_date:
             raise self.error(
                 line,
                 f"column {column!r}: cannot tell the day from the month; write dates as 2026-01-31",
             )
         return bool(self._day_first)
+
+
+def _find_day_first(cells: Iterable[str]) -> bool | None:
+    for match in map(DAY_AND_MONTH.match, cells):
+        if match and max(int(match[1]), int(match[3])) > 12:
+            return int(match[1]) > 12
+    return None
 
 
 def _parse_other_date(text: str, day_first: bool) -> float:

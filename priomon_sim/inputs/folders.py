@@ -16,12 +16,16 @@ TABLE_SUFFIXES = re.compile(r"(\.(csv|tsv|txt|dat))?(\.gz)?$", re.IGNORECASE)
 
 def list_data_files(folder: Path) -> list[Path]:
     """Return a folder's data files by name, with vm2 before vm10. Raises `OSError`."""
-    return [path for path in _list_visible(folder) if _is_data(path)]
+    return split_entries(folder)[0]
 
 
-def list_other_entries(folder: Path) -> list[Path]:
-    """Return the subfolders and the files that `list_data_files` leaves out. Raises `OSError`."""
-    return [path for path in _list_visible(folder) if not _is_data(path)]
+def split_entries(folder: Path) -> tuple[list[Path], list[Path]]:
+    """Return a folder's data files, and its subfolders and other files. Raises `OSError`."""
+    data: list[Path] = []
+    others: list[Path] = []
+    for path in _list_visible(folder):
+        (data if _is_data(path) else others).append(path)
+    return data, others
 
 
 def name_machine(file: Path) -> str:

@@ -13,7 +13,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_sim.inputs.cells import NUMBER, split_records
-from priomon_sim.inputs.csv_table import CsvFile, CsvTable, TraceError, column_key
+from priomon_sim.inputs.csv_header import column_key, find_header
+from priomon_sim.inputs.csv_table import CsvFile, CsvTable, TraceError
 
 MAX_LATENCY_MS = 3_600_000
 UNIT_MS = {None: 1, "ms": 1, "s": 1000}
@@ -131,4 +132,7 @@ def _open_table(file: CsvFile) -> CsvTable:
     rows = (row for mark in file.separators for _, row in split_records(file.sample, mark))
     labels = {column_key(row[0]) for row in rows if any(map(str.isalpha, row[0]))}
     expected = "the regions' names, which must contain a letter and also be in the first column"
-    return CsvTable(file, lambda keys: len(keys & labels) > 1, expected)
+    header = find_header(file.sample, file.separators, labels, min_columns=2, min_keys=2)
+    if header is None:
+        raise file.error(1, f"found no header with {expected}")
+    return CsvTable(file, header)

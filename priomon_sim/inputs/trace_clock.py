@@ -14,7 +14,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_results.stats.quantiles import median
-from priomon_sim.inputs.trace import Trace, list_names
+from priomon_sim.inputs.trace import Trace
+from priomon_sim.inputs.trace_reading import list_names
 
 # How far a row's time may be from its tick, in intervals: half of the longest step of a slot.
 MAX_DISTANCE = 0.75

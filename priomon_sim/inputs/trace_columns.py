@@ -6,7 +6,8 @@ import math
 from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import Any, NamedTuple, Protocol
 
-from priomon_sim.inputs.csv_table import CsvTable, column_key
+from priomon_sim.inputs.csv_header import column_key
+from priomon_sim.inputs.csv_table import CsvTable
 
 
 class Columns(Protocol):
@@ -40,6 +41,12 @@ class ExportColumns(NamedTuple):
     idle: Set[str] = frozenset()
 
 
+TIME_COLUMNS = ("time_s", "time", "timestamp", "date", "datetime", "date_time", "unix_time")
+NODE_COLUMNS = (
+    *("node", "host", "hostname", "machine", "instance", "server", "computer", "vm", "pod"),
+    *("node_name", "nodename", "host_name", "machine_name", "server_name", "pod_name", "podname"),
+    *("node_id", "host_id", "machine_id", "instance_id", "server_id", "vm_id"),
+)
 # The column names that `priomon lab record` writes.
 RECORDED_COLUMNS = {
     "cpu": "cpu_percent",

@@ -9,17 +9,21 @@ value and counted.
 from __future__ import annotations
 
 from array import array
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Literal, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_sim.inputs.csv_table import CsvFile
+from priomon_results.stats.quantiles import median
+from priomon_sim.inputs.csv_table import CsvFile, TraceError
 
+HOUR_SECONDS = 3600
 DAY_SECONDS = 86_400
 MAX_GAP_SLOTS = 10_000  # filling a longer gap would invent most of the series
 NAME_THE_MACHINES = "if a column names the machines, give it as workload.columns.node"
+REPEATED_HOUR = "an hour repeats, as local times do when summer time ends"
+USE_UTC = "export the times in UTC, or with an offset such as +01:00"
 
 Gaps = Literal["refuse", "hold"]
 
@@ -36,8 +40,11 @@ class Slots(NamedTuple):
 class MachineRows:
     """The parsed rows of one machine: their line numbers, times, and values for each metric."""
 
-    def __init__(self, file: CsvFile, metrics: int) -> None:
-        self.error = file.error
+    def __init__(self, file: CsvFile, metrics: int, host: str = "") -> None:
+        self.host = host
+        """The machine's name in a column of the file, if the rows have times to be joined by."""
+        self._file = file
+        self.files: list[CsvFile] = []
         self.lines = array("q")
         self.times = array("d")
         self.values = [array("d") for _ in range(metrics)]
@@ -46,6 +53,7 @@ class MachineRows:
 
     def add(self, line: int, time: float, values: Sequence[float]) -> None:
         """Append a row."""
+        self.files.append(self._file)
         self.lines.append(line)
         self.times.append(time)
         for column, value in zip(self.values, values, strict=True):
@@ -55,16 +63,63 @@ class MachineRows:
         """Remove the rows before the first one that has every value, and return their number."""
         complete = ~np.isnan(np.array(self.values)[~self.lacks]).any(axis=0)
         first = int(complete.argmax())
-        del self.lines[:first]
-        for column in (self.times, *self.values):
-            del column[:first]
+        if first:
+            self.keep(range(first, len(self.times)))
         return first
 
     def reverse(self) -> None:
         """Reverse the order of the rows."""
-        self.lines.reverse()
-        for column in (self.times, *self.values):
-            column.reverse()
+        self.keep(range(len(self.times))[::-1])
+
+    def sort(self) -> None:
+        """Sort the rows by time."""
+        if self.times[0] > self.times[-1]:  # rows with equal times are then newest first too
+            self.reverse()
+        self.keep(sorted(range(len(self.times)), key=self.times.__getitem__))
+
+    def keep(self, rows: Sequence[int]) -> None:
+        """Keep only the rows with these indexes, in this order."""
+        self.files = [self.files[row] for row in rows]
+        self.lines = array("q", [self.lines[row] for row in rows])
+        self.times, *self.values = (
+            array("d", [column[row] for row in rows]) for column in (self.times, *self.values)
+        )
+
+    def extend(self, other: MachineRows) -> None:
+        """Append the rows from another file."""
+        self.files += other.files
+        self.lines += other.lines
+        self.times += other.times
+        for column, more in zip(self.values, other.values, strict=True):
+            column.extend(more)
+
+    def error(self, row: int, message: str) -> TraceError:
+        """Return an error that names the file and the line of a row."""
+        return self.files[row].error(self.lines[row], message)
+
+
+def find_interval(machines: Iterable[MachineRows]) -> float | None:
+    """Return the median step between a machine's rows, or None if none has two rows."""
+    steps = np.concatenate([np.diff(rows.times) for rows in machines])
+    return median(steps) if len(steps) else None
+
+
+def is_end_of_summer_time(before: float, after: float, interval: float) -> bool:
+    """Return whether a local time goes back by an hour between two rows, at night."""
+    is_night = (after + HOUR_SECONDS) % DAY_SECONDS < 5 * HOUR_SECONDS  # from 23:00 to 4:00
+    is_an_hour = abs(before + interval - after - HOUR_SECONDS) <= interval / 2
+    return after < before and is_an_hour and is_night
+
+
+def _check_summer_time(rows: MachineRows) -> None:
+    steps = np.diff(rows.times)
+    interval = median(steps)  # negative if the newest row is first
+    contrary = np.flatnonzero(steps * interval < 0).tolist()
+    if len(contrary) == 1 and min(rows.times) > DAY_SECONDS:
+        row = contrary[0] + 1
+        after, before = sorted(rows.times[row - 1 : row + 1])
+        if is_end_of_summer_time(before, after, abs(interval)):
+            raise rows.error(row, f"{REPEATED_HOUR}, and sorting would mix the two; {USE_UTC}")
 
 
 def put_oldest_first(rows: MachineRows) -> None:
@@ -73,11 +128,14 @@ def put_oldest_first(rows: MachineRows) -> None:
     Raises `TraceError` if they are not sorted by time in either direction.
     """
     times = np.array(rows.times)
+    if (times[:-1] <= times[1:]).all():
+        return
     is_time_of_day = times.max() < DAY_SECONDS and (np.diff(times) < -DAY_SECONDS / 2).any()
     if len(rows.times) > 1 and rows.times[0] > rows.times[-1]:
         rows.reverse()
     backward_steps = np.flatnonzero(np.diff(rows.times) < 0)
     if len(backward_steps):
+        _check_summer_time(rows)
         index = backward_steps[0]
         advice = "sort each machine's rows by time"
         if is_time_of_day:
@@ -85,7 +143,7 @@ def put_oldest_first(rows: MachineRows) -> None:
         elif len(set(rows.times)) < len(times):
             advice += f", and, {NAME_THE_MACHINES}"
         raise rows.error(
-            rows.lines[index + 1], f"the time is earlier than in line {rows.lines[index]}; {advice}"
+            index + 1, f"the time is earlier than in line {rows.lines[index]}; {advice}"
         )
 
 
@@ -100,7 +158,7 @@ def resample(rows: MachineRows, metrics: Sequence[str], interval: float, gaps: G
         slots = (time - slot_start) / interval
         if gaps == "refuse" and not 0.5 <= slots <= 1.5:
             raise rows.error(
-                rows.lines[index],
+                index,
                 (
                     f"found a step of {slots * interval:g} s, expected {interval:g} s; "
                     "repair the recording or set gaps to hold"
@@ -108,7 +166,7 @@ def resample(rows: MachineRows, metrics: Sequence[str], interval: float, gaps: G
             )
         if slots > MAX_GAP_SLOTS:
             raise rows.error(
-                rows.lines[index],
+                index,
                 f"found a gap of {slots * interval:g} s; expected at most {MAX_GAP_SLOTS} samples",
             )
         if slots < 0.5:  # if several rows fall into one slot, the last one wins
@@ -138,7 +196,7 @@ def _fill_empty_cells(
     row, column = np.argwhere(missing)[0]
     if gaps == "refuse":
         raise rows.error(
-            rows.lines[row],
+            row,
             (
                 f"{metrics[column]} is empty or NaN, expected a number; "
                 "repair the recording or set gaps to hold"
@@ -146,7 +204,7 @@ def _fill_empty_cells(
         )
     if row == 0:  # incomplete rows at the start remain only if no row is complete
         raise rows.error(
-            rows.lines[row],
+            row,
             (
                 f"{metrics[column]} is empty or NaN, and no row of this machine has all values; "
                 "remove the column or the machine's rows"

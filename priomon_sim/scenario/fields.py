@@ -103,7 +103,7 @@ def yaml_default(default: Any) -> Any:
     return Field(default=default)
 
 
-def omit_if_empty(*keys: str, **words: str) -> Any:
+def omit_if_empty(*keys: str, **words: str | bool) -> Any:
     """Return a serializer that leaves settings out of dumps and hashes while they are off.
 
     One of `keys` is off if it is false or empty, and one of `words` only if it has that `Keyword`.

@@ -135,8 +135,15 @@ class Trace(Settings):
 
     Default: false.
     """
+    separator: Literal["auto", "comma", "space", "none"] = "auto"
+    """The separator in rows such as `7,5` or `80 512`. none: each row is one number.
 
-    _omit_unused = omit_if_empty("random_window", align="time")
+    Default: auto.
+    """
+    join_files: bool = True
+    """Whether a folder's consecutive files of one host are one machine. Default: true."""
+
+    _omit_unused = omit_if_empty("random_window", align="time", separator="auto", join_files=True)
 
 
 class MetricModel(Settings):

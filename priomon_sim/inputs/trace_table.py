@@ -1,0 +1,225 @@
+"""Reads the rows of each machine from one table of a recording."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence, Set
+
+from priomon_sim.inputs.csv_header import column_key
+from priomon_sim.inputs.csv_table import CsvTable
+from priomon_sim.inputs.trace_columns import (
+    NODE_COLUMNS,
+    TIME_COLUMNS,
+    Column,
+    Formula,
+    find_first_column,
+    find_formula,
+)
+from priomon_sim.inputs.trace_layout import missing_time_error
+from priomon_sim.inputs.trace_order import MIN_UNIX_SECONDS, Clock, find_clocks, has_clock_name
+from priomon_sim.inputs.trace_reading import Reading, list_names
+from priomon_sim.inputs.trace_rows import (
+    DAY_SECONDS,
+    NAME_THE_MACHINES,
+    MachineRows,
+)
+from priomon_sim.suggestions import join_words
+
+HISTORY_COLUMNS = ["time", "node"]  # `priomon history --csv` begins with these, and has Unix times
+HISTORY_NOTE = (
+    "this looks like an agent's history, which was filtered and averaged, so the run understates "
+    "the traffic, above all with narrower bounds (`priomon export --scenario` records every sample)"
+)
+# A column name with one of these words is a component of a metric, not the name of a machine.
+COMPONENT_WORDS = {
+    "idle",
+    "iowait",
+    "free",
+    "total",
+    "available",
+    "avail",
+    "cached",
+    "buffers",
+    "recv",
+    "trans",
+    "receive",
+    "transmit",
+    "rx",
+    "tx",
+}
+
+
+def _find_time_columns(table: CsvTable, reading: Reading) -> list[Column]:
+    """Return the column with the time, followed by that with the date if they are separate."""
+    names = (reading.time, *TIME_COLUMNS)
+    if len(table.names) == 1 or not any(map(table.has_column, names)):
+        if reading.needs_times or reading.time not in TIME_COLUMNS:
+            raise missing_time_error(table.file, reading)
+        return []
+    column = find_first_column(table, names)
+    if column is None:  # only their units differ
+        raise table.error(table.header_line, "found several times; name one in workload.columns")
+    index, name = column
+    line, cells = table.first_row
+    if table.has_dates(index) and table.parse_time(line, name, index, cells[index]) < DAY_SECONDS:
+        date = table.find_column("date")
+        if date is not None and date != index and table.has_dates(date):
+            return [column, (date, "date")]
+    return [column]
+
+
+def read_table(table: CsvTable, reading: Reading) -> dict[str, MachineRows]:
+    """Read an ordinary CSV table, and return the rows of each machine."""
+    time_columns = _find_time_columns(table, reading)
+    metrics, node, notes = reading.metrics, reading.node, reading.notes
+    reading.has_times.add(bool(time_columns))
+
+    node_index = None
+    if node:
+        node_index = table.find_column(node)
+        if node_index is None:
+            raise table.missing_column_error(node)
+    elif None in metrics.values() and (node_column := find_first_column(table, NODE_COLUMNS)):
+        node_index, _ = node_column
+    for index, name in time_columns[:1]:
+        if table.detect_serial_dates(name, index, node_index):
+            notes.append(f"the column {name!r} was read as spreadsheet dates (days since 1900)")
+
+    used = {node_index, *(index for index, _ in time_columns)}
+    formulas = {}
+    for metric, columns in metrics.items():
+        if formula := find_formula(table, metric, reading.units[metric], columns):
+            formulas[metric] = formula
+            used |= formula.indexes
+    clocks = [] if time_columns and formulas else [*find_clocks(table, used, node_index)]
+    free = [index for index, name in enumerate(table.names) if name and index not in used]
+    if not formulas and len(free) == 1:  # the only column is the metric, whatever its name
+        clocks = []
+    layout = _assign_columns(table, formulas, used | {clock.column for clock in clocks}, reading)
+    order = None
+    if clocks and not time_columns:
+        clock = _choose_clock(table, clocks, reading)
+        order = clock.times
+        used.add(clock.column)
+    has_hosts = node_index is not None and bool(time_columns or order)
+
+    default_machine = table.file.path.name
+    machines: dict[str, MachineRows] = {}
+    for line, cells in table.rows():
+        seconds = sum(table.parse_time(line, name, at, cells[at]) for at, name in time_columns)
+        if order:
+            seconds = order[line]
+        for label, own in layout.items():
+            machine = label or default_machine
+            if node_index is not None:
+                machine = cells[node_index] + (f" {label}" if len(layout) > 1 else "")
+            if machine not in machines:
+                machines[machine] = MachineRows(
+                    table.file, len(metrics), machine if has_hosts else ""
+                )
+            rows = machines[machine]
+            values = [each.evaluate(table, line, cells) for each in own]
+            rows.add(line, seconds if time_columns or order else len(rows.times), values)
+    if order:
+        for rows in machines.values():
+            rows.sort()
+
+    used.update(*(formula.indexes for own in layout.values() for formula in own))
+    unused = [name for index, name in enumerate(table.names) if index not in used]
+    notes += table.notes
+    reading.unused += unused
+    if not time_columns:
+        notes.append("the recording has no time column, so its rows are `workload.every` apart")
+    if node_index is None and any(column_key(name) in NODE_COLUMNS for name in unused):
+        notes.append(f"all rows were read as one machine ({NAME_THE_MACHINES})")
+    has_unix_times = all(rows.times[0] > MIN_UNIX_SECONDS for rows in machines.values())
+    if list(table.names[:2]) == HISTORY_COLUMNS and has_unix_times:
+        notes.append(HISTORY_NOTE)
+    return machines
+
+
+def _assign_columns(
+    table: CsvTable, formulas: Mapping[str, Formula], used: Set[int | None], reading: Reading
+) -> dict[str, list[Formula]]:
+    """Return the formulas of each machine in a row, by its column's name if a row has several."""
+    metrics = reading.metrics
+    missing = [metric for metric in metrics if metric not in formulas]
+    layout = {"": list(formulas.values())}
+    sources: Mapping[str, object] = formulas
+    width = sum(map(bool, table.names))
+    if missing and not table.header_line and width > 1:
+        raise table.error(
+            0,
+            f"found {width} columns of numbers and no header; add one, or name the "
+            f"columns in workload.columns, such as {missing[0]}: column1; "
+            "if each row is one number, set `workload.separator: none`",
+        )
+    if missing and len(metrics) == 1:
+        layout = _find_column_per_machine(table, missing[0], reading.units[missing[0]], used)
+        sources = {missing[0]: list_names(list(layout))}
+        if len(layout) > 1:
+            _warn_of_clock_names(table, used, reading)
+            reading.notes.append(
+                f"each of the {len(layout):,} columns was read as the {missing[0]} of one machine"
+            )
+    elif len(missing) == len(metrics) and width == 1:
+        others = ", ".join(f"{metric}: {{enabled: false}}" for metric in missing[1:])
+        raise table.error(
+            0,
+            f"found one column for {len(metrics)} metrics; to read it as {missing[0]}, set "
+            f"`metrics: {{{others}}}`",
+        )
+    elif missing:
+        raise table.error(
+            table.header_line,
+            (
+                f"there is no column for {join_words(missing, 'and')}; "
+                f"name them in workload.columns, or set metrics.{missing[0]}.enabled to false"
+            ),
+        )
+    reading.sources.append(sources)
+    return layout
+
+
+def _choose_clock(table: CsvTable, clocks: Sequence[Clock], reading: Reading) -> Clock:
+    """Return the clock that orders the rows, and note it. A time outranks a row's number."""
+    clock = max(clocks, key=lambda clock: max(clock.times.values()) if clock.times else -math.inf)
+    start = f"the column {table.names[clock.column]!r} is a clock"
+    if clock.times:
+        reading.notes.append(f"{start}, so it orders the rows and is not replayed")
+    else:
+        reading.warn(table.file, f"{start} that jumps back, so the rows keep the file's order")
+    return clock
+
+
+def _warn_of_clock_names(table: CsvTable, used: Set[int | None], reading: Reading) -> None:
+    for index, name in enumerate(table.names):
+        if index not in used and has_clock_name(table, index):
+            reading.warn(
+                table.file,
+                f"the column {name!r} has a clock's name but not its values, and was read as a "
+                "machine; if it is none, remove it or set workload.columns",
+            )
+
+
+def _find_column_per_machine(
+    table: CsvTable, metric: str, unit: str, used: Set[int | None]
+) -> dict[str, list[Formula]]:
+    """Return the formulas of a table with one metric and a column per machine, as in Grafana."""
+    columns = [
+        (index, name) for index, name in enumerate(table.names) if name and index not in used
+    ]
+    words = {word for _, name in columns for word in column_key(name).split("_")}
+    if not columns or words & COMPONENT_WORDS:
+        raise table.error(
+            table.header_line,
+            f"cannot tell which columns make up {metric}; name them in workload.columns",
+        )
+    names = [name for _, name in columns]
+    # A formula identifies its column by number, because errors must not quote the file's content.
+    return {
+        name if names.count(name) == 1 else f"{name} {index + 1}": [
+            Formula([(index, f"number {index + 1}")], unit=unit)
+        ]
+        for index, name in columns
+    }
