@@ -121,7 +121,7 @@ def validate(
                 testbed = testbed or inspect_testbed(scenario, members, real, log)
                 if testbed.network is not None:
                     scenario = as_played = testbed.network.apply(scenario, folder)
-                if not pairs:  # not earlier, because busy agents may be running the folder's file
+                if scenario.seed == scenarios[0].seed:
                     write_scenario(scenario, folder / "scenario.yaml")
                 with report_progress(scenario, "live") as progress:
                     live_id, live, series, played = play(

@@ -241,7 +241,7 @@ def test_every_poll_corrects_the_agents_clock(lab):
     lab.run._members[NODE2].client.request = request
     for _ in range(2):
         lab.run._poll(NODE2)
-    assert [path.partition("&")[2] for path in paths] == ["start=1000", "start=1007"]
+    assert [path.rpartition("&")[2] for path in paths] == ["start=1000", "start=1007"]
 
 
 def test_slow_host_is_named_at_once(lab):
