@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
-from priomon_results.formatting import format_moment, format_number, format_percent, format_seconds
+from priomon_results.formatting import (
+    format_count,
+    format_moment,
+    format_number,
+    format_percent,
+    format_seconds,
+)
 from priomon_results.measure.built_in import AGREEMENT_ENTRY, OUTDATED_ENTRY, RECOVERY_ENTRY
 from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.measure.caveats import count_incomplete_crashes
@@ -32,20 +38,21 @@ def _describe_event(group: Summary) -> str:
     first, last = format_moment(group["at"]), format_moment(group["last_at"])
     if first == last:
         return f"At {first}, {event}"
-    return f"From {first} to {last}, {event} ({group['count']:,} times in all)"
+    return f"From {first} to {last}, {event} ({group['count']:,} faults)"
 
 
 def _describe_end(group: Summary) -> str:
     ended, is_stop = group["ended"], group["kind"] in ("crash", "leave")
     if not ended:
-        return " for good"
+        return " for good" if is_stop else " until the end"
     ends = dict.fromkeys(format_number(group["lasted_seconds"][end]) for end in ("min", "max"))
     length = f"{' to '.join(ends)} s"
     lasting = group["count"] - ended
     if not is_stop:
         return f" for {length}" + (f", and {lasting:,} of these never ended" if lasting else "")
     if lasting:
-        return f"; {ended:,} restarted {length} later, and {lasting:,} stayed down"
+        restarts, nodes = format_count(ended, "restart"), format_count(lasting, "node")
+        return f"; {restarts} followed {length} later, and {nodes} stayed down"
     return f" and restarted {length} later"
 
 

@@ -11,7 +11,13 @@ import numpy as np
 from priomon_results.formatting import format_bytes
 from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel
 from priomon_results.plots.faults import draw_alive, mark_faults
-from priomon_results.plots.groups import Groups, draw_bands, groups_with_rows, make_chart
+from priomon_results.plots.groups import (
+    Groups,
+    draw_bands,
+    groups_with_rows,
+    make_chart,
+    quartile_curves,
+)
 from priomon_results.plots.traffic import TIME_LABEL, traffic_curve
 from priomon_results.schema import RunRows
 
@@ -40,8 +46,9 @@ def plot_timeline(groups: Groups) -> Chart:
         sampled = {"": runs}
         draw_alive(alive, runs[0])
     else:
-        alive.title = "Nodes that the median node considers alive"
-        _draw_column(alive, groups_with_rows(sampled, "belief"), "belief", "median")
+        if believing := groups_with_rows(sampled, "belief"):
+            alive.title = "Nodes that the median node considers alive"
+            _draw_column(alive, believing, "belief", "median")
         _draw_running(alive, sampled)
     _draw_column(lag, sampled, "sample", "lag_max")
     draw_bands(traffic, {label: [*map(traffic_curve, group)] for label, group in sampled.items()})
@@ -65,9 +72,10 @@ def _draw_column(panel: Panel, groups: Groups, table: str, column: str) -> None:
 
 
 def _draw_running(panel: Panel, groups: Groups) -> None:
-    for first, *_ in groups.values():
-        sample = first.rows("sample")
-        panel.steps(sample["t"], sample["live"], TEXT, "running and not paused", 1)
+    for group in groups.values():
+        curves = [(run.rows("sample")["t"], run.rows("sample")["live"]) for run in group]
+        times, (_, median, _) = quartile_curves(curves)
+        panel.steps(times, median, TEXT, "running and not paused", 1)
 
 
 def _mark_agreement(panel: Panel, runs: Sequence[RunRows]) -> None:

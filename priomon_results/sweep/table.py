@@ -519,7 +519,7 @@ def _format_median(row: SweepRow) -> str:
         return NO_CHANGES if row.lacks_changes else "never"
     if row.measure in SHARE_MEASURES:
         return format_percent(row.median)
-    return f"{format_number(row.median)} {row.unit}".replace(" %", "%")
+    return f"{format_number(row.median)} {row.unit}".replace(" %", "%").rstrip()
 
 
 def transpose_if_narrower(section: Section) -> Section:

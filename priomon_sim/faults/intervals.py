@@ -34,6 +34,7 @@ class FaultInterval:
     action: StartingAction
     start: float
     end: float | None = None
+    is_one_way: bool = False  # set by `distinct_faults`
 
     @property
     def kind(self) -> str:
@@ -72,7 +73,11 @@ def distinct_faults(actions: Iterable[TimedAction]) -> list[FaultInterval]:
     for index, fault in enumerate(fault_intervals(actions)):
         match fault.action:
             case CutLinks(_, sources, targets):
-                faults.setdefault((fault.start, frozenset([sources, targets])), fault)
+                first = faults.setdefault((fault.start, frozenset([sources, targets])), fault)
+                first.is_one_way = first is fault
+            case DegradeEdges(_, edges):
+                faults[index] = fault
+                fault.is_one_way = len(edges) == 1
             case _:
                 faults[index] = fault
     return [*faults.values()]

@@ -105,7 +105,8 @@ def _describe_targets(faults: Sequence[FaultInterval], names: Sequence[str]) -> 
         a, b = (names[node] for node in min(edges))
         one = f"the edge between {a} and {b}"
         parts.append(one if len(edges) == 1 else format_count(len(edges), "edge"))
-    return format_names(parts)
+    is_one_way = all(fault.is_one_way for fault in faults)
+    return format_names(parts) + (" in one direction" if is_one_way else "")
 
 
 def _describe_detection(

@@ -59,11 +59,15 @@ def test_summary_and_report_lead_with_the_faults(tmp_path, monkeypatch):
     [
         (
             [{"kind": "pause", "at": at, "lasts": at / 4, "nodes": "node1"} for at in (2, 4, 6, 8)],
-            "From 2 s to 8 s, node1 paused (4 times in all) for 0.5 to 2 s.",
+            "From 2 s to 8 s, node1 paused (4 faults) for 0.5 to 2 s.",
         ),
         (
             [{"kind": "crash", "at": 4, "nodes": 2, "back_after": 1}],
             "At 4 s, 2 nodes crashed and restarted 1 s later, before being declared dead.",
+        ),
+        (
+            [PARTITION | {"direction": "out"}],
+            "At 4 s, a partition cut off 2 nodes in one direction until the end.",
         ),
     ],
 )

@@ -2,11 +2,16 @@
 
 from itertools import permutations
 from random import Random
+from types import SimpleNamespace
 
+import numpy as np
 import pytest
 
 import priomon_sim as sim
 from priomon_core.failure.liveness import State
+from priomon_results.measure.detection import DetectionTracker
+from priomon_results.measure.intervals import ClusterSnapshot
+from priomon_results.measure.recovery import RecoveryTracker
 from priomon_sim.runner import probes
 
 
@@ -31,6 +36,32 @@ def test_recovery_lasts_until_the_missed_updates_have_arrived():
 
 def test_run_that_ends_first_has_no_recovery_time():
     assert recovery("2 s", lasts="24 s") == {"seconds": None}
+
+
+def add_probe(views, second, counts, verdicts=None, coverage=1):
+    """Add a probe of three nodes, of which the last is down."""
+    live = np.array([True, True, False])
+    snapshot = ClusterSnapshot(second * 10**9, None, None, live, believed_alive=np.array(counts))
+    measured = SimpleNamespace(coverage=coverage, lag=SimpleNamespace(maximum=0))
+    views.add_probe(snapshot, measured, verdicts)
+
+
+@pytest.mark.parametrize(("counts", "coverage"), [([2, 1, 0], 1), ([2, 3, 0], 1), ([2, 2, 0], 0.5)])
+def test_agreement_must_last(counts, coverage):
+    views = RecoveryTracker()
+    add_probe(views, 1, [2, 2, 0])
+    add_probe(views, 2, counts, coverage=coverage)
+    add_probe(views, 3, [2, 2, 0])
+    assert (views.seconds_to_recover(0), views.seconds_to_agree(0)) == (1, 3)
+
+
+def test_false_death_does_not_make_up_for_an_unnoticed_crash():
+    views, verdicts = RecoveryTracker(), DetectionTracker(range(3), range(3), 0)
+    verdicts.on_stop(2, 0, announced=False, knowing=[0, 1])
+    verdicts.on_declared_dead(1, observer=1, subject=2)
+    verdicts.on_declared_dead(1, observer=0, subject=1)
+    add_probe(views, 1, [2, 2, 0], verdicts)
+    assert views.seconds_to_agree(0) is None
 
 
 def inspect_nodes(driver, since):
