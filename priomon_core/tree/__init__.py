@@ -7,14 +7,42 @@ origins, and it is shaped by the root's heartbeats, which are called *pulses*.
 Each line below imports only from the lines under it:
 
     strategy           `Tree`: handles the node's inputs, and keeps its timer
+    mending            looks for signs of trouble on ticks, and starts the repairs
     shape, sync        parent and children; anti-entropy over new links
     senders/, sites    sends pushes over each kind of link; tells near peers from far ones
     neighbours         the state that these parts have in common
     intervals          the send intervals of metered links
     links              push numbers, the state of one link, and the timing of pulses
+    outsiders          the peers that find no free link
     pacing             lets a flood of urgent updates share datagrams
     redundancy         decides whether copies of pushes are worth their bytes
+    acks               times the acknowledgements of alarms
     scheduler          decides by priority what a throttled link carries, and when
+
+A node has two clocks, which call the same repair steps. Ticks run at periods of 2 s and more.
+
+    Step                      In a round                       On a tick
+    pulse                     with all new updates             an extra one, on request
+    `Sender.retransmit`       a gap, or an unconfirmed push    an alarm whose ack is overdue
+    `Shape.drop_failed`       unreachable, or timed out        unreachable
+    `Shape.check_root`        unreachable, or pulses missing   unreachable, or no working parent
+    offers to other peers     no parent, exploring, `repair`   for a few ticks after trouble
+    `SharedSender.catch_up`   a link is not open or in sync    the same, if the peer was just heard
+
+These modes change what a node or a link does:
+
+    Mode        Flag                           Effect
+    busy        `Pulse.busy`                   a pulse in every round, instead of every fourth
+    in step     `Tree._is_in_step`             the next pulse acknowledges a push
+    large       `SharedSender.fills_datagrams` a root with a lossy link sends extra waves
+    lossy       `Link.lossy_until`             acks, copies, and four checks per round
+    metered     `Link.interval`                one push per interval; ticks skip the link
+    throttled   `Link.throttle`                scheduler.py decides; ticks expect no acks
+    slow        `Tree._is_near_slow_line`      fewer repairs, and longer timeouts
+    blocked     `Neighbours.is_blocked`        no resends, copies or searches
+    declining   `PulseTracker.declines`        a slow node is neither a root nor a parent
+    ticking     `PulseTracker.has_ticks`       alarms are acknowledged; see mending.py
+    silent      `AckTimer.is_silent`           the tree grows around the neighbour
 """
 
 from priomon_core.tree.strategy import Tree

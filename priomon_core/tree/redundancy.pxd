@@ -8,10 +8,13 @@ cdef class Redundancy:
     cdef double _low_excess, _high_excess, _excess_failures
     cdef long long _paused_until
     cpdef reset(self)
+    cdef _start_trial(self)
     cpdef int count_high_copies(self, long long now) except -1
     cpdef bint allows_critical_copies(self, long long now) except -1
-    cpdef note_push(self, int copies, bint is_resent, long long now)
+    cpdef note_push(self, int copies, bint is_resent)
+    cpdef note_high_push(self, bint is_resent, long long now)
     cpdef note_critical_push(self, bint is_resent, long long now)
+    @cython.locals(excess=double)
     cdef _note_repeated(self, double allowed_rate, bint has_failed, long long now)
 
 @cython.locals(expected=double, _=int)

@@ -37,9 +37,9 @@ class Redundancy:
         """Forget all losses."""
         self._low_excess = 0.0
         self._high_excess = 0.0
-        self.start_trial()
+        self._start_trial()
 
-    def start_trial(self) -> None:
+    def _start_trial(self) -> None:
         """Forget whether copies have helped."""
         self._excess_failures = 0.0
         self._paused_until = 0
@@ -54,7 +54,7 @@ class Redundancy:
         """Return whether a critical push may be repeated."""
         return now >= self._paused_until or self._excess_failures < MAX_EXCESS_LOSSES
 
-    def note_push(self, copies: int, is_resent: bool, now: int) -> None:
+    def note_push(self, copies: int, is_resent: bool) -> None:
         """Record a push over a lossy link. A resend stands for the lost push, which was alike."""
         self._low_excess = _add_excess(self._low_excess, ONE_COPY_LOSS_RATE, copies, is_resent)
         self._high_excess = _add_excess(self._high_excess, TWO_COPIES_LOSS_RATE, copies, is_resent)
@@ -69,7 +69,7 @@ class Redundancy:
 
     def _note_repeated(self, allowed_rate: float, has_failed: bool, now: int) -> None:
         if 0 < self._paused_until <= now:
-            self.start_trial()
+            self._start_trial()
         # Successes earn credit. Otherwise chance would soon pause a node that sends many pushes.
         excess = self._excess_failures + (has_failed - allowed_rate)
         self._excess_failures = max(excess, -MAX_EXCESS_LOSSES)

@@ -33,7 +33,7 @@ cdef class Shape:
 
     # The root
     @cython.locals(was_root=bint)
-    cdef bint check_root(self, long long now) except -1
+    cdef bint check_root(self, long long now, bint is_cut_off) except -1
     @cython.locals(parent=Link, interval=cython.longlong)
     cdef _set_pulse_period(self)
     @cython.locals(link=Link)
@@ -50,8 +50,10 @@ cdef class Shape:
     cdef long long schedule_search(self, long long now) except -1
     cdef bint _may_search(self, long long now) except -1
     cdef bint _try_search_early(self, long long now) except -1
-    @cython.locals(replica=Replica, forced=bint)
+    @cython.locals(forced=bint)
     cdef offer_to(self, object peers, long long now, bint compares=*)
+    @cython.locals(replica=Replica)
+    cdef _send_offers(self, object peers, bint forced, long long now)
     @cython.locals(own=Pulse)
     cdef Pulse _offered_pulse(self, long long peer_root)
     @cython.locals(offered=Pulse, link=Link, round_trip=cython.longlong, is_better=bint)
@@ -77,7 +79,7 @@ cdef class Shape:
     cdef _prune_surplus(self)
     cdef bint _counts_toward_degree(self, Link link) except -1
     @cython.locals(link=Link, used=int, degree=cython.longlong)
-    cdef int _free_links(self) except? -1
+    cdef int count_free_links(self) except? -1
     @cython.locals(link=Link)
     cdef step_down_if_slow(self, long long now)
 

@@ -35,7 +35,7 @@ from priomon_core.tree.sites import Sites
 EXPLORE_PERIODS = 6  # after a parent change, look for a better parent each round for this long
 MEASURE_PERIODS = 30  # limits the offers that only measure; releases before 0.4.0 do not answer
 FIRST_SEARCH_DIVISOR = 16  # a parentless node retries after 1/16 of a period, then backs off
-PRUNE_COPIES = 3  # prunes sent on a metered link, where noticing a lost one takes minutes
+PRUNE_COPIES = 3  # where noticing a lost prune takes minutes: on metered links, at long periods
 MIN_LINKS = 3  # a node accepts this many links even in the smallest cluster
 MIN_LINK_RATE = 400  # the minimum rate that each tree link should get, in bytes per second
 MAX_SLOW_LINKS = 4  # the link limit if a node cannot give each link MIN_LINK_RATE
@@ -68,11 +68,11 @@ class Shape:
 
     # The root
 
-    def check_root(self, now: int) -> bool:
+    def check_root(self, now: int, is_cut_off: bool) -> bool:
         """Become the root if the old root is gone, and return whether this node is the root."""
         self._set_pulse_period()
         was_root = self._pulses.is_root()
-        if not self._pulses.check_root(self._avoided(), now):
+        if not self._pulses.check_root(self._avoided(), now, is_cut_off):
             return False
         self._neighbours.parent = None
         if not was_root:
@@ -156,6 +156,18 @@ class Shape:
         if now >= self._search_at and self._may_search(now):
             self.offer_to(self._strategy.choose(), now)
 
+    def search_on_tick(self, peers: Sequence[Peer], forced: bool, now: int) -> None:
+        """Offer the pulse to these peers if the line has room, and if `forced`, repair too."""
+        if self._may_search(now):
+            self._send_offers(peers, forced, now)
+
+    def request_extra_pulse(self, peer: Peer, now: int) -> None:
+        """Ask a peer's root for an extra pulse, with an offer that is forced but has no hash."""
+        pulse = self._offered_pulse(self._pulses.pulse.root)
+        request = Summary(self._neighbours.replica.key, None, pulse, asks=True, forced=True)
+        self._strategy.outbox.append((peer, request))
+        self._sites.note_offer(peer, now)
+
     def schedule_search(self, now: int) -> int:
         """Return the time of the next search between rounds, or `NEVER`. The pauses double."""
         if now >= self._search_at:
@@ -182,11 +194,14 @@ class Shape:
 
         With `compares`, an anti-entropy exchange follows if one is due; see sync.py.
         """
-        replica = self._neighbours.replica
         forced = compares and self._neighbours.repair.forced
         if forced and self._repairs_on_tree(now):
             self._is_repair_due = True
             forced = False
+        self._send_offers(peers, forced, now)
+
+    def _send_offers(self, peers: Sequence[Peer], forced: bool, now: int) -> None:
+        replica = self._neighbours.replica
         for peer in peers:
             checksum = replica.checksum() if forced else None
             pulse = self._offered_pulse(self._pulses.pulse.root)
@@ -223,7 +238,7 @@ class Shape:
         from another tree, because that tree may have no other route to the rest of the cluster.
         """
         own = self._pulses.pulse
-        if self._free_links() > 0 or (self._strategy.guests and peer_root != own.root):
+        if self.count_free_links() > 0 or (self._strategy.guests and peer_root != own.root):
             return own
         return Pulse(own.root, own.number, NO_FREE_LINK_HOPS, own.busy)
 
@@ -260,7 +275,10 @@ class Shape:
                 # If the peer accepts, its first pulse makes it the parent.
                 link = self._add_link(peer, message.sender, 0, now)
                 self._senders.of(link).begin(link, now)
-            elif self._try_search_early(now) and self._may_search(now):
+                return
+            if message.asks and self._pulses.has_ticks:
+                self._answer_offer(message, peer)  # so that the peer knows its outsiders
+            if self._try_search_early(now) and self._may_search(now):
                 # The peer has no free link, so asking it again at once would not help.
                 others = [other for other in self._strategy.choose() if other != peer]
                 self.offer_to(others, now)
@@ -383,10 +401,17 @@ class Shape:
             if self._intervals.is_leaf and neighbours.parent not in (None, link):
                 self._prune(link)
             elif not self._senders.of(link).maintain(link, now):
-                self.drop(link)
+                self.drop_failed(link)
             elif self._needs_timing(link, now):
                 self.offer_to((link.peer,), now, compares=False)
         self._prune_surplus()
+
+    def drop_unreachable(self, now: int) -> None:
+        """Give up on the neighbours and the root that failure detection has reported."""
+        for link in list(self._neighbours.links.values()):
+            if link.key in self._avoided() and self._neighbours.times_acks(link):
+                self.drop_failed(link)
+        self.check_root(now, False)
 
     def _needs_timing(self, link: Link, now: int) -> bool:
         """Return whether a new link's round trip may be too long for its ack timeout."""
@@ -398,7 +423,11 @@ class Shape:
     def _prune_surplus(self) -> None:
         """Prune one child if there are too many, as happens when two trees merge at this node."""
         neighbours = self._neighbours
-        if self._free_links() >= 0 or not neighbours.repair.is_stable() or self._strategy.guests:
+        if (
+            self.count_free_links() >= 0
+            or not neighbours.repair.is_stable()
+            or self._strategy.guests
+        ):
             return
         children = []
         for link in neighbours.links.values():
@@ -406,16 +435,20 @@ class Shape:
                 if not link.is_open():
                     return  # this peer may be about to become the parent
                 children.append(link)
-        self._prune(children[-1])
+        child = children[-1]
+        self._prune(child)
+        for _ in range(PRUNE_COPIES if neighbours.times_acks(child) else 0):
+            self._send_prune(child.peer, child.expected)
 
     def _counts_toward_degree(self, link: Link) -> bool:
         """Return whether a link counts toward the node's maximum number of links.
 
         Links from an unmetered node to its metered leaves do not, because they cost almost nothing.
+        Nor does the link to a silent neighbour, whose subtree needs its place.
         """
-        return self._intervals.own > 0 or not link.interval
+        return (self._intervals.own > 0 or not link.interval) and not link.acks.is_silent()
 
-    def _free_links(self) -> int:
+    def count_free_links(self) -> int:
         """Return how many more links the node accepts, which is negative if it has too many."""
         if self._intervals.is_leaf:
             return 1 - len(self._neighbours.links)
@@ -458,7 +491,7 @@ class Shape:
 
     def accept_graft(self, push: Push, peer: Peer, old: Link | None, now: int) -> Link | None:
         """Accept a link request if a link is free. Otherwise send a prune and return None."""
-        has_room = old is not None or self._strategy.guests or self._free_links() > 0
+        has_room = old is not None or self._strategy.guests or self.count_free_links() > 0
         if not (push.grafts() and has_room):
             self._send_prune(peer, 0)
             return None
@@ -475,6 +508,12 @@ class Shape:
         self.drop(link)
         if self._try_search_early(now):
             self.offer_to(self._strategy.choose(), now)
+
+    def drop_failed(self, link: Link) -> None:
+        """Remove the link to a neighbour that has failed, left or restarted."""
+        is_child = link is not self._neighbours.parent and link.is_open()
+        self._neighbours.has_lost_child |= is_child and not link.acks.is_silent()
+        self.drop(link)
 
     def drop(self, link: Link) -> None:
         """Remove a link. If it led to the parent, start searching for a new one."""

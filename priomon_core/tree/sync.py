@@ -14,6 +14,7 @@ parent does so in every round, and so does one whose tree cannot link to the pee
 from __future__ import annotations
 
 from priomon_core.state.messages import Delta, Digest, Message, Selection, Summary
+from priomon_core.state.table import REQUEST_FLAG, Values
 from priomon_core.strategy import Outbox, Peer
 from priomon_core.tree.links import Link
 from priomon_core.tree.neighbours import Neighbours
@@ -64,6 +65,22 @@ def receive_comparison(
         _secure_metered_replies(neighbours, link, replies, now)
     elif link.throttle is None and replies.digests + len(replies.deltas) > 1:
         link.restart_sync()  # the peer cannot tell whether it received every part
+
+
+def brings_alarm(delta: Delta, values: Values) -> bool:
+    """Return whether a delta that was just applied may have brought an alarm.
+
+    A decoded delta does not say where its updates start, so earlier alarms count too.
+    """
+    if not values.has_crossed:
+        return False
+    for offset in range(delta.count):
+        version = delta.row[offset]
+        if 0 < version < REQUEST_FLAG:
+            line = (delta.start + offset) * values.depth + version * values.step
+            if values.crossed[line] > delta.since[offset] & ~REQUEST_FLAG:
+                return True
+    return False
 
 
 def must_sync_with_parent(neighbours: Neighbours) -> bool:

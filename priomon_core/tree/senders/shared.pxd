@@ -27,12 +27,16 @@ cdef class SharedSender(Sender):
     cdef acknowledge(self, Push push, Link link, long long now)
     @cython.locals(is_old=bint)
     cdef resend_unconfirmed(self, Link link, long long now)
-    @cython.locals(neighbours=Neighbours, repair=Repair, is_parent=bint, silence=cython.longlong, timeout=cython.longlong)
+    @cython.locals(neighbours=Neighbours, repair=Repair, is_parent=bint)
+    cdef catch_up(self, Link link, long long now)
+    @cython.locals(neighbours=Neighbours, is_parent=bint, silence=cython.longlong, timeout=cython.longlong)
     cdef bint maintain(self, Link link, long long now) except -1
     @cython.locals(neighbours=Neighbours, period=cython.longlong, is_parent=bint, is_punctual=bint)
-    cdef long long _max_silence(self, Link link) except -1
+    cdef long long max_silence(self, Link link) except -1
     @cython.locals(request=Push)
     cdef request_ack(self, Link link)
+    @cython.locals(ack=Push)
+    cdef send_ack(self, Link link, bint asks)
     cdef send_claims(self, Link link, tuple claims)
     cdef bint _try_copy(self, Link link, long long now) except -1
     @cython.locals(neighbours=Neighbours, is_rare=bint, values=Values, has_waves=bint, push=Push)

@@ -48,7 +48,7 @@ def run_pushes(redundancy, loss, count, random, in_bursts=False, start=0):
     is_lost = False
     for second in range(start, start + count):
         copies = redundancy.count_high_copies(second * SECOND)
-        redundancy.note_push(copies, is_lost, second * SECOND)
+        redundancy.note_push(copies, is_lost)
         if copies:
             redundancy.note_high_push(is_lost, second * SECOND)
         is_lost = random.random() < loss ** (1 if in_bursts else copies + 1)
