@@ -51,9 +51,14 @@ def sweep(folder: Path) -> str:
     [section] = findings.sections
     pairs = [run[BYTES_KEY] for run in findings.document["live"]]
     close = sum(abs((pair["live"] or 0) / pair["simulated"] - 1) <= 0.1 for pair in pairs)
+    reasons = "".join(
+        f" Row {row}: {run['verdict']}."
+        for row, run in enumerate(findings.document["live"], 1)
+        if run["outside"]
+    )
     return (
         f"```console\n$ python {command}\n```\n\n{format_table(section.headings, section.rows)}\n\n"
-        f"Result: at {close} of {len(pairs)} points, the traffic is within 10% of the simulated."
+        f"Result: at {close} of {len(pairs)} points, the traffic is within 10% of the simulated.{reasons}"
     )
 
 

@@ -61,13 +61,12 @@ def compare_modes(store: Store, table: SweepTable) -> Findings:
     headings += ["seed", "simulated", "live", "difference", "outcome"]
     title = "Traffic per node (B/s), and the outcome over all judged measures"
     outcomes = Counter(run["outcome"] for run in runs)
-    sentences = [
-        f"The simulation agrees with {outcomes[AGREES]} of {format_count(len(runs), 'live run')}."
-    ]
+    counts = ", ".join(f"{outcome} ({count:,})" for outcome, count in outcomes.most_common())
+    overall = f"Outcomes of {format_count(len(runs), 'live run')}: {counts}."
     if outcomes[OVERLOADED.mark]:
         reasons.append("Repeat the inconclusive runs on an idle host with --repeat-inconclusive.")
     section = Section(title, headings, rows, text_columns=len(paths))
-    return Findings([*sentences, *reasons, RANGE_NOTE], [section], {"live": runs})
+    return Findings([overall, *reasons, RANGE_NOTE], [section], {"live": runs})
 
 
 def _compare_run(store: Store, sweep: int, point: Point) -> dict[str, Any]:

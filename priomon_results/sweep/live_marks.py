@@ -11,6 +11,7 @@ from priomon_results.plots.chart import TEXT, Panel
 from priomon_results.sweep.table import SweepRow, SweepTable
 
 SIGNS = {DISAGREES: "≠", VIOLATION: "≠", OVERLOADED: "?", NOT_COMPARED: "?"}
+MEANINGS = {DISAGREES: "disagrees in a measure, shown or not"}
 OUTLINE_WIDTH_PX = 13  # a simulated point with the same value fits inside
 
 
@@ -36,7 +37,11 @@ def explain_live_points(table: SweepTable, measures: Sequence[str]) -> str:
         return ""
     points = {row.point: row for row in table.rows if not row.is_baseline}
     found = {caveat for row in points.values() for caveat in row.caveats}
-    parts = [f"{sign}: {caveat.mark}" for caveat, sign in SIGNS.items() if caveat in found]
+    parts = [
+        f"{sign}: {MEANINGS.get(caveat, caveat.mark)}"
+        for caveat, sign in SIGNS.items()
+        if caveat in found
+    ]
     if missing := sum(not row.is_live and row.point - 1 not in points for row in points.values()):
         parts.append(f"{format_count(missing, 'point')} without a live run")
     if CONVERGENCE in measures:

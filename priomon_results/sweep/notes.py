@@ -7,9 +7,13 @@ from collections import defaultdict
 
 from priomon_results.measure.caveats import CAVEATS, Caveat, find_caveats
 from priomon_results.store import Store
+from priomon_results.sweep.store import LIVE, MODE
 
 MAX_NOTES = 20  # a note that contains a count can differ in every run
-_COMPLETE = "sweep = ? AND status = 'complete' AND number IS NOT NULL AND NOT is_baseline"
+_COMPLETE = (
+    "sweep = ? AND status = 'complete' AND number IS NOT NULL AND NOT is_baseline"
+    f" AND json_extract(axes, '$.{MODE}') IS NOT '{LIVE}'"  # its simulation has the notes of both
+)
 
 
 def read_notes(store: Store, sweep: int) -> list[str]:

@@ -260,8 +260,8 @@ def report_sweep(
         sentences += [f"plot: {file}" for file in pictures if file.suffix != ".svg"]
         sentences.append(f"report: {report}")
         sections = findings.sections
-        if not sections:
-            sections = [transpose_if_narrower(point_section(table, MAX_LISTED_POINTS))]
+        if not sections or table.has_modes:
+            sections = [transpose_if_narrower(point_section(table, MAX_LISTED_POINTS)), *sections]
             sentences = [*filter(None, [sections[0].note, *sentences])]
         print_findings(Findings(sentences, sections, document), as_json)
     if failures:

@@ -92,6 +92,7 @@ def test_charts_mark_live_points_over_the_lines_of_plain_simulations(agents):
     result = invoke(exit_code=1)
     assert result.stderr.startswith("2 points with 1 seed each: 2 live runs to do, in about 22 s")
     assert "(nodes=3, seed 1): outside the tolerance: traffic" in result.stdout
+    assert "Outcomes of 2 live runs: disagrees (1), inconclusive (1)." in result.stdout
     plain = [sim.run("grid.yaml", nodes=nodes).summary[BYTES_KEY] for nodes in (3, 4)]
     for chart in (plot(), plot(x="accuracy")):
         [panel] = chart.panels
@@ -99,7 +100,7 @@ def test_charts_mark_live_points_over_the_lines_of_plain_simulations(agents):
         assert read_markers(panel, hollow=True) == [900, 800]
         assert [(y, text.strip()) for _, y, text in panel.notes] == [(900, "≠"), (800, "?")]
         assert chart.caption.startswith("2 points")
-        assert "≠: disagrees · ?: inconclusive" in chart.caption
+        assert "≠: disagrees in a measure, shown or not · ?: inconclusive" in chart.caption
     with Store(DATABASE, readonly=True) as store:
         _, live = plot_heat_map(read_table(store), "nodes", "nodes", ["bytes per node"]).panels
     assert [text for *_, text in live.notes] == ["900!", "800!"]
@@ -114,6 +115,7 @@ def test_interrupted_simulation_later_gets_the_crash_and_samples_of_its_live_run
         assert "repeat the command to resume" in invoke(exit_code=130).stderr
     assert "?: not compared" in plot().caption
     first, _ = sweep()
+    assert invoke().stdout.startswith("Points")  # which has what the crash did
     assert agents.played == [3, 4]
     assert first[BYTES_KEY]["simulated"] == first[BYTES_KEY]["live"]
 
@@ -134,6 +136,11 @@ def test_inconclusive_run_is_repeated_only_on_request(agents):
     agents.results = {}
     assert outcomes("--repeat-inconclusive") == ["agrees", "agrees"]
     assert agents.played == [3, 4, 4]
+
+
+def test_note_counts_a_live_run_and_its_simulation_as_one():
+    output = invoke("--set", "sweep.grid={alarm_every: [none, 2 s]}").stdout
+    assert "in 1 of 2 runs, alarm_every has no effect" in output
 
 
 def test_overload_does_not_excuse_a_violation(agents):
