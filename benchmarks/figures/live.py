@@ -58,7 +58,8 @@ def sweep(folder: Path) -> str:
     )
     return (
         f"```console\n$ python {command}\n```\n\n{format_table(section.headings, section.rows)}\n\n"
-        f"Result: at {close} of {len(pairs)} points, the traffic is within 10% of the simulated.{reasons}"
+        f"Result: at {close} of {len(pairs)} points, the traffic is within 10% of the simulated."
+        + reasons
     )
 
 

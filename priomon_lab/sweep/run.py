@@ -35,6 +35,7 @@ from priomon_results.measure.caveats import OVERLOADED, VERDICT_KEY
 from priomon_results.measure.curves import all_curves
 from priomon_results.measure.summary import Summary
 from priomon_results.schema import Run
+from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.store import Store, StoreError
 from priomon_results.sweep.live import describe_run, name_outcome
 from priomon_results.sweep.store import (
@@ -186,7 +187,7 @@ class LiveSweep:
         self, point: Point, number: int, played: Scenario, series: Series | None
     ) -> Outcome:
         """Store a live run with all that its twin needs, without waiting for its agents to stop."""
-        samples = series and [np.where(np.isnan(each), None, each).tolist() for each in series]
+        samples = [[[*map(finite_or_none, row)] for row in node] for node in series or ()]
         for_twin = {"played": played.dump(), "measured_samples": samples}
         outcome = self._to_outcome(
             point, number, for_twin | {STRICT: self.strict, VERDICT_KEY: None}
@@ -206,7 +207,7 @@ class LiveSweep:
         source = Source(live["played"], {}, {(): Location("settings")})
         scenario = validate_source(source, self.plan.base.folder)
         samples = live["measured_samples"]
-        series = samples and [np.array(each, np.float64) for each in samples]
+        series = [np.array(each, np.float64) for each in samples] or None
         with self.report_progress(scenario, SIMULATED) as progress:
             twin = simulate_twin(scenario, live, series, self.runs, progress)
             simulated, live_run = [twin], replace(twin, mode="live", summary=live)

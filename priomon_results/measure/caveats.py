@@ -117,9 +117,22 @@ NOT_COMPARED = Caveat(
     "a live run has not been simulated yet",
     lambda summary: VERDICT_KEY in summary and summary[VERDICT_KEY] is None,
 )
+AGENT_LOST = Caveat(
+    "agent lost",
+    "an agent stopped responding, so a live run and its simulation had an unplanned crash",
+    lambda summary: VERDICT_KEY in summary and bool(summary.get("killed")),
+)
 LIVE_CAVEATS = (VIOLATION, NOT_COMPARED, OVERLOADED, DISAGREES)  # the first names a run's outcome
 FAULT_CAVEATS = (FALSE_DEATHS, UNNOTICED, NOT_RECOVERED, SPLIT)
-CAVEATS = (NOT_CONVERGED, UNDELIVERED, *FAULT_CAVEATS, SATURATED, TOO_SHORT, *LIVE_CAVEATS)
+CAVEATS = (
+    NOT_CONVERGED,
+    UNDELIVERED,
+    *FAULT_CAVEATS,
+    SATURATED,
+    TOO_SHORT,
+    AGENT_LOST,
+    *LIVE_CAVEATS,
+)
 WITHOUT_SAVING = (SATURATED, UNDELIVERED)
 
 

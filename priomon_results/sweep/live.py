@@ -59,7 +59,7 @@ def compare_modes(store: Store, table: SweepTable) -> Findings:
             reasons.append(f"Run {run['run']} ({describe_run(point)}): {run['verdict']}.")
     headings = [with_unit(path, table.sweep.units[path]) for path in paths]
     headings += ["seed", "simulated", "live", "difference", "outcome"]
-    title = "Traffic per node (B/s), and the outcome over all judged measures"
+    title = "Traffic per node (B/s), and the outcome of all measures"
     outcomes = Counter(run["outcome"] for run in runs)
     counts = ", ".join(f"{outcome} ({count:,})" for outcome, count in outcomes.most_common())
     overall = f"Outcomes of {format_count(len(runs), 'live run')}: {counts}."

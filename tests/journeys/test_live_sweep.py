@@ -46,5 +46,7 @@ def test_interrupt_resume_and_plot(empty_folder):
         assert sorted(store.query(query, "live", "complete")) == exported
     assert [nodes for nodes, _ in exported] == [2, 3]
 
-    picture = Path(run(commands.take("sweep-plot")).split()[0]).read_text("utf-8")
+    (chart := FOLDER / "plots/sweep.svg").unlink()
+    assert str(chart) in run(commands.take("sweep-plot"))
+    picture = chart.read_text("utf-8")
     assert ">simulated<" in picture and ">real nodes<" in picture

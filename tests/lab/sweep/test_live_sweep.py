@@ -14,6 +14,7 @@ import priomon_sim as sim
 from priomon_lab.cli.main import main
 from priomon_lab.orchestrator import fleet, pool, testbed, validation
 from priomon_lab.orchestrator.live import LiveError
+from priomon_lab.orchestrator.runs import RunManager
 from priomon_lab.sweep import run
 from priomon_results.measure.built_in import BYTES_KEY
 from priomon_results.plots.spec import PlotSpec
@@ -143,6 +144,12 @@ def test_note_counts_a_live_run_and_its_simulation_as_one():
     assert "in 1 of 2 runs, alarm_every has no effect" in output
 
 
+def test_point_with_an_unplanned_crash_is_marked(agents):
+    agents.results = {4: {"killed": ["node2"]}}
+    assert 'At 1 point ("agent lost")' in invoke().stdout
+    assert [*plot().panels[0].headers.values()] == [[(4, "!")]]
+
+
 def test_overload_does_not_excuse_a_violation(agents):
     agents.results = {3: BROKEN | LATE}
     assert "(nodes=3, seed 1): a version went back" in invoke(exit_code=1).stdout
@@ -199,6 +206,14 @@ def test_all_points_are_checked_before_any_runs(agents, grid, options, messages)
     result = invoke("--set", f"sweep.grid={grid}", *options, exit_code=2)
     assert all(message in result.stderr for message in messages), result.stderr
     assert not agents.played and not Path("results").exists()
+
+
+def test_orchestrator_names_this_command_for_a_grid():
+    lines = []
+    manager = RunManager(Path("results"), Mock(side_effect=LiveError("stop")), lines.append)
+    manager.start(Path("grid.yaml"))
+    manager.close()
+    assert any("`priomon lab sweep grid.yaml`" in line for line in lines)
 
 
 @pytest.mark.parametrize(("options", "is_named"), [([], True), (["--set=sweep={seeds: 2}"], False)])
