@@ -71,7 +71,7 @@ def find_header(
         return any(len(each) >= min_columns and len(each & keys) >= min_keys for each in spellings)
 
     def choose(marks: Iterable[str]) -> Header | None:
-        headers = (_choose_header(sample, mark, is_header) for mark in marks)
+        headers = (choose_header(sample, mark, is_header) for mark in marks)
         return max(filter(None, headers), key=Header.rank, default=None)
 
     header = choose(mark for mark in separators if mark in text)
@@ -80,7 +80,7 @@ def find_header(
     return header
 
 
-def _choose_header(
+def choose_header(
     sample: Sequence[str], separator: str, is_header: Callable[[Sequence[str]], bool]
 ) -> Header | None:
     """Return the first header, or a wider one between it and the numbers."""
