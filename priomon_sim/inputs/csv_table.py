@@ -322,7 +322,8 @@ class CsvTable:
         except ValueError:
             value = math.nan
         if math.isfinite(value) and (
-            cell[-4:-3] != "." or (self._find_mark(index) or self._default_mark) == "."
+            cell[-4:-3] != "."
+            or (self._find_mark(index, cell, target) or self._default_mark) == "."
         ):
             return value * self._find_factor(index, "", target)
 
@@ -339,19 +340,21 @@ class CsvTable:
                 line, f"column {column!r}: expected a finite number, with a known unit or none"
             )
 
-        mark = self._find_mark(index) if has_unclear_mark(digits) else ""
+        mark = self._find_mark(index, digits, target) if has_unclear_mark(digits) else ""
         try:
             digits = to_plain_digits(digits, mark, self.separator)
         except ValueError as error:
             raise self.error(line, f"column {column!r}: {error}") from None
         return float(digits + exponent) * self._find_factor(index, unit, target)
 
-    def _find_mark(self, index: int) -> str:
-        """Return a column's decimal mark, from the first rows or else from all, or ""."""
+    def _find_mark(self, index: int, digits: str, target: str) -> str:
+        """Return a number's decimal mark, from its column's first rows or else from all, or ""."""
         if self.similar.has_only_points:
             return "."
         if not self._marks:
             self._marks = find_decimal_marks(row for _, row in islice(self.rows(), SAMPLE_LINES))
+        if target == "%" and self._default_mark and "." in digits:
+            return self._marks[index] or "."  # another file's commas do not make it thousands
         return self._marks[index] or self.similar.find_decimal_mark(index)
 
     def _find_factor(self, index: int, cell_unit: str, target: str) -> float:

@@ -19,6 +19,7 @@ CLOCK_WORDS = {
     *("ns", "ms", "millis", "milliseconds", "sec", "secs", "second", "seconds"),
     *("minute", "minutes", "hour", "hours", "day", "days"),
 }
+ROW_NUMBER_WORDS = {"index", "sample", "step"}
 QUALIFIERS = {"s", "us", "min", "h", "start", "end", "local", "relative", "since", "in"}
 MIN_UNIX_SECONDS = 1e9
 MIN_FORWARD_SHARE = 0.8  # of the steps of a clock that sometimes starts over
@@ -61,9 +62,23 @@ def find_clocks(table: CsvTable, used: Set[int | None], node: int | None) -> Ite
             yield Clock(index, None)
 
 
+def rank_clock(table: CsvTable, clock: Clock) -> tuple[float, ...]:
+    """Return a key that is highest for the clock that should order the rows.
+
+    A Unix time comes first, and a row's number last. Other clocks may be the parts of one time,
+    such as `sec` and `ms`, of which the leftmost is the most significant.
+    """
+    if not clock.times:
+        return ()
+    is_time = table.keys[clock.column] not in ROW_NUMBER_WORDS
+    return max(MIN_UNIX_SECONDS, *clock.times.values()), is_time, -clock.column
+
+
 def _can_sort(times: Times, has_dates: bool) -> bool:
     """Return whether values are times in any order, of a clock that does not start over."""
     steps = np.diff(times)
+    if len(steps) > 1 and np.count_nonzero(steps) == 1 and steps.min() < -1:
+        return bool(times.min() > MIN_UNIX_SECONDS)  # 23, 23, 0, 0 is midnight, not newest first
     if (steps >= 0).all() or (steps <= 0).all():
         return len(times) == 1 or bool(steps.any())
     gaps = np.diff(np.sort(times))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Mapping, Sequence, Set
 
 from priomon_sim.inputs.csv_header import column_key
@@ -16,7 +15,13 @@ from priomon_sim.inputs.trace_columns import (
     find_formula,
 )
 from priomon_sim.inputs.trace_layout import missing_time_error
-from priomon_sim.inputs.trace_order import MIN_UNIX_SECONDS, Clock, find_clocks, has_clock_name
+from priomon_sim.inputs.trace_order import (
+    MIN_UNIX_SECONDS,
+    Clock,
+    find_clocks,
+    has_clock_name,
+    rank_clock,
+)
 from priomon_sim.inputs.trace_reading import Reading, list_names
 from priomon_sim.inputs.trace_rows import (
     DAY_SECONDS,
@@ -182,8 +187,8 @@ def _assign_columns(
 
 
 def _choose_clock(table: CsvTable, clocks: Sequence[Clock], reading: Reading) -> Clock:
-    """Return the clock that orders the rows, and note it. A time outranks a row's number."""
-    clock = max(clocks, key=lambda clock: max(clock.times.values()) if clock.times else -math.inf)
+    """Return the clock that orders the rows, and note it."""
+    clock = max(clocks, key=lambda clock: rank_clock(table, clock))
     start = f"the column {table.names[clock.column]!r} is a clock"
     if clock.times:
         reading.notes.append(f"{start}, so it orders the rows and is not replayed")

@@ -52,6 +52,8 @@ def plan(path, **workload):
         (["cpu,\n1.5,\n2,"], {}, [[1.5, 2]]),
         (["a b\n80 100\n70 100"], {}, [[80, 70], [100, 100]]),
         (["cpu\n1,250\n2,250", "cpu\n1,5\n2"], {}, [[1.25, 2.25], [1.5, 2]]),
+        (["cpu\n7,5\n8", "cpu\n12.500\n9.250"], {}, [[7.5, 8], [12.5, 9.25]]),
+        (["network\n7,5\n8", "network\n1.250\n9"], {"metric": "network"}, [[7.5, 8], [1250, 9]]),
         (["network\n" + "1.250\n" * 300 + "7,5"], {"metric": "network"}, [[1250] * 300 + [7.5]]),
     ],
 )
@@ -78,6 +80,12 @@ def test_run_warns_of_two_readings_until_the_setting_decides(tmp_path):
         ("index,epoch,a\n0,1800000009,2\n1,1800000000,1", None, [[1, 2]]),
         ("seconds,a\n9,1\n8,1", "seconds", [[9, 8]]),
         ("seconds\n9\n8", None, [[9, 8]]),
+        ("hour,minute,cpu\n23,58,1\n23,59,2\n0,0,3\n0,1,4", None, [[1, 2, 3, 4]]),
+        ("day,cpu\n31,1\n31,2\n1,3", None, [[1, 2, 3]]),
+        ("day,cpu\n31,3\n31,2\n30,1", None, [[1, 2, 3]]),
+        ("epoch,cpu\n1800000009,3\n1800000009,2\n1800000000,1", None, [[1, 2, 3]]),
+        ("sec,ms,cpu\n1,900,1\n2,890,2\n3,880,3", None, [[1, 2, 3]]),
+        ("index,t,cpu\n0,0.3,3\n1,0.2,2\n2,0.1,1", None, [[1, 2, 3]]),
         ("time left,cpu\n9,1\n8,2", None, [[1, 2]]),
     ],
 )
