@@ -15,6 +15,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from stat import S_ISREG
+from tempfile import SpooledTemporaryFile
 
 from priomon_core.errors import PriomonError
 
@@ -73,7 +74,7 @@ def _flush(files: Iterable[io.IOBase]) -> None:
 @contextmanager
 def _reporting_errors(file: io.IOBase) -> Iterator[None]:
     try:
-        with suppress(ValueError):  # it is closed already
+        with suppress(ValueError, ConnectionError):  # it is closed already, at either end
             yield
     except OSError as error:
         name = getattr(file, "name", "a file")
@@ -87,6 +88,8 @@ def _find_writable_files() -> list[io.IOBase]:
     base = io.IOBase.__mro__[1]
     files = []
     for file in [each for each in objects if issubclass(type(each), base)]:
+        if isinstance(file, SpooledTemporaryFile):
+            continue  # `fileno` would move it to the disk, where all forks share it
         with suppress(Exception):  # it is closed, is only in memory, or is half constructed
             if file.writable() and file.fileno() >= STANDARD_STREAMS:
                 files.append(file)

@@ -82,3 +82,22 @@ def test_full_disk_is_reported(tmp_path):
 
     with (tmp_path / "log").open("w") as file, pytest.raises(OutputError, match="log: No space"):
         Fork(write).wait()
+
+
+def test_spooled_file_stays_in_memory_so_each_child_has_its_own(tmp_path):
+    with (tmp_path / "log").open("w"), tempfile.SpooledTemporaryFile() as file:
+        file.write(b"rows")
+        file.seek(0)
+        assert [Fork(file.read).wait() for _ in range(2)] == [b"rows"] * 2
+
+
+def test_pipe_whose_reader_has_ended_does_not_fail_the_run():
+    left_open = []
+
+    def write():
+        reader, writer = os.pipe()
+        os.close(reader)
+        left_open.append(os.fdopen(writer, "w"))
+        return left_open[0].write("quit")
+
+    assert Fork(write).wait() == 4
