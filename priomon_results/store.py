@@ -204,8 +204,10 @@ class Store:
     def _check_format(self) -> None:
         version = self._pragma("user_version")
         newest = len(MIGRATIONS)
-        is_new = self._pragma("page_count") == 0 and not self.readonly
-        if not is_new and self._pragma("application_id") != APPLICATION_ID:
+        # A store has no ID until its first writer, which may still run, has created the tables.
+        is_new = version == self._pragma("schema_version") == 0 and not self.readonly
+        application = self._pragma("application_id")
+        if application != APPLICATION_ID and (application or not is_new):
             raise StoreError(
                 f"{self.path}: this SQLite database was not made by PrioMon, "
                 "and was left unchanged; choose another file"

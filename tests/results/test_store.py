@@ -265,6 +265,16 @@ def test_a_second_writer_is_refused_and_readers_are_not(
         assert statuses(store) == [(writer.run, "interrupted")]
 
 
+def test_half_created_store_is_busy_and_usable_once_its_writer_has_died(path: Path) -> None:
+    with closing(sqlite3.connect(path)) as first, closing(sqlite3.connect(f"{path}-lock")) as lock:
+        lock.execute("BEGIN EXCLUSIVE")
+        first.execute("PRAGMA journal_mode=WAL")
+        with pytest.raises(StoreError, match="another program is writing to it"):
+            Store(path)
+    with Store(path) as store:
+        assert store.runs() == []
+
+
 def test_a_full_disk_keeps_the_rows_so_far(path: Path, make_header: MakeHeader) -> None:
     with Store(path) as store:
         with (
@@ -460,9 +470,11 @@ def test_every_older_schema_is_migrated_with_its_runs(
     path: Path, monkeypatch: pytest.MonkeyPatch, version: int
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr("priomon_results.store.MIGRATIONS", MIGRATIONS[:version])
+        patch.setattr("priomon_results.store.MIGRATIONS", MIGRATIONS[:1])
         with Store(path) as store:
             store.connection.execute(OLD_RUN)
+        patch.setattr("priomon_results.store.MIGRATIONS", MIGRATIONS[:version])
+        with Store(path) as store:
             store.connection.execute("INSERT INTO edge VALUES (1, 0, 1)")
     with Store(path) as store:
         assert store.run().inputs == {}
