@@ -23,7 +23,7 @@ class _Stream(NamedTuple):
     key: int
     version: int
     sampled_at: int
-    interrupted_at: int = -NEVER
+    interrupted_at: int
     resumed_at: int = -NEVER
 
 
@@ -41,7 +41,8 @@ class Interruptions:
         agent, name = self._agent, identity.name
         last = self._streams.get(name)
         if last is None or last.key != identity.key:
-            self._streams[name] = _Stream(identity.key, version, sampled_at)
+            silent_since = sampled_at if last is None else last.sampled_at
+            self._streams[name] = _Stream(identity.key, version, sampled_at, silent_since)
             return
         now, late = agent.now_ns(), LATE_PERIODS * agent.period
         # One round carries only the last of its samples.
@@ -58,6 +59,12 @@ class Interruptions:
         is_own = name == self._agent.identity.name
         for each in self._streams if is_own else self._streams.keys() & {name}:
             self._check(each)
+
+    def find_end_of_previous_run(self, identity: Identity) -> int:
+        """Return the time of the last update from before a machine's restart as `identity`."""
+        if (stream := self._streams.get(identity.name)) is None:
+            return self._agent.now_ns()
+        return stream.interrupted_at if stream.key == identity.key else stream.sampled_at
 
     def forget(self, name: str) -> None:
         """Forget a machine that has died or left, and so has a gap anyway."""

@@ -517,7 +517,7 @@ class History:
             since = min(max(identity.generation / 1000, self.started_at()), now)
             self.gaps.add(Gap(name, since, is_shown=False, is_from_start=True))
         else:
-            self.gaps.add(Gap(name, now, is_shown=False))
+            self._open_hidden_gap(name, self._interruptions.find_end_of_previous_run(identity))
 
     def _record_failure(self, name: str, failed_at_ns: int) -> None:
         """Turn the values that were held for a machine since its failure into a gap."""

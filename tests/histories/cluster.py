@@ -193,7 +193,7 @@ class HistoryCluster(Cluster):
         for name, schedule in {"backup": {"every": "300d"}, "cron": CRON}.items():
             response = host.expect("POST", "/v1/heartbeats", {"name": name, **schedule})
             self._ping_paths[name] = response["heartbeat"]["ping_path"]
-        self.wait(10 + self.truth.allow_rounds(2))
+        self.wait(10)
 
     def ping(self, name, job, outcome="success"):
         """Report a job's run to a machine. Return whether the machine recorded it."""

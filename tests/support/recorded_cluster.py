@@ -4,6 +4,7 @@ The reference shares no code with the product. As a script, this module judges t
 LAST, optionally at another period: `python -m tests.support.recorded_cluster 1000 1099 60`.
 """
 
+import gc
 import random
 import sys
 import time
@@ -188,6 +189,7 @@ def find_certain_alerts(samples, period):
 
 if __name__ == "__main__":
     first, last, *period = map(int, sys.argv[1:])
+    gc.freeze()  # searching the imported modules for garbage would take much of the time
     failures = Counter()
     for seed in range(first, last + 1):
         for kind, text in play(seed, *period):
