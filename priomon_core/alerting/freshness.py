@@ -2,7 +2,7 @@
 
     start, suspend      -> WAKING      for `CATCH_UP_NS`
     no majority         -> ISOLATED
-    majority regained   -> REJOINING   for as long as it was isolated, up to `MAX_QUIET_PERIODS`
+    majority regained   -> REJOINING   for as long as it was isolated, up to a limit
     otherwise           -> CURRENT
 
 A node that is waking or rejoining compares its stores with its peers', and neither records nor
@@ -24,6 +24,9 @@ from priomon_core.node import GossipNode
 
 CATCH_UP_NS = 10 * SECOND
 MAX_QUIET_PERIODS = 10  # for the remaining nodes to reconnect
+# At a long period, the node must not stay mute for minutes. It must also correct its receipts
+# before the other side sends the resolutions, or those would be sent twice.
+MAX_QUIET_NS = 45 * SECOND
 MIN_SUSPEND_NS = 15 * SECOND  # a longer pause between two ticks counts as a suspend
 OWN_VIEW_NS = 600 * SECOND
 SYNC_TIME_NS = 15 * SECOND  # for the status of a peer that has just arrived
@@ -77,7 +80,8 @@ class Freshness:
             if now >= self._rejoined_at:
                 self.lost_majority_at = now
         elif has_majority and self.isolated_since is not None:
-            self._rejoined_at = now + min(now - self.lost_majority_at, MAX_QUIET_PERIODS * period)
+            longest = min(MAX_QUIET_PERIODS * period, MAX_QUIET_NS)
+            self._rejoined_at = now + min(now - self.lost_majority_at, longest)
             self._caught_up_at = min(self._rejoined_at, now + CATCH_UP_NS)
             self.isolated_since = None
             self._node.stores.replicator.catch_up()

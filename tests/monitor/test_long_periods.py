@@ -110,3 +110,21 @@ def test_downtime_that_nobody_has_noticed_gets_no_values():
         for observer in cluster.agents:
             assert off - 2 <= last_value_at(cluster, observer, on - 2) <= off + WRITE_SECONDS
             assert last_value_at(cluster, observer, cluster.now) > cluster.now - 5
+
+
+@pytest.mark.verify
+def test_lone_survivor_soon_reports_again_and_learns_what_happened():
+    with RecordedCluster(period=10) as cluster:
+        cluster.start("web", "nas", "db", notify=cluster.channels)
+        cluster.wait(40)
+        cluster.crash("nas", "db")
+        cluster.until(lambda: cluster.channel.titles, 600)
+        cluster.start("nas", "db")
+        cluster.wait(60)
+        assert cluster["web"].evaluator.alerts["cut-off web"].state == "resolved"
+        cluster.wait(70)
+        assert len(cluster.channel.titles) == 2
+        for name in ("nas", "db"):
+            assert "interrupted" in [
+                event["kind"] for event in cluster.chart("web", name)["events"]
+            ]
