@@ -103,7 +103,7 @@ class Fetcher:
             missing = find_missing(span.events, own.events if own else ())
             # All agents make the same row of an incident, so its time does not matter.
             events = [each for each in missing if not each.node or since <= each.at < until]
-            events = [each for each in events if not await history.is_known_death(each)]
+            events = await history.screen(events, since)
             has_room = await history.add(span.blocks, events, replace=node is not None)
             if has_room is None:
                 raise OSError(f"the history cannot be written: {history.problem}")

@@ -21,7 +21,8 @@ from priomon_node.network.peers import live_peers
 from priomon_node.runtime.logs import Log
 
 START_NS = 900 * SECOND  # an agent asks 500 machines in this time
-RETRY_NS = 30 * SECOND
+MIN_RETRY_NS, MAX_RETRY_NS = 8 * SECOND, 60 * SECOND  # in between, a second for each gap
+PATIENCE_NS = 30 * SECOND  # with a peer that closes none of its gaps
 MAX_DIRECT_GAPS = 2  # it takes no more requests to ask this many machines
 
 
@@ -36,7 +37,7 @@ class JointStart:
         self._client = client
         self._fetcher = fetcher
         self._log = log
-        self._retry_at = 0
+        self._retry_at = self._progress_at = 0
         self._lacking: set[Gap] = set()  # the gaps that the peer could not close last time
         self._given_up: set[Gap] = set()
 
@@ -53,7 +54,8 @@ class JointStart:
             peer, url = found
             try:
                 await self._copy(gaps, peer, url)
-                self._retry_at = self._agent.now_ns() + RETRY_NS
+                delay = max(len(self._history.gaps.by_node) * SECOND, MIN_RETRY_NS)
+                self._retry_at = self._agent.now_ns() + min(delay, MAX_RETRY_NS)
             except NoHistoryError:
                 self._history.peers_without_history[peer.name] = peer.key
             except Exception as error:  # a bad response from a peer must never stop this task
@@ -74,7 +76,10 @@ class JointStart:
     async def _copy(self, gaps: Sequence[Gap], peer: Identity, url: str) -> None:
         incomplete = {gap.node for gap in await self._fetcher.fetch_gaps(url)} - {peer.name}
         lacking = {gap for gap in gaps if gap.node in incomplete}
-        if self._lacking <= lacking:
+        now = self._agent.now_ns()
+        if not self._lacking or self._lacking - lacking:
+            self._progress_at = now
+        elif now - self._progress_at >= PATIENCE_NS:
             self._given_up |= self._lacking
         self._lacking = lacking - self._given_up
         if ready := [gap for gap in gaps if gap not in lacking]:

@@ -38,7 +38,12 @@ from priomon_monitor.history.blocks import (
 from priomon_monitor.history.gaps import Gap, Gaps, decode_gaps, encode_gaps
 from priomon_monitor.history.interruptions import Interruptions
 from priomon_monitor.history.recorder import Recorder
-from priomon_monitor.history.silent_periods import SilentPeriod, decode_downtimes, encode_downtime
+from priomon_monitor.history.silent_periods import (
+    SilentPeriod,
+    decode_downtimes,
+    encode_downtime,
+    limit_downtime,
+)
 from priomon_monitor.history.timeline import (
     CHECK,
     DIED,
@@ -72,8 +77,7 @@ MAX_EVENTS_PER_ANSWER = 2000
 DISCOVERY_NS = 60 * SECOND
 # While a machine has been unreachable for less than this, the own values are saved at every write.
 CHECKPOINT_SECONDS = 86_400
-# Two agents can date one death this far apart. Those before 0.9.0 take the time of the verdict.
-SAME_DEATH_PERIODS = 10
+VERDICT_PERIODS = 10  # from a failure until it is known, with some reserve
 MIN_OUTAGE_SECONDS = 5.0  # a shorter time without values may only be clock skew
 
 Result = TypeVar("Result")
@@ -233,11 +237,17 @@ class History:
             "oldest_unix_seconds": self._oldest(),
         }
 
-    async def is_known_death(self, event: HistoryEvent) -> bool:
-        """Return whether a peer's event is a death that this agent has under another date."""
-        if event.kind != DIED:
-            return False
-        margin = SAME_DEATH_PERIODS * self._agent.period / SECOND
+    async def screen(self, events: Iterable[HistoryEvent], since: float) -> list[HistoryEvent]:
+        """Return what to store of the events that a peer has sent for the time from `since` on."""
+        margin = VERDICT_PERIODS * self._agent.period / SECOND
+        return [
+            limit_downtime(event, since - margin)
+            for event in events
+            # Agents date a death differently. Those before 0.9.0 take the time of the verdict.
+            if event.kind != DIED or not await self._has_death_near(event, margin)
+        ]
+
+    async def _has_death_near(self, event: HistoryEvent, margin: float) -> bool:
         nearby = await self.query_node(event.node, event.at - margin, event.at + margin, 1)
         return any(each["kind"] == DIED for each in nearby["events"])
 

@@ -9,8 +9,9 @@ and which earlier releases pass on but ignore:
     kind   downtime NAME
     text   the start
 
-A value that changes was measured, so only what follows the last change is erased. This limits the
-harm of a report that rests on a wrong clock or on a restored backup. Times are Unix seconds.
+A report may rest on a wrong clock, a restored backup or a cloned disk. So an agent accepts it only
+for about the time that it has missed itself. And a value that changes was measured, so only what
+follows the last change is erased. Times are Unix seconds.
 """
 
 from __future__ import annotations
@@ -95,6 +96,12 @@ def encode_downtime(node: str, since: float, until: float) -> HistoryEvent:
 def is_downtime(event: HistoryEvent) -> bool:
     """Return whether a row is the result of `encode_downtime`."""
     return not event.node and event.kind.startswith(DOWNTIME_PREFIX) and event.text.isdecimal()
+
+
+def limit_downtime(event: HistoryEvent, earliest: float) -> HistoryEvent:
+    """Return a row, changed to begin no sooner than `earliest` if it is a downtime."""
+    is_earlier = is_downtime(event) and int(event.text) < earliest
+    return event._replace(text=str(ceil(earliest))) if is_earlier else event
 
 
 def decode_downtimes(events: Iterable[HistoryEvent], now: float) -> Iterator[SilentPeriod]:

@@ -30,6 +30,12 @@ def test_random_history_keeps_the_invariants(seed):
     assert not violations, "\n".join([*map(str, violations), advice])
 
 
+@pytest.mark.verify
+@pytest.mark.parametrize(("seed", "period"), [(2011, 60), (2009, 60), (2000, 10), (2001, 10)])
+def test_random_history_keeps_the_invariants_at_a_long_period(seed, period):
+    assert play(generate(seed)._replace(period=period)).violations == []
+
+
 def test_two_runs_of_a_history_are_identical():
     history = History("a1 a2", [("lose_packets", 5), ("shop", "fails"), ("crash_sender", 0)])
     timelines = [io.StringIO(), io.StringIO()]

@@ -137,6 +137,12 @@ def test_random_history_agrees_with_the_samples_on_every_agent(seed):
 
 
 @pytest.mark.verify
+@pytest.mark.parametrize(("seed", "period"), [(1, 60), (2, 10), (3, 10)])
+def test_random_history_agrees_with_the_samples_at_a_long_period(seed, period):
+    assert play(seed, period) == []
+
+
+@pytest.mark.verify
 def test_agents_that_do_not_ask_returning_machines_are_caught(monkeypatch):
     monkeypatch.setattr(Returns, "_find_due", lambda _: None)
     assert {"gap", "open gap"} <= {kind for kind, _ in play(15)}

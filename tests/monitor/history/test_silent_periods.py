@@ -1,5 +1,6 @@
 """Tests which stored values a machine's report of its downtime erases."""
 
+import os
 from contextlib import closing
 from itertools import permutations
 
@@ -9,6 +10,7 @@ from priomon_core.metrics import CPU
 from priomon_monitor.history.archive import Archive
 from priomon_monitor.history.blocks import EXACT, Block, TrackWriter, build_chart, encode_metrics
 from priomon_monitor.history.silent_periods import encode_downtime
+from tests.support.recorded_cluster import RecordedCluster
 
 START, SECONDS = 300 * 5_000_000, 900
 
@@ -48,3 +50,15 @@ def test_downtime_erases_only_held_values_whichever_arrives_first(
                 chart = build_chart(stored, START, START + SECONDS, SECONDS)
                 assert chart["metrics"]["cpu"]["mean"] == expected
             assert archive.incidents(0) == []
+
+
+@pytest.mark.verify
+def test_peer_that_stayed_up_overrules_a_machine_with_a_restored_backup():
+    with RecordedCluster(("history",)) as cluster:
+        cluster.start("web", "db")
+        cluster.wait(250)
+        cluster.stop("db")
+        os.utime(cluster["db"].state_dir / "history.json", (cluster.start_time + 10,) * 2)
+        cluster.start("db")
+        cluster.wait(40)
+        assert cluster.chart("web", "db")["metrics"]["cpu"]["mean"][5:150] == [10] * 145
