@@ -21,7 +21,11 @@ def examples(folder: Path) -> None:
     """Draw the plots of the simulator's introductory pages."""
     write_examples("getting-started/simulator.md", folder)
     write_examples("guides/writing-protocols.md", folder)
-    for scenario, plot in (("scenarios/quick", "spread"), ("site", "alarms"), ("bad-day", "alive")):
+    for scenario, plot in (
+        ("scenarios/quick", "spread"),
+        ("site", "alarms"),
+        ("bad-day", "timeline"),
+    ):
         simulate(f"{scenario}.yaml", folder)
         name = Path(scenario).name
         publish_picture(folder / f"results/{name}/plots/{plot}.svg", f"{name}-{plot}")

@@ -37,12 +37,13 @@ def test_tutorial(empty_folder):
         trade = run(commands.take("site.db"), exit_codes=[0, 1])
         assert re.search(r"Worse: [^.]*temperature: reaction time, temperature: accuracy", trade)
         before, after = (
-            int(read_traffic(each).removesuffix(" B/s")) for each in (summary, lowered)
+            float(read_traffic(each).replace(" kB/s", "e3").removesuffix(" B/s"))
+            for each in (summary, lowered)
         )
         assert after < before
 
         summary = run(commands.take("bad-day.yaml"))
-        assert "Detection time" in summary
+        assert "Detection time" in summary and "a partition cut off 8 nodes" in summary
         assert "declared dead" not in summary
         explanation = run(commands.take("why"))
         assert re.search(r"node07 has been down .* could not reach it.* dead", explanation)
