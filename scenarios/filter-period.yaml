@@ -10,6 +10,9 @@ sample_every: 1 s                     # whatever the period
 gossip: {sealed: true}
 detection: {detector: swim}
 network: {latency: 20 ms}
+metrics:                              # as in agents, a sample is the mean since the previous one
+  cpu: {average: true}
+  network: {average: true}
 
 workload:
   kind: trace
