@@ -14,6 +14,7 @@ from priomon_sim.faults.actions import (
     CutLinks,
     DegradeEdges,
     DegradeLinks,
+    PauseNode,
     SkewClock,
     StopNode,
     TimedAction,
@@ -39,14 +40,15 @@ def summarise_faults(
 
     last_at, last = actions[-1]
     lasting = [fault.action for fault in faults if fault.end is None]
+    down = {action.node for action in lasting if isinstance(action, StopNode | PauseNode)}
+    live = set(range(scenario.nodes)) - down
     is_divided = (split and not split["healed"]) or any(
-        isinstance(action, CutLinks) and len(action.sources | action.targets) == scenario.nodes
-        for action in lasting
+        isinstance(action, CutLinks) and _divides(action, live) for action in lasting
     )
     seconds = None if is_divided else observer.views.seconds_to_agree(last_at)
-    # A lasting condition has no "afterwards", and only a detector can learn of a stop.
+    # A lasting condition has no "afterwards", and only a detector can learn that a node is down.
     is_meaningless = isinstance(last, CutLinks | DegradeLinks | DegradeEdges | SkewClock) or (
-        verdicts is None and any(isinstance(action, StopNode) for action in lasting)
+        verdicts is None and bool(down)
     )
     agreement = {"since": last_at / 1e9, "seconds": seconds}
     return {
@@ -54,6 +56,11 @@ def summarise_faults(
         "overlay_split": split,
         "agreement": None if is_meaningless and seconds is not None else agreement,
     }
+
+
+def _divides(cut: CutLinks, live: set[int]) -> bool:
+    """Return whether a cut has live nodes on both sides, and none that could relay between them."""
+    return bool(live & cut.sources and live & cut.targets) and live <= cut.sources | cut.targets
 
 
 def group_faults(

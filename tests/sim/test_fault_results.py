@@ -80,12 +80,20 @@ def test_faults_are_grouped(faults, text):
     [
         ({"kind": "partition"}, {"since": 4, "seconds": None}),
         ({"kind": "crash"}, None),
+        ({"kind": "pause"}, None),
         ({"kind": "degrade", "conditions": {"loss": "10%"}}, None),
     ],
 )
 def test_lasting_fault_that_no_node_can_detect_gives_no_agreement_time(fault, agreement):
     result = run(fault | {"at": 4, "nodes": 1}, duration=9, detection={"detector": "none"})
     assert result.agreement == agreement
+
+
+def test_survivors_agree_although_a_crashed_node_stays_cut_off():
+    cut = {"kind": "partition", "at": 2, "nodes": "node1"}
+    result = run(cut, cut | {"kind": "crash", "at": 3}, duration=15)
+    assert result.agreement["seconds"] > 0
+    assert "not recovered" not in str(result)
 
 
 def test_unnoticed_crash_marks_the_run_and_its_maximum():
