@@ -55,6 +55,13 @@ def test_agreement_must_last(counts, coverage):
     assert (views.seconds_to_recover(0), views.seconds_to_agree(0)) == (1, 3)
 
 
+def test_recovery_waits_for_the_last_node_that_misses_a_peer():
+    views = RecoveryTracker()
+    add_probe(views, 1, [2, 1, 0])
+    add_probe(views, 2, [2, 2, 0])
+    assert views.seconds_to_recover(0) == 2
+
+
 def test_false_death_does_not_make_up_for_an_unnoticed_crash():
     views, verdicts = RecoveryTracker(), DetectionTracker(range(3), range(3), 0)
     verdicts.on_stop(2, 0, announced=False, knowing=[0, 1])
