@@ -244,6 +244,8 @@ class Swim:
         if not probe.rounds:
             return  # this node woke too late to ask helpers
         if self.congestion is not None and self.congestion.may_be_stuck(key, now):
+            if self.congestion.is_unusually_slow(key):
+                self.contacted(key, now)  # the rotation spares it, and would take minutes to return
             return
         asked = len(probe.helpers)
         reached = sum(probe.helpers.values())

@@ -7,7 +7,7 @@ import pytest
 from priomon_core.config import SECOND, DetectionSettings
 from priomon_core.congestion.budget import Kind
 from priomon_core.events import Stalled
-from priomon_core.state.messages import Ask, Call, Claim, Delta, State, claims_size
+from priomon_core.state.messages import Ask, Call, Claim, Delta, State, claims_size, encode_age
 from tests.support.lone_node import (
     MS,
     Prober,
@@ -279,3 +279,13 @@ def test_copies_of_a_message_count_as_one_transmission_of_its_claims():
     node.detection.outbox.extend([(node.address(2), ack)] * 20 + [(node.address(3), ack)])
     node.detection.attach_claims()
     assert [len(message.claims) for _, message in node.sent()] == [1] * 21
+
+
+def test_probe_that_a_reported_queue_excuses_is_repeated_until_the_report_is_old():
+    node = Prober()
+    key = node.keys[1]
+    node.slow_down(1, round_trip=encode_age(10 * SECOND))
+    node.detection.probe(key, node.now)
+    for second in range(1, 45):
+        node.detection.wake(node.now + second * SECOND)
+        assert node.membership.state(key) == (State.ALIVE if second < 40 else State.SUSPECT)
