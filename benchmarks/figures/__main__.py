@@ -76,6 +76,8 @@ GROUPS: dict[str, dict[str, Part]] = {
         "detectors": simulations.detectors,
         "crash-times": table_from("crash_times --seeds 701..703"),
         "crash-shares": table_from("crash_shares --seeds 701..702"),
+        "crash-networks": table_from("crash_networks --seeds 701..705"),
+        "quick-verdicts": table_from("quick_verdicts --seeds 701..702"),
         "incidents": transcript("incidents --seeds 1..10"),
     },
     "guides": {
