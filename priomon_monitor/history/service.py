@@ -49,6 +49,7 @@ from priomon_monitor.history.timeline import (
     DIED,
     INTERRUPTED,
     OUTAGE,
+    START_KINDS,
     build_timeline,
     remove_duplicates,
     shorten,
@@ -237,19 +238,26 @@ class History:
             "oldest_unix_seconds": self._oldest(),
         }
 
-    async def screen(self, events: Iterable[HistoryEvent], since: float) -> list[HistoryEvent]:
+    async def screen(self, events: Sequence[HistoryEvent], since: float) -> list[HistoryEvent]:
         """Return what to store of the events that a peer has sent for the time from `since` on."""
         margin = VERDICT_PERIODS * self._agent.period / SECOND
         return [
             limit_downtime(event, since - margin)
             for event in events
             # Agents date a death differently. Those before 0.9.0 take the time of the verdict.
-            if event.kind != DIED or not await self._has_death_near(event, margin)
+            if event.kind != DIED or not await self._is_known_death(event, events, margin)
         ]
 
-    async def _has_death_near(self, event: HistoryEvent, margin: float) -> bool:
+    async def _is_known_death(
+        self, event: HistoryEvent, offered: Iterable[HistoryEvent], margin: float
+    ) -> bool:
+        """Return whether this agent has a death nearby, with no start between the two."""
         nearby = await self.query_node(event.node, event.at - margin, event.at + margin, 1)
-        return any(each["kind"] == DIED for each in nearby["events"])
+        own = [(each["unix_seconds"], each["kind"]) for each in nearby["events"]]
+        theirs = [(each.at, each.kind) for each in offered if each.node == event.node]
+        starts = [at for at, kind in own + theirs if kind in START_KINDS]
+        pairs = (sorted((at, event.at)) for at, kind in own if kind == DIED)
+        return any(not any(first < at < last for at in starts) for first, last in pairs)
 
     async def series(
         self, node: str, metric: str, since: float, until: float
@@ -655,7 +663,9 @@ class History:
         def retry_after_repair() -> Result:
             try:
                 if unerased:
-                    self._archive.erase(unerased)
+                    with suppress(sqlite3.OperationalError):  # a full disk can still be read
+                        self._archive.erase(unerased)
+                        unerased.clear()
                 return work()
             except RepairedError as error:
                 # Report it later: the caller may have timed out during a long repair.
@@ -669,6 +679,7 @@ class History:
             self._repair_notice_until = 0.0
             return None
         finally:
+            self._unerased += unerased  # the next call tries again
             while self._unreported_repairs:
                 self._report_problem(self._unreported_repairs.pop(0))
                 self._repair_notice_until = self.now() + REPAIR_NOTICE_SECONDS

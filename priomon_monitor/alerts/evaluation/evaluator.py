@@ -347,12 +347,14 @@ class AlertEvaluator:
         machine = self.machines.get(subject.node)
         return () if machine is None else machine.labels[1:]
 
-    def is_silenced(self, key: str, silences: Collection[Silence]) -> bool:
-        """Return whether any of the given silences covers an incident."""
+    def is_silenced(
+        self, key: str, silences: Collection[Silence], alert: Alert | None = None
+    ) -> bool:
+        """Return whether any of the given silences covers an incident, or its `alert`."""
         if not silences:
             return False
         rule, subject = Incident.parse(key)
-        if alert := self.alerts.get(key):
+        if alert := alert or self.alerts.get(key):
             rule_names = {rule, alert.rule.name}  # a silence for `away` does not cover a crash
             check = alert.rule.metric if alert.is_check else ""
         else:
@@ -391,7 +393,7 @@ class AlertEvaluator:
             if is_shown and self.holds(incident):
                 shown[incident] = alert
         for incident, alert in shown.items():
-            is_silenced = self.is_silenced(incident, silences)
+            is_silenced = self.is_silenced(incident, silences, alert)
             notice = alert_notice(alert, self.texts.describe(alert), is_silenced, now)
             notices.append(notice | {"id": incident, "cause": self.causes.root(incident)})
         return sorted(notices, key=notice_order)
