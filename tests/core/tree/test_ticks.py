@@ -1,0 +1,149 @@
+"""Between long rounds, ticks repair the tree after trouble, and otherwise send nothing."""
+
+import networkx as nx
+import pytest
+
+from priomon_core.config import SECOND, GossipSettings
+from priomon_core.events import Suspected
+from priomon_core.state.messages import Delta, Push, Summary
+from priomon_core.tree import Tree
+from tests.support.long_periods import AlarmCluster
+from tests.support.lossy_network import LossyNetwork
+
+
+def count_acks(sent):
+    return sum(isinstance(message, Push) and not message.entries.count for _, message, _ in sent)
+
+
+def between_rounds(graph, **settings):
+    """Return a cluster with a period of 60 s, just after a round."""
+    cluster = AlarmCluster(graph, 60, **settings)
+    driver = cluster.driver
+    cluster.run((driver.nodes[cluster.root].round_due - driver.now) / SECOND + 1)
+    return cluster
+
+
+@pytest.mark.parametrize(("period", "seed"), [(60, 1), (10, 2)])
+def test_alarm_does_not_wait_for_a_round_after_three_crashes(period, seed):
+    cluster = AlarmCluster(30, period, seed)
+    for node in [cluster.root, *cluster.inner_nodes()[:2]]:
+        cluster.driver.stop(node)
+    assert cluster.time_alarm(cluster.awake()[0]) <= 10
+
+
+@pytest.mark.parametrize("is_announced", [False, True], ids=["crash", "shutdown"])
+def test_ring_mends_the_other_way_round(is_announced):
+    cluster = between_rounds(nx.cycle_graph(12))
+    cluster.driver.stop(cluster.inner_nodes()[0], is_announced)
+    if not is_announced:
+        assert cluster.time_alarm(cluster.root) <= 8
+    cluster.run(15)
+    assert cluster.time_alarm(cluster.root) <= 0.5
+
+
+def test_lost_alarms_do_not_wait_for_a_round():
+    cluster = AlarmCluster(30, 30, loss=0.02)
+    for origin in range(15):
+        cluster.run(11)
+        assert cluster.time_alarm(origin) <= 5
+
+
+@pytest.mark.parametrize("earlier_alarms", [3, 0], ids=["frequent", "rare"])
+def test_lost_alarm_is_resent_within_two_seconds(earlier_alarms):
+    cluster = between_rounds(2)
+    for _ in range(earlier_alarms):
+        cluster.time_alarm(0)
+    cluster.cut_off([0])
+    is_known = cluster.raise_alarm(0)
+    cluster.run(0.1)
+    cluster.heal()
+    assert 0 < cluster.seconds_until(is_known) <= 2
+
+
+def test_alarm_stays_urgent_when_it_arrives_by_a_repair():
+    cluster = between_rounds(nx.star_graph(8))
+    links = cluster.driver.nodes[0].strategy.links
+    cluster.raise_alarm(next(leaf for leaf in range(1, 9) if leaf not in links))
+    sent = cluster.run(2)
+    repaired_at = min(at for node, each, at in sent if isinstance(each, Delta) and each.news)
+    pushed_at = min(at for node, each, at in sent if isinstance(each, Push) and each.entries.count)
+    assert pushed_at - repaired_at == pytest.approx(0.02, abs=0.005)
+
+
+def test_frequent_alarms_share_their_acks_and_are_not_delayed():
+    cluster = between_rounds(2)
+    acks = 0
+    for _ in range(40):
+        is_known = cluster.raise_alarm(0)
+        acks += count_acks(cluster.run(0.03))
+        assert is_known()
+        acks += count_acks(cluster.run(0.5))
+    assert 3 <= acks <= 6
+
+
+def test_flood_of_alarms_does_not_hide_a_silent_neighbour():
+    cluster = between_rounds(nx.cycle_graph(8))
+    cluster.time_alarm(cluster.root)
+    cluster.driver.stop(cluster.inner_nodes()[0])
+    is_known = cluster.raise_alarm(cluster.root)
+    for _ in range(24):
+        cluster.run(0.5)
+        cluster.raise_alarm(cluster.root)
+    assert is_known()
+
+
+def test_cold_start_takes_seconds():
+    cluster = AlarmCluster(30, 60, loss=0.02, rounds=0)
+    driver = cluster.driver
+    assert cluster.seconds_until(lambda: driver.versions[driver.slots][:, driver.slots].all()) <= 10
+
+
+def test_partition_heals_in_seconds():
+    cluster = AlarmCluster(12, 60)
+    views = [node.detection.membership for node in cluster.driver.nodes]
+    cluster.cut_off([0, 1, 2])
+    cluster.run(15 * 60)
+    assert len(views[-1].departed) == 3
+    cluster.heal()
+    assert cluster.seconds_until(lambda: not any(v.has_suspected_or_departed for v in views)) <= 15
+
+
+@pytest.mark.parametrize("graph", [nx.star_graph(8), 12], ids=["star", "complete"])
+def test_extra_work_ends_with_the_trouble_and_accuses_nobody(graph):
+    cluster = between_rounds(graph)
+    calm = len(cluster.run(300))
+    cluster.cut_off([0, cluster.root])
+    is_known = cluster.raise_alarm(0)
+    cluster.run(8)
+    cluster.heal()
+    cluster.run(52)
+    assert is_known()
+    assert len(cluster.run(300)) < 2.5 * calm  # nodes explore in the rounds after a change
+    events = cluster.driver.take_membership_events()
+    assert not any(isinstance(event, Suspected) for _, _, event in events)
+
+
+def test_calm_ticks_send_nothing():
+    assert not between_rounds(12).run(45)
+
+
+def test_node_with_a_data_budget_does_not_search_on_ticks():
+    cluster = between_rounds(8, data="100 MB/month")
+    cluster.driver.stop(cluster.root, True)
+    assert not any(isinstance(message, Summary) for _, message, _ in cluster.run(30))
+
+
+class UsersTree(Tree):
+    pass
+
+
+@pytest.mark.parametrize(
+    ("strategy", "period", "has_ticks"),
+    [(Tree, 2, True), (Tree, 1.9, False), (UsersTree, 9, False)],
+)
+def test_only_the_built_in_tree_ticks_and_only_at_long_periods(strategy, period, has_ticks):
+    network = LossyNetwork(1, strategy, GossipSettings(period=round(period * SECOND)))
+    network.run(60)
+    node = network.living()[0].node
+    network.run((node.round_due - network.now) / SECOND + 0.001)
+    assert (node.deadline < node.round_due) == has_ticks
