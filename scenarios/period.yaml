@@ -21,19 +21,24 @@ workload:
   memory: {model: ornstein-uhlenbeck, mean: 68, deviation: 6, relaxation: 15 s}
 
 faults:
-  - {kind: spike, at: 2 min, lasts: 30 s, nodes: 1, metric: memory, value: 95}   # a clear incident among the chance crossings
-  - {kind: crash, at: 4 min, nodes: 1}
+  # An incident among the chance crossings: five nodes crash, and five raise an alarm.
+  - {kind: crash, at: 4 min, nodes: 5}
+  - {kind: spike, at: 4 min, lasts: 30 s, nodes: 5, metric: memory, value: 95}
 
 measure: {after: 60 s, every: 9 s}
 
 sweep:
-  grid:
-    gossip.period: [500 ms, 1 s, 2 s, 5 s, 10 s]
+  either:
+    - grid: {gossip.period: [500 ms, 1 s, 2 s, 5 s, 10 s], detection.suspicion_unit: [period]}
+    - grid: {gossip.period: [5 s, 10 s], detection.suspicion_unit: [3 s]}   # quick verdicts
   seeds: 5
 
 plots:
   period:
     x: gossip.period
     y: traffic
-    beside: [alarm reaction time p50, "cpu: reaction time p50", detection time]
+    by: detection.suspicion_unit
+    # `alarm p99` is the time until every node knows, for the slowest alarms: those of the incident.
+    beside: ["cpu: reaction time p50", detection time, alarm reaction time p50, alarm p99]
+    labels: {alarm p99: "incident: alarm known to all", suspicion_unit period: default}
     title: A longer period saves traffic, and alarms do not wait for it

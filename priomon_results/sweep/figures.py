@@ -39,7 +39,7 @@ def plot_sweep(
     for measure in spec.beside:
         other = replace(spec, y=measure, y_label="", y_scale="auto", y_min="auto", y_max="auto")
         chart.panels += _plot_one_measure(store, table, other, None).panels
-        chart.columns = 2
+        chart.columns = 2 if len(chart.panels) <= 4 else 3
     return chart
 
 

@@ -369,6 +369,8 @@ def format_setting(path: str, value: Value, unit: str = "") -> str:
         return f"{value:,} {name}"
     if name == "loss" and is_number(value):
         return f"{float(value) * 100:g}% {name}"
+    if isinstance(value, str):  # a word among numbers, such as `period` or `off`
+        unit = ""
     return f"{name} {format_level(value)} {unit}".rstrip()
 
 

@@ -48,8 +48,8 @@ class Plot(Settings):
 
     Default: none if x is a setting or a measure, and otherwise the first varied setting.
     """
-    beside: Annotated[tuple[str, ...], Field(strict=False, max_length=3)] = ()
-    """Up to three more measures, such as the price of a saving, each in a panel of its own. It
+    beside: Annotated[tuple[str, ...], Field(strict=False, max_length=5)] = ()
+    """Up to five more measures, such as the price of a saving, each in a panel of its own. It
     needs a setting or a measure as x. The keys that start with y_ apply only to y.
 
     Default: none.

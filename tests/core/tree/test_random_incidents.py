@@ -81,7 +81,7 @@ def time_alarms(seed):
     return times, story
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", [0, 17, *range(20, 58)])  # heavy loss and a hub first
 def test_alarm_reaches_all_connected_survivors_within_seconds(seed):
     times, story = time_alarms(seed)
     assert max(times) <= LIMIT_SECONDS, story
