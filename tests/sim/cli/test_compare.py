@@ -19,11 +19,11 @@ from tests.support.sim_cli import invoke
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
 
-# There are none.
+# These runs have no alarms, custom measures or faults.
 PLOT_FILES = {
     f"{name}.{kind}"
     for name in OVERLAYS
-    if name not in ("alarms", "custom")
+    if name not in ("alarms", "custom", "timeline")
     for kind in ("svg", "png")
 }
 
