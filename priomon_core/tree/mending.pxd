@@ -21,7 +21,7 @@ cdef class Mender:
     cdef Senders _senders
     cdef Shape _shape
     cdef long long _trouble_at, _requested_at, _attached_at, _roster_size, _roster_checksum, _root
-    cdef long long _questioned_at, _extra_offers
+    cdef long long _started_at, _questioned_at, _extra_offers
     cdef object _outsiders
 
     @cython.locals(acks=AckTimer)

@@ -30,10 +30,8 @@ from priomon_core.tree.senders.dispatch import Senders
 from priomon_core.tree.shape import Shape
 
 TROUBLE_NS = 6 * TICK_NS  # the work that follows a sign of trouble lasts this long
-EXTRA_PULSE_PAUSE_NS = (
-    3 * TICK_NS
-)  # so soon after an extra pulse, a request may just have missed it
-AFTERMATH_NS = 30 * TICK_NS  # for this long, it may still show as a difference or a rate limit
+EXTRA_PULSE_PAUSE_NS = 3 * TICK_NS  # a request this soon after an extra pulse has just missed it
+AFTERMATH_NS = 30 * TICK_NS  # for this long, trouble may show as a difference or a rate limit
 ORPHAN_NS = 2 * TICK_NS  # a node that finds no new parent in this time becomes a root
 ACK_MARGIN_NS = TICK_NS // 4  # an ack may take this much longer than expected
 RETRY_COPIES = 3  # so that even heavy loss rarely makes a neighbour look silent
@@ -52,6 +50,7 @@ class Mender:
         self._pulses = neighbours.pulses
         self._senders = senders
         self._shape = shape
+        self._started_at = NEVER  # the first tick
         self._trouble_at = -NEVER  # the last reason to search, apart from an extra pulse
         self._requested_at = -NEVER  # when this node last found that it needs an extra pulse
         self._attached_at = 0  # the last tick with a parent, or as the root
@@ -59,7 +58,7 @@ class Mender:
         self._root = neighbours.replica.key
         self._questioned_at = -NEVER  # see `_question_root`
         self._extra_offers = 0  # for the next tick
-        self._outsiders = Outsiders()
+        self._outsiders = Outsiders(neighbours.replica)
 
     # Signs of trouble
 
@@ -95,11 +94,15 @@ class Mender:
     def note_offer(self, offer: Summary, peer: Peer, now: int) -> None:
         """Look for a request, or for signs of a broken tree, in an offer or in its answer."""
         offered, own = offer.pulse, self._pulses.pulse
-        if offered is None:
+        if offered is None or self._neighbours.replica.pace(offer.sender):
+            return
+        if self._starts_slowly(now):
             return
         is_request = offer.forced and offer.checksum is None
         is_behind = offered.root == own.root and offered.number >= own.number + EXTRA_PULSE_STEP
         is_new = now - self._pulses.extra_at > EXTRA_PULSE_PAUSE_NS and not self._needs_pulse(now)
+        if offer.sender in self._neighbours.unreachable:
+            return  # a node that sends but receives nothing would keep all others searching
         if (is_request or is_behind) and is_new:
             self._requested_at = now
             self._request_pulse(now)
@@ -155,7 +158,7 @@ class Mender:
     def _retry_time(self, link: Link, now: int) -> int:
         """Return when the ack that a neighbour owes is overdue."""
         acks = link.acks
-        if acks.expected_at == NEVER:
+        if acks.expected_at == NEVER or self._starts_slowly(now):
             return NEVER
         answer_time: int = self._strategy._core_congestion.answer_time(link.key, now)
         pause = 2 * TICK_NS if acks.is_silent() else (1 + acks.retries) * ACK_MARGIN_NS
@@ -181,6 +184,10 @@ class Mender:
         """Do the repairs of one tick, and return whether the node is searching."""
         neighbours = self._neighbours
         self._check_roster(now)
+        self._started_at = min(self._started_at, now)
+        if self._starts_slowly(now):
+            self._trouble_at = -NEVER  # hurrying a start on slow lines would cause rate limits
+            return False
         self._check_parent(now)
         root = self._pulses.pulse.root
         if neighbours.has_lost_child or (root != self._root and self._pulses.is_root()):
@@ -195,7 +202,7 @@ class Mender:
         for link in neighbours.links.values():
             is_unfinished = not link.is_open() or link.needs_sync()
             is_recent = ACK_MARGIN_NS < now - link.received_at < TROUBLE_NS
-            if is_unfinished and is_recent and not link.interval:
+            if is_unfinished and is_recent and not neighbours.replica.pace(link.key):
                 self._senders.shared.catch_up(link, now)
         if now - max(self._trouble_at, self._pulses.extra_at) >= TROUBLE_NS:
             return False
@@ -203,6 +210,13 @@ class Mender:
             self._shape.search_on_tick(self._choose_strangers(), False, now)
         self._extra_offers = 0
         return True
+
+    def _starts_slowly(self, now: int) -> bool:
+        """Return whether the node is new, and its answers may have waited in a queue."""
+        if now - self._started_at >= AFTERMATH_NS:
+            return False
+        answer_time: int = self._strategy._core_congestion.answer_time(self._pulses.pulse.root, now)
+        return answer_time > ACK_MARGIN_NS
 
     def _choose_strangers(self) -> list[Peer]:
         """Return the next partners that are no neighbours, and if possible no known outsiders."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Container
 
 from priomon_core.config import TICK_NS
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer
 
 MAX_OUTSIDERS = 1024  # further ones get their alarms with the round
@@ -23,7 +24,8 @@ class Outsiders:
         owed: Until when to repair with each outsider that may lack an alarm.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, replica: Replica) -> None:
+        self._replica = replica
         self.keys: dict[Peer, int] = {}
         self.owed: dict[Peer, int] = {}
 
@@ -51,7 +53,8 @@ class Outsiders:
     def choose_due(self, departed: Container[int], now: int) -> list[Peer]:
         """Return the outsiders to repair with in this tick."""
         for peer, until in list(self.owed.items()):
-            if self.keys[peer] in departed:
+            key = self.keys[peer]
+            if key in departed or self._replica.pace(key):  # a budget may become known only later
                 self.remove(peer)
             elif now >= until:
                 self.settle(peer)

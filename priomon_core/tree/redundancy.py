@@ -8,8 +8,8 @@ counts the losses in excess of that expectation, which works with and without co
 Copies help only if datagrams are lost independently. A burst of loss or a full queue drops a push
 together with its copies. Such a *failure* happens to at most one repeated push in twenty at 20%
 random loss, to one in five if that loss comes in bursts, and to every second one behind a full
-queue. Another sum counts the excess failures, and pauses the copies: first those of high-priority
-pushes, and then those of critical ones.
+queue. Too many failures pause the copies. Critical pushes are judged apart, and more leniently,
+because their copies are cheap and a lost ack also makes them look lost.
 
 A node decides for all of its links together, because they share its network connection.
 """
@@ -22,6 +22,7 @@ ONE_COPY_LOSS_RATE = 0.1  # above this, a high-priority push gets a copy
 TWO_COPIES_LOSS_RATE = 0.15
 HIGH_FAILURE_RATE = 0.11  # copies of high-priority pushes are worth their bytes up to this rate
 CRITICAL_FAILURE_RATE = 0.25
+WINDOW = 32  # the moving average covers about this many critical pushes
 MIN_EXCESS_LOSSES = 3.0  # this many more than a rate explains show that the rate is exceeded
 MAX_EXCESS_LOSSES = 6.0  # so that a long time of loss does not prolong the copies
 PAUSE_NS = 120 * SECOND  # then copies get another trial
@@ -31,10 +32,12 @@ class Redundancy:
     """Tells from a node's retransmissions how many copies its lossy links should send."""
 
     def __init__(self) -> None:
+        self._critical_failure_rate = 0.0
+        self._critical_paused_until = 0
         self.reset()
 
     def reset(self) -> None:
-        """Forget all losses."""
+        """Forget the losses that decide on high-priority copies."""
         self._low_excess = 0.0
         self._high_excess = 0.0
         self._start_trial()
@@ -52,7 +55,7 @@ class Redundancy:
 
     def allows_critical_copies(self, now: int) -> bool:
         """Return whether a critical push may be repeated."""
-        return now >= self._paused_until or self._excess_failures < MAX_EXCESS_LOSSES
+        return now >= self._critical_paused_until
 
     def note_push(self, copies: int, is_resent: bool) -> None:
         """Record a push over a lossy link. A resend stands for the lost push, which was alike."""
@@ -61,20 +64,20 @@ class Redundancy:
 
     def note_high_push(self, is_resent: bool, now: int) -> None:
         """Record a push that is repeated because it has high priority."""
-        self._note_repeated(HIGH_FAILURE_RATE, is_resent, now)
-
-    def note_critical_push(self, is_resent: bool, now: int) -> None:
-        """Record a push that is repeated because it is critical."""
-        self._note_repeated(CRITICAL_FAILURE_RATE, is_resent, now)
-
-    def _note_repeated(self, allowed_rate: float, has_failed: bool, now: int) -> None:
         if 0 < self._paused_until <= now:
             self._start_trial()
         # Successes earn credit. Otherwise chance would soon pause a node that sends many pushes.
-        excess = self._excess_failures + (has_failed - allowed_rate)
+        excess = self._excess_failures + (is_resent - HIGH_FAILURE_RATE)
         self._excess_failures = max(excess, -MAX_EXCESS_LOSSES)
-        if has_failed and self._excess_failures > MIN_EXCESS_LOSSES:
+        if self._excess_failures > MIN_EXCESS_LOSSES:
             self._paused_until = now + PAUSE_NS
+
+    def note_critical_push(self, is_resent: bool, now: int) -> None:
+        """Record a push that is repeated because it is critical."""
+        self._critical_failure_rate += (is_resent - self._critical_failure_rate) / WINDOW
+        if self._critical_failure_rate > CRITICAL_FAILURE_RATE:
+            self._critical_failure_rate = 0.0
+            self._critical_paused_until = now + PAUSE_NS
 
 
 def _add_excess(excess: float, rate: float, copies: int, is_lost: bool) -> float:

@@ -5,7 +5,7 @@ import pytest
 
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.events import Suspected
-from priomon_core.state.messages import Delta, Push, Summary
+from priomon_core.state.messages import Call, Delta, Push, Summary
 from priomon_core.tree import Tree
 from tests.support.long_periods import AlarmCluster
 from tests.support.lossy_network import LossyNetwork
@@ -147,3 +147,27 @@ def test_only_the_built_in_tree_ticks_and_only_at_long_periods(strategy, period,
     node = network.living()[0].node
     network.run((node.round_due - network.now) / SECOND + 0.001)
     assert (node.deadline < node.round_due) == has_ticks
+
+
+def test_critical_updates_without_an_alarm_start_no_repairs_on_ticks():
+    metrics = {"memory": {"alarm": 80}, "cpu": {"priority": "critical"}}
+    sent = AlarmCluster(nx.star_graph(8), 60, metrics=metrics).run(600)
+    offers = [
+        each for node, each, _ in sent if node == 0 and isinstance(each, Summary) and each.asks
+    ]
+    assert len(offers) <= 20
+
+
+def test_node_that_stays_dead_gets_few_pings():
+    cluster = AlarmCluster(3, 60)
+    cluster.driver.stop(0)
+    cluster.run(1200)
+    assert sum(isinstance(message, Call) for _, message, _ in cluster.run(600)) < 100
+
+
+@pytest.mark.parametrize("seed", [2, 5, 6])
+def test_alarms_start_no_repairs_with_nodes_that_have_a_budget(seed):
+    cluster = AlarmCluster(8, 10, seed, data={"budget": "10 MB/month", "nodes": 2})
+    budgets = cluster.driver.traffic.budgets
+    cluster.raise_alarm(cluster.root)
+    assert not any(budgets[node] and isinstance(each, Summary) for node, each, _ in cluster.run(5))
