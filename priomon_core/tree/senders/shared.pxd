@@ -28,6 +28,7 @@ cdef class SharedSender(Sender):
     @cython.locals(is_old=bint)
     cdef resend_unconfirmed(self, Link link, long long now)
     @cython.locals(neighbours=Neighbours, repair=Repair, is_parent=bint)
+    cdef _sync_if_needed(self, Link link, long long now)
     cdef catch_up(self, Link link, long long now)
     @cython.locals(neighbours=Neighbours, is_parent=bint, silence=cython.longlong, timeout=cython.longlong)
     cdef bint maintain(self, Link link, long long now) except -1
