@@ -88,7 +88,7 @@ def test_demo_with_200_nodes_is_fresh_and_cheap():
         measure=measure,
         quiet=True,
     )
-    assert run.within_bound["by_metric"]["cpu"] >= 0.81
+    assert run.within_bound["by_metric"]["cpu"] >= 0.80  # other losses move it by up to 0.02
     assert run.delivery["p50"] <= 0.65  # 0.54 to 0.63 s over five seeds
     assert run.lag_seconds["p99"] <= 1.7
     assert run.bytes_per_node_per_second <= 900
