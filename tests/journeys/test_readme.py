@@ -1,4 +1,4 @@
-"""The first questions and the four uses in the README."""
+"""The four uses in the README, and the sweeps that draw the charts of the first questions."""
 
 import re
 from pathlib import Path
@@ -16,6 +16,7 @@ from tests.journeys.reader import (
 
 pytestmark = pytest.mark.journeys
 
+GUIDE = "docs/guides/live-validation.md"
 QUESTIONS = {
     "convergence": "convergence time",
     "queries": "query success",
@@ -27,8 +28,9 @@ QUESTIONS = {
 def test_run_validate_and_sweep(clone):
     with following("README.md") as commands:
         commands.leave_out("priomon up$")  # the monitoring tutorial begins with it
-        on_testbed = commands.take("--network real")
-        assert on_testbed in Commands("docs/guides/testbed.md").remaining  # which has a journey
+        commands.take("outage.yaml")  # see tests/test_readme.py
+        assert commands.take("live-grid") in Commands(GUIDE).remaining  # which has a journey
+        commands.remaining.append("python -m priomon_sim sweep scenarios/period.yaml")
 
         for name, words in QUESTIONS.items():
             output = run(commands.take(f"sweep scenarios/{name}.yaml"))
@@ -46,15 +48,14 @@ def test_run_validate_and_sweep(clone):
         assert "complete" in run("priomon sim show results/loss20/loss20.db")
 
         assert_compared(run(commands.take("live-alarms"), ANY_VERDICT), "live-alarms")
-        commands.take("--network kernel")  # see the next test
 
-        sweep = commands.take("sweep")
+        sweep = "python -m priomon_sim sweep scenarios/fanout-loss.yaml"
         assert "runs: 4 completed" in run(sweep)
         assert "gossip.fanout" in Path("results/fanout-loss/sweep.html").read_text("utf-8")
         assert "runs: 4 completed, 4 reused" in run(f"{sweep} --set sweep.seeds=2")
 
 
 def test_kernel_network(clone, kernel_network):
-    comparison = run(Commands("README.md").take("--network kernel"), ANY_VERDICT)
+    comparison = run(Commands(GUIDE).take("live-priorities"), ANY_VERDICT)
     assert_compared(comparison, "live-priorities")
     assert "The Linux kernel limited, queued and dropped the packets" in comparison
