@@ -103,7 +103,7 @@ def test_sweep_says_if_it_checks_only_some_points(
     capsys.readouterr()
     sweep(grid={"nodes": [2, 3, 4]}, seeds=seeds)
     output, notes = capsys.readouterr()
-    assert output.count("run") == repeated + 2 * is_interrupted  # a missing run is repeated too
+    assert output.count("run") == repeated + is_interrupted  # the missing run is made once
     assert ("only 1 of the 3 reused points" in notes) == (repeated == 1)
 
 
