@@ -28,9 +28,11 @@ faults:
 measure: {after: 60 s, every: 9 s}
 
 sweep:
-  either:
-    - grid: {gossip.period: [500 ms, 1 s, 2 s, 5 s, 10 s], detection.suspicion_unit: [period]}
-    - grid: {gossip.period: [5 s, 10 s], detection.suspicion_unit: [3 s]}   # quick verdicts
+  grid:
+    gossip.period: [500 ms, 1 s, 2 s, 5 s, 10 s]
+  list:
+    - detection.suspicion_unit: period
+    - detection.suspicion_unit: 3 s   # quicker verdicts, where the period is longer
   seeds: 5
 
 plots:

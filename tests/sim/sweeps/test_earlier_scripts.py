@@ -56,3 +56,8 @@ def test_stored_settings_give_the_interval_that_the_run_used(sample_every, alarm
     scenario = sim.load(nodes=2, duration="2 s", sample_every=sample_every, alarm_every=alarm_every)
     interval, _ = find_alarm_interval(scenario.dump(), "0.10.0")
     assert sim.load(scenario, alarm_every=interval).alarm_interval == scenario.alarm_interval
+
+
+def test_periods_of_the_shipped_sweep_can_be_replaced():
+    scenario = sim.load("scenarios/period.yaml", sweep={"grid": {"gossip.period": ["60 s"]}})
+    assert {point["gossip.period"] for point in scenario.sweep.points()} == {"60 s"}
