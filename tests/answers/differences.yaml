@@ -3,6 +3,11 @@
 # agents, simulations: patterns for the paths that compare.py prints, by program
 # changelog: words from the release's entry in CHANGELOG.md
 
+0.9.0:
+  - simulations: [process.node_totals.*.bytes_*, process.failures.0.seconds_to_all]
+    reason: This run has a sparse overlay, on which each node now also probes its successor.
+    changelog: a sparse overlay sends a few percent more
+
 0.8.0:
   - simulations:
       - strategy tree.start_up.bytes_per_node
