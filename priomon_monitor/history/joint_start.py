@@ -22,7 +22,7 @@ from priomon_node.runtime.logs import Log
 
 START_NS = 900 * SECOND  # an agent asks 500 machines in this time
 MIN_RETRY_NS, MAX_RETRY_NS = 8 * SECOND, 60 * SECOND  # in between, a second for each gap
-PATIENCE_NS = 30 * SECOND  # with a peer that closes none of its gaps
+PEER_TIMEOUT_NS = 30 * SECOND  # for a peer that closes none of its gaps
 MAX_DIRECT_GAPS = 2  # it takes no more requests to ask this many machines
 
 
@@ -79,7 +79,7 @@ class JointStart:
         now = self._agent.now_ns()
         if not self._lacking or self._lacking - lacking:
             self._progress_at = now
-        elif now - self._progress_at >= PATIENCE_NS:
+        elif now - self._progress_at >= PEER_TIMEOUT_NS:
             self._given_up |= self._lacking
         self._lacking = lacking - self._given_up
         if ready := [gap for gap in gaps if gap not in lacking]:

@@ -35,7 +35,7 @@ def test_idle_successor_is_probed_less_and_less_often():
     assert Watcher().probing_rounds(120) == [5, 15, 35, 75, 115]
 
 
-def test_updates_replace_probes_and_shorten_the_patience_again():
+def test_updates_replace_probes_and_shorten_the_timeout_again():
     node = Watcher()
     node.probing_rounds(40)
     for _ in range(50):
