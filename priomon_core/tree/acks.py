@@ -33,7 +33,7 @@ class AckTimer:
         """Stop waiting for an ack."""
         self.expected_at = NEVER
         self.retries = 0
-        self._number = 0  # the push that must be acknowledged; with 0, any ack will do
+        self._number = 0  # the push that must be acknowledged
         self._ask_at = NEVER  # from this time on, alarms ask for an ack
 
     def is_silent(self) -> bool:
@@ -46,7 +46,7 @@ class AckTimer:
         self._alarm_at = now
         self._number = number
         if asks:
-            self.note_request(now)
+            self.note_request(number, now)
         else:
             self.expected_at = now + ACK_DELAY_NS
             self._ask_at = min(self._ask_at, now + MAX_UNASKED_NS)
@@ -57,8 +57,9 @@ class AckTimer:
         self._alarm_at = now
         self.send_at = now if has_gap else now + ACK_DELAY_NS
 
-    def note_request(self, now: int) -> None:
-        """Wait for the answer to a push that asks for an ack."""
+    def note_request(self, number: int, now: int) -> None:
+        """Wait for the ack of a push. An older one may come from a peer that receives nothing."""
+        self._number = number
         self.expected_at = min(self.expected_at, now)
         self._ask_at = now
 

@@ -73,6 +73,10 @@ class AlarmCluster:
         self.driver.links.cut(0, inside, outside)
         self.driver.links.cut(1, outside, inside)
 
+    def deafen(self, node):
+        """Drop everything that is sent to a node."""
+        self.driver.links.cut(0, frozenset(self.graph) - {node}, frozenset([node]))
+
     def heal(self):
         """End the partition."""
         self.driver.links.heal(0)

@@ -171,3 +171,33 @@ def test_alarms_start_no_repairs_with_nodes_that_have_a_budget(seed):
     budgets = cluster.driver.traffic.budgets
     cluster.raise_alarm(cluster.root)
     assert not any(budgets[node] and isinstance(each, Summary) for node, each, _ in cluster.run(5))
+
+
+@pytest.mark.parametrize("seed", [2, 3])
+@pytest.mark.parametrize("is_deaf", [True, False], ids=["receives nothing", "crash"])
+def test_growing_around_a_parent_does_not_delay_its_death(is_deaf, seed):
+    def seconds_until_death(strategy):
+        gossip = {"period": 60, "strategy": strategy}
+        cluster = between_rounds(12, seed=seed, gossip=gossip)
+        fail = cluster.deafen if is_deaf else cluster.driver.stop
+        fail(cluster.inner_nodes()[0])
+        view = cluster.driver.nodes[cluster.root].detection.membership
+        return cluster.seconds_until(lambda: view.departed, most=900)
+
+    without_ticks = seconds_until_death(UsersTree)
+    assert seconds_until_death("tree") < without_ticks + 30 < 900
+
+
+def test_dead_node_that_still_accuses_does_not_make_all_others_search():
+    cluster = between_rounds(12)
+    cluster.deafen(cluster.inner_nodes()[0])
+    cluster.run(600)
+    offers = sum(isinstance(each, Summary) and each.asks for _, each, _ in cluster.run(1200))
+    assert offers < 1.5 * 12 * 20, "the rounds send about one per node"
+
+
+def test_node_that_is_cut_off_stops_asking_its_neighbours_on_ticks():
+    cluster = between_rounds(12)
+    cluster.cut_off(cluster.inner_nodes()[:1])
+    cluster.run(360)
+    assert sum(isinstance(each, Push) and each.asks for _, each, _ in cluster.run(120)) < 20
