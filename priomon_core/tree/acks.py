@@ -22,10 +22,12 @@ class AckTimer:
         send_at: When this node must send an ack, or `NEVER`.
         expected_at: When the peer should send one, or `NEVER`.
         retries: How often the peer has been asked again.
+        max_silence: A round probes a silent peer that has sent nothing for this long.
     """
 
     def __init__(self) -> None:
         self.send_at = NEVER
+        self.max_silence = 0
         self._alarm_at = -NEVER
         self.cancel()
 
@@ -74,3 +76,5 @@ class AckTimer:
             self.cancel()
         elif is_news:
             self.retries = 0
+        else:
+            self.max_silence = 0  # the peer is not paused, but may receive nothing

@@ -173,6 +173,7 @@ class Mender:
         """Resend what a neighbour has not acknowledged, and notice when it has become silent."""
         neighbours = self._neighbours
         was_silent = link.acks.is_silent()
+        link.acks.max_silence = self._senders.shared.max_silence(link)
         link.acks.note_retry(now)
         if not link.acks.is_silent():
             if link.acked < link.sent:

@@ -11,7 +11,7 @@ from priomon_core.state.update_log cimport Entries, PeerGroup, has_alarm, has_cr
 from priomon_core.state.table cimport Values
 
 cdef int KEEPALIVE_PERIODS, SUBTREE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS, SLACK_DIVISOR, _HIGH
-cdef long long NEVER, NO_LIMIT, STILL_SENDING_NS
+cdef long long NEVER, NO_LIMIT
 
 cdef class SharedSender(Sender):
     cdef bint fills_datagrams, _has_room
@@ -34,8 +34,6 @@ cdef class SharedSender(Sender):
     cdef bint maintain(self, Link link, long long now) except -1
     @cython.locals(neighbours=Neighbours, period=cython.longlong, is_parent=bint, is_punctual=bint)
     cdef long long max_silence(self, Link link) except -1
-    @cython.locals(neighbours=Neighbours, period=cython.longlong, is_late=bint)
-    cdef bint _owes_ack(self, Link link, long long silence) except -1
     @cython.locals(request=Push)
     cdef request_ack(self, Link link)
     @cython.locals(ack=Push)

@@ -201,3 +201,16 @@ def test_node_that_is_cut_off_stops_asking_its_neighbours_on_ticks():
     cluster.cut_off(cluster.inner_nodes()[:1])
     cluster.run(360)
     assert sum(isinstance(each, Push) and each.asks for _, each, _ in cluster.run(120)) < 20
+
+
+@pytest.mark.parametrize("period", [2, 60])
+def test_unanswered_alarm_does_not_hasten_the_probe_of_a_paused_child(period):
+    metrics = {name: {"silence": 9000} for name in ("cpu", "memory", "network", "storage")}
+    metrics["memory"]["alarm"] = 80
+    cluster = AlarmCluster(2, period, rounds=20, is_idle=True, metrics=metrics)
+    child = 1 - cluster.root
+    heard_at = max(at for node, each, at in cluster.sent if node == child and type(each) is Push)
+    cluster.driver.pause(child)
+    cluster.raise_alarm(cluster.root)
+    probed_at = min(at for _, each, at in cluster.run(6 * period) if isinstance(each, Call))
+    assert probed_at - heard_at >= 4 * period
