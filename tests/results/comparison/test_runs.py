@@ -356,7 +356,8 @@ def test_every_comparison_plot_shows_both_groups_with_their_bands(
         )
         assert before[0].label.endswith(", 3 seeds") and after[0].label.endswith(", 2 seeds")
         assert (before[0].dash, after[0].dash) == ("", "6 3")
-        assert len([band for band in panel.shapes if not band.width]) == 2
+        areas = [shape for shape in panel.shapes if not shape.width]
+        assert len([area for area in areas if not np.isinf(area.y).any()]) == 2  # or it is a fault
     assert "fake, after · 40 nodes · 5 seeds (1 to 5)" in chart.caption
 
 
