@@ -33,6 +33,9 @@ from priomon_node.settings.rules import Rule, group_rules, rules_for
 # A problem stays published for at least this long. That leaves time to record the briefest alert,
 # and limits the traffic of a value that hovers around its threshold.
 MIN_PROBLEM_NS = 5 * SECOND
+# Long rounds could miss the brief return of a problem, and its alert would end. Such a *relapse* is
+# sent at once, which costs more, so it stays published for longer.
+MIN_RELAPSE_NS = 30 * SECOND
 VALUE_INTERVAL_NS = 30 * SECOND  # the shortest time between two updates of a quoted value
 LATEST_STEP = 0.2  # in error bounds; the whole margin is usually one bound wide
 
@@ -41,6 +44,7 @@ class _Published(NamedTuple):
     assessment: Assessment
     item: StatusItem
     at: int
+    is_relapse: bool
 
 
 class Assessor:
@@ -94,11 +98,19 @@ class Assessor:
             watch.add(sample, is_reported, now)
             published = self._published.get(watch.rule.name)
             if published is None or _is_outdated(published, watch, now):
-                assessment = self._describe(watch)
-                item = assessment.to_item(watch.state is State.FIRING and not is_reported)
-                self._published[watch.rule.name] = _Published(assessment, item, now)
+                self._publish(watch, is_reported, now)
                 has_changed = True
         return has_changed
+
+    def _publish(self, watch: Watch, is_reported: bool, now: int) -> None:
+        """Replace a watch's assessment. It is urgent if it raises an alert, or keeps one open."""
+        old = self._published.get(watch.rule.name)
+        is_firing = watch.state is State.FIRING
+        has_begun = is_firing and old is not None and old.assessment.state is not State.FIRING
+        is_relapse = has_begun and is_reported and self._agent.period > SECOND
+        assessment = self._describe(watch)
+        item = assessment.to_item(is_relapse or (is_firing and not is_reported))
+        self._published[watch.rule.name] = _Published(assessment, item, now, is_relapse)
 
     def _build_watches(self, now: int) -> None:
         agent, identity = self._agent, self._agent.identity
@@ -154,7 +166,7 @@ def _is_outdated(published: _Published, watch: Watch, now: int) -> bool:
     if watch.state is State.FIRING:
         return True
     if old.value is not None:
-        return age >= MIN_PROBLEM_NS
+        return age >= (MIN_RELAPSE_NS if published.is_relapse else MIN_PROBLEM_NS)
     if watch.since is None or watch.rule.is_shown_while_pending:
         return True
     # Most spikes end long before their rule fires, and are not worth any traffic.

@@ -336,3 +336,14 @@ def test_original_that_gets_its_name_back_is_not_reported_as_removed(site):
     site.wait(150)
     assert "Resolved: n1@10.0.0.2:7946 is called n1 again" in site.titles
     assert not any("removed" in title for title in site.titles)
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("period", [60, 10])
+def test_brief_relapses_between_rounds_keep_an_alert_open(period):
+    values = [10] * 45 + ([95] * 2 + [10] * 45) * 7
+    case = Case({"metric": "cpu", "above": 80, "for": 0}, {"bound": 5}, values)
+    _, notifications = play(dict.fromkeys(("n0", "n1", "n2"), case), period)
+    for each in notifications.values():
+        assert [alert["state"] for _, alert in each] == ["firing", "resolved"]
+        assert each[-1][0] > len(values)
