@@ -35,7 +35,6 @@ AFTERMATH_NS = 30 * TICK_NS  # for this long, trouble may show as a difference o
 ORPHAN_NS = 2 * TICK_NS  # a node that finds no new parent in this time becomes a root
 ACK_MARGIN_NS = TICK_NS // 4  # an ack may take this much longer than expected
 SILENT_PAUSE_NS = 2 * TICK_NS  # between requests to a silent neighbour
-SILENT_PERIODS = 3  # by then it is suspected, and the pings to suspects find out when it is back
 RETRY_COPIES = 3  # so that even heavy loss rarely makes a neighbour look silent
 OFFERS_PER_LONE_PEER = 3
 MAX_EXTRA_OFFERS = 16  # per tick
@@ -164,9 +163,6 @@ class Mender:
             return NEVER
         answer_time: int = self._strategy._core_congestion.answer_time(link.key, now)
         pause = SILENT_PAUSE_NS if acks.is_silent() else (1 + acks.retries) * ACK_MARGIN_NS
-        period = self._neighbours.period
-        if acks.retries * SILENT_PAUSE_NS > SILENT_PERIODS * period and not self.had_trouble(now):
-            pause = period
         return acks.expected_at + pause + 2 * answer_time
 
     def _retry(self, link: Link, now: int) -> None:

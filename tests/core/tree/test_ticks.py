@@ -196,11 +196,14 @@ def test_dead_node_that_still_accuses_does_not_make_all_others_search():
     assert offers < 1.5 * 12 * 20, "the rounds send about one per node"
 
 
-def test_node_that_is_cut_off_stops_asking_its_neighbours_on_ticks():
-    cluster = between_rounds(12)
-    cluster.cut_off(cluster.inner_nodes()[:1])
-    cluster.run(360)
-    assert sum(isinstance(each, Push) and each.asks for _, each, _ in cluster.run(120)) < 20
+@pytest.mark.parametrize("seconds", [200, 250])
+def test_alarm_follows_a_long_partition_at_once_although_nobody_is_suspected(seconds):
+    cluster = AlarmCluster(6, 60, rounds=21, detection={"detector": "none"})
+    cluster.cut_off([1])
+    is_known = cluster.raise_alarm(1)
+    cluster.run(seconds)
+    cluster.heal()
+    assert cluster.seconds_until(is_known) <= 3
 
 
 @pytest.mark.parametrize("period", [2, 60])
