@@ -210,7 +210,8 @@ def test_upgrade_from_0_7_keeps_the_history_and_sends_each_notification_once(
             (chart["node"], second, value)
             for chart in charts
             for second, value in zip(chart["times"], chart["metrics"]["queue"]["high"], strict=True)
-            if value is not None
+            # The last second is unfinished: a stop in its first tenth stores none of it.
+            if value is not None and second < chart["times"][-1]
         }
 
     earlier = release_environment("8446fdcc", machines.folder)
