@@ -12,7 +12,7 @@ from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.senders.dispatch cimport Senders
 from priomon_core.tree.shape cimport Shape
 
-cdef long long NEVER, TROUBLE_NS, ACK_MARGIN_NS
+cdef long long NEVER, TROUBLE_NS, AFTERMATH_NS, ACK_MARGIN_NS
 
 cdef class Mender:
     cdef Strategy _strategy
@@ -30,6 +30,7 @@ cdef class Mender:
     cdef long long check_acks(self, long long now) except -1
     @cython.locals(neighbours=Neighbours, link=Link, root=cython.longlong, is_unfinished=bint, is_recent=bint)
     cdef bint mend(self, long long now) except -1
+    cdef bint _starts_slowly(self, long long now) except -1
     @cython.locals(replica=Replica, has_changed=bint)
     cdef _check_roster(self, long long now)
     @cython.locals(parent=Link)
