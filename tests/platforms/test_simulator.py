@@ -84,5 +84,15 @@ def test_tuning_finds_settings(windows):
 
 
 def test_python_api_runs_a_scenario(windows):
-    program = "import priomon_sim as sim; print(sim.run(nodes=6, duration='5 s').db['node'].count)"
+    run = "sim.run(nodes=6, duration='5 s', quiet=True)"
+    program = f"import priomon_sim as sim; print({run}.db['node'].count)"
     assert windows.run("-c", program).split() == ["6"]
+
+
+def test_output_is_saved_before_a_worker_is_killed(windows):
+    program = (
+        "import os; from priomon_sim.runner.open_files import flush_open_files; "
+        "log = open('rows', 'w'); log.write('row'); flush_open_files(); os._exit(0)"
+    )
+    windows.run("-c", program)
+    assert (windows.folder / "rows").read_text() == "row"
