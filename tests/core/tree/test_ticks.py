@@ -196,6 +196,18 @@ def test_dead_node_that_still_accuses_does_not_make_all_others_search():
     assert offers < 1.5 * 12 * 20, "the rounds send about one per node"
 
 
+def test_node_that_is_cut_off_stops_asking_its_neighbours_on_ticks():
+    def count_requests():
+        return sum(isinstance(each, Push) and each.asks for _, each, _ in cluster.run(120))
+
+    cluster = between_rounds(12)
+    cluster.cut_off(cluster.inner_nodes()[:1])
+    cluster.run(120)
+    assert count_requests() >= 60
+    cluster.run(660)
+    assert count_requests() < 20
+
+
 @pytest.mark.parametrize("seconds", [200, 250])
 def test_alarm_follows_a_long_partition_at_once_although_nobody_is_suspected(seconds):
     cluster = AlarmCluster(6, 60, rounds=21, detection={"detector": "none"})
