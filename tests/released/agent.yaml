@@ -5,6 +5,7 @@ tags: role=db,rack=3
 history: 10 MB
 data: 100MB/month
 alarm_every: 0.5
+suspicion_unit: 1
 metrics:
   cpu: {bound: 10, alarm: 90}
   open_files: {unit: files, scale: log, floor: 100, bound: 1.2, priority: low, lasting_error: 5, file: /proc/sys/fs/file-nr}

@@ -2,6 +2,7 @@
 
 replayed.tar.gz       the output folder of a sweep, with the copy of its traces in inputs/
 results/real.db.gz    a live run on running agents, with their hosts and measured network
+live-sweep.tar.gz     the output folder of a sweep on real agents, with a crash
 """
 
 from __future__ import annotations
@@ -32,6 +33,22 @@ sweep:
 plots:
   price: {x: gossip.period, y: traffic, beside: [accuracy]}
 """
+LIVE_SWEEP = """\
+defaults: agent
+nodes: 4
+duration: 40 s
+topology: {kind: ring}
+gossip: {period: 2 s}
+detection: {suspicion_unit: 1 s}
+workload: {kind: trace, path: machines, separator: comma, join_files: false}
+faults:
+  - {kind: crash, at: 12 s, nodes: node1}
+sweep:
+  grid: {nodes: [4, 5]}
+  seeds: 1
+plots:
+  size: {x: nodes, y: traffic}
+"""
 
 
 def save_replayed_sweep(release: Release) -> None:
@@ -42,8 +59,21 @@ def save_replayed_sweep(release: Release) -> None:
         (machines / f"m{index}.csv").write_text("time,cpu,memory,network,storage\n" + "".join(rows))
     (release.place / "replayed.yaml").write_text(REPLAYED)
     release.run("-m", "priomon_sim", "sweep", "replayed.yaml", "--quiet", "--output", "replayed")
-    with tarfile.open(release.folder / "replayed.tar.gz", "w:gz") as archive:
-        for path in sorted((release.place / "replayed").iterdir()):
+    _archive_output(release, "replayed")
+
+
+def save_live_sweep(release: Release) -> None:
+    """Sweep on real agents, which replay the traces of `save_replayed_sweep`."""
+    (release.place / "grid.yaml").write_text(LIVE_SWEEP)
+    sweep = ["-m", "priomon_lab", "sweep", "grid.yaml", "--quiet", "--output", "live-sweep"]
+    # The exit status is only the verdict.
+    subprocess.run([release.python, *sweep], cwd=release.place, env=release.environment)
+    _archive_output(release, "live-sweep")
+
+
+def _archive_output(release: Release, name: str) -> None:
+    with tarfile.open(release.folder / f"{name}.tar.gz", "w:gz") as archive:
+        for path in sorted((release.place / name).iterdir()):
             if path.name != "plots":
                 archive.add(path, path.name)
 

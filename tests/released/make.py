@@ -10,6 +10,7 @@ libraries, and writes tests/released/v0.2.0. That takes a few minutes, and needs
     results/        databases of a run, a live run, a sweep and a tuning session, and the
                     live run's record, runs/1/run.json
     replayed.tar.gz the output of a sweep over a folder of traces; see experiments.py
+    live-sweep.tar.gz   the output of a sweep on real agents
     state/          the state directory of an agent that was started three times in 40 days
     alerting/       the state of a cluster with open incidents; see alerting.py
     configured/     the state of a machine with containers, and its export; see configured.py
@@ -45,7 +46,7 @@ from priomon_core import __version__
 from tests.released import offer
 from tests.released.alerting import Cluster, save_alerting_cluster
 from tests.released.configured import save_configured_agent
-from tests.released.experiments import save_real_run, save_replayed_sweep
+from tests.released.experiments import save_live_sweep, save_real_run, save_replayed_sweep
 from tests.support.ports import free_ports
 from tests.support.waiting import until
 
@@ -153,6 +154,8 @@ def make(commit: str, folder: Path) -> None:
         if "alarm_every" in names["settings"]:
             save_replayed_sweep(release)
             save_real_run(release, free_ports(6, SNAPSHOT_PORTS))
+        if "suspicion_unit" in names["settings"]:
+            save_live_sweep(release)
         port = free_ports(6, SNAPSHOT_PORTS)
         _create_history(release, port, names["verbs"])
         names |= observe_agents(release, port, names["verbs"], names["paths"])

@@ -1,4 +1,4 @@
-"""The sweeps over folders, and the runs on real networks, that earlier releases stored."""
+"""The sweeps over folders, live sweeps and runs on real networks that earlier releases stored."""
 
 import gzip
 import tarfile
@@ -10,17 +10,22 @@ from tests.released.make import HERE
 from tests.released.test_files import priomon_sim
 
 SWEEPS = sorted(HERE.glob("*/replayed.tar.gz"))
+LIVE_SWEEPS = sorted(HERE.glob("*/live-sweep.tar.gz"))
 REAL_RUNS = sorted(HERE.glob("*/results/real.db.gz"))
 
 pytestmark = [pytest.mark.verify, pytest.mark.essential, pytest.mark.usefixtures("empty_pictures")]
 
 
-@pytest.mark.parametrize("file", SWEEPS, ids=lambda file: file.parent.name)
-def test_sweep_over_a_folder_is_read_whole_and_runs_from_its_copies(file, tmp_path):
+def unpack(file, folder):
     with tarfile.open(file) as archive:
         for member in filter(tarfile.TarInfo.isfile, archive):
-            (tmp_path / member.name).parent.mkdir(parents=True, exist_ok=True)
-            (tmp_path / member.name).write_bytes(archive.extractfile(member).read())
+            (folder / member.name).parent.mkdir(parents=True, exist_ok=True)
+            (folder / member.name).write_bytes(archive.extractfile(member).read())
+
+
+@pytest.mark.parametrize("file", SWEEPS, ids=lambda file: file.parent.name)
+def test_sweep_over_a_folder_is_read_whole_and_runs_from_its_copies(file, tmp_path):
+    unpack(file, tmp_path)
     database = tmp_path / "replayed-sweep.db"
     points = priomon_sim("points", database)
     with Store(database) as store:  # opening it for writing migrates it
@@ -38,3 +43,17 @@ def test_report_of_a_run_on_a_real_network_has_its_paths_and_agents(file, tmp_pa
     report = (tmp_path / "report.html").read_text("utf-8")
     assert "Real network" in report
     assert "edge-" in report
+
+
+@pytest.mark.parametrize("file", LIVE_SWEEPS, ids=lambda file: file.parent.name)
+def test_live_sweep_keeps_both_modes_and_the_faults_of_its_runs(file, tmp_path):
+    unpack(file, tmp_path)
+    database = tmp_path / "grid-lab-sweep.db"
+    points = priomon_sim("points", database)
+    assert "live" in points and "simulated" in points
+    with Store(database):  # opening it for writing migrates it
+        pass
+    assert priomon_sim("points", database) == points
+    assert "size" in priomon_sim("sweep-plot", database)
+    priomon_sim("report", tmp_path / "grid-lab-runs.db", "--run", "1")
+    assert "node1 crashed" in (tmp_path / "report.html").read_text("utf-8")

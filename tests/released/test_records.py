@@ -1,12 +1,18 @@
 """The records of live runs, the assessments of rules, and the gaps that earlier releases stored."""
 
 import json
+import math
+import shutil
+import sqlite3
+from contextlib import closing
 
 import pytest
 
 from priomon_lab.orchestrator.records import describe_latest, read_record
 from priomon_monitor.alerts.evaluation.assessments import State, read_assessment
+from priomon_monitor.history.archive import Archive
 from priomon_monitor.history.gaps import decode_gaps
+from priomon_monitor.history.silent_periods import HistoryEvent, decode_downtimes
 from priomon_node.settings.agent import load
 from priomon_node.state.last_run import LastRunFile
 from tests.released.make import HERE, released
@@ -52,3 +58,13 @@ def test_gaps_in_the_history_of_an_earlier_agent_stay_open(file):
     stored = json.loads(file.read_text())["gaps"]
     gaps = decode_gaps(LastRunFile(file.parent).read().gaps)
     assert [[gap.node, gap.since] for gap in gaps] == [row[:2] for row in stored]
+
+
+def test_downtime_that_an_earlier_agent_reported_is_read_and_is_no_incident(tmp_path):
+    file = shutil.copytree(HERE / "33f358ab/state", tmp_path / "state") / "history.db"
+    with closing(sqlite3.connect(file)) as database:
+        rows = database.execute("SELECT * FROM event WHERE kind = 'downtime db-1'").fetchall()
+    downtimes = decode_downtimes(map(HistoryEvent._make, rows), math.inf)
+    assert 3 in [round((each.until - each.since) / 86_400) for each in downtimes]
+    with closing(Archive(file, 10**7)) as archive:
+        assert set(rows).isdisjoint(archive.incidents(0))
