@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Sequence
+from collections import defaultdict
+from collections.abc import Sequence, Set
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -158,7 +159,8 @@ def _drop_title(lines: list[Line]) -> list[Line]:
 
 def _split_lines(texts: Sequence[str], separator: str) -> list[list[str]]:
     if separator == SPACES:
-        return [_split_words(text) for text in texts]
+        names = _find_names_with_hashes(texts)
+        return [_split_words(text, names) for text in texts]
     if separator == "\t" and any(re.match(r"\t*[^\t]+\t\t+\S", text) for text in texts):
         texts = [re.sub(r"\t+", "\t", text.strip()) for text in texts]  # aligned columns
     # One reader per line keeps a stray quote from swallowing the following lines.
@@ -195,11 +197,37 @@ def _has_bars(texts: Sequence[str], other: str) -> bool:
     )
 
 
-def _split_words(text: str) -> list[str]:
-    """Split a line at whitespace. A # after the two names starts a comment."""
+def _find_names_with_hashes(texts: Sequence[str]) -> set[str]:
+    """Return the second words that are a name such as `rack#1`, and not `name#comment`."""
+    if not any("#" in text for text in texts):
+        return set()
+    rows = [words for words in map(WORD.findall, texts) if len(words) > 1]
+    plain_names = {word for words in rows for word in words[:2] if "#" not in word}
+    # The first word of a line is always a whole name.
+    known_stems = {words[0].partition("#")[0] for words in rows if "#" in words[0]}
+    names = set()
+    edges_by_stem = defaultdict(set)
+    for first, second, *rest in rows:
+        stem, _, suffix = second.partition("#")
+        is_sentence = rest and not (NUMBER_START.match(rest[0]) or rest[0].startswith("#"))
+        if stem in known_stems:
+            names.add(second)
+        elif stem and suffix and stem not in plain_names and not is_sentence:
+            edges_by_stem[stem].add((first, suffix))
+    for stem, edges in edges_by_stem.items():
+        firsts, suffixes = map(set, zip(*edges, strict=True))
+        are_numbered = len(suffixes) > 1 and all(map(str.isdecimal, suffixes))
+        would_repeat_an_edge = len(firsts) < len(edges)
+        if known_stems or are_numbered or would_repeat_an_edge:
+            names |= {f"{stem}#{suffix}" for suffix in suffixes}
+    return names
+
+
+def _split_words(text: str, names: Set[str] = frozenset()) -> list[str]:
+    """Split a line at whitespace. After the first word, a # outside of `names` starts a comment."""
     words = WORD.findall(text)
     for index, word in enumerate(words):
-        if index and "#" in word and not word.startswith('"'):
+        if index and "#" in word and word not in names and not word.startswith('"'):
             words[index:] = filter(None, [word.partition("#")[0]])
             break
     return [word.strip('"') for word in words]

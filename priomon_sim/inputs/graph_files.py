@@ -7,7 +7,7 @@ import re
 import zlib
 from io import BytesIO
 from pathlib import Path
-from xml.etree.ElementTree import ParseError
+from xml.etree.ElementTree import ParseError, fromstring
 
 import networkx as nx
 
@@ -65,13 +65,31 @@ def _decode(path: Path, content: bytes) -> str:
 
 def _parse_graphml(path: Path, content: bytes) -> nx.Graph:
     try:
-        return nx.read_graphml(BytesIO(content))
+        graph = nx.read_graphml(BytesIO(content))
+        _apply_defaults(graph, content)
     except ParseError as error:
         raise TopologyError(
             f"{path}:{error.position[0]}: not XML; expected a GraphML file"
         ) from error
     except (nx.NetworkXError, ValueError, KeyError) as error:
         raise TopologyError(f"{path}: not GraphML; expected node and edge elements") from error
+    return graph
+
+
+def _apply_defaults(graph: nx.Graph, content: bytes) -> None:
+    """Give each vertex and edge the default values of a GraphML file, which networkx leaves out."""
+    types = nx.GraphMLReader().python_type
+    holders = {"node": graph.nodes, "edge": graph.edges}
+    for key in fromstring(content).iterfind("{*}key"):
+        name, text = key.get("attr.name"), key.findtext("{*}default", "").strip()
+        if not text or name in (None, "label"):  # one label for all vertices would name none
+            continue
+        convert = types[key.get("attr.type", "string")]
+        value = text.lower() in ("true", "1") if convert is bool else convert(text)
+        for kind, items in holders.items():
+            if key.get("for", "all") in (kind, "all"):
+                for attributes in items.values():
+                    attributes.setdefault(name, value)
 
 
 def _parse_gml(path: Path, content: bytes) -> nx.Graph:

@@ -1,4 +1,8 @@
-"""Reads a matrix of the latencies between regions from a CSV file."""
+"""Reads a matrix of the latencies between regions from a CSV file.
+
+The first row and column name the regions. Public data sets are often only a square of numbers,
+whose regions are then called region0, region1 and so on.
+"""
 
 from __future__ import annotations
 
@@ -13,12 +17,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_sim.inputs.cells import NUMBER, split_records
-from priomon_sim.inputs.csv_header import column_key, find_header
+from priomon_sim.inputs.csv_header import column_key, find_header, guess_headers
 from priomon_sim.inputs.csv_table import CsvFile, CsvTable, TraceError
 
 MAX_LATENCY_MS = 3_600_000
 UNIT_MS = {None: 1, "ms": 1, "s": 1000}
 TOTALS = {"", "total", "grand_total", "sum", "average", "avg", "mean", "median", "min", "max"}
+UNMEASURED = -1  # in a matrix without names
+NAMES = "the regions' names, which must contain a letter and also be in the first column"
 TYPO_SIMILARITY = 0.75
 
 
@@ -37,7 +43,38 @@ class LatencyMatrix:
     def __init__(self, path: Path) -> None:
         self.notes: list[str] = []
         self._name = path.name
-        self._table = table = _open_table(CsvFile(path))
+        self._table = _open_table(CsvFile(path))
+        if self._table.header_line:
+            self._read_with_names()
+        else:
+            self._read_without_names()
+
+    def _read_without_names(self) -> None:
+        table = self._table
+        columns = [index for index, name in enumerate(table.names) if name]
+        self._lines: dict[str, int] = {}
+        rows: list[list[float]] = []
+        for line, cells in table.rows():
+            self._lines[f"region{len(rows)}"] = line
+            rows.append([self._parse(line, index, cells[index]) for index in columns])
+        self.regions = list(self._lines)
+        self._values = np.array(rows)
+        if len(rows) != len(columns):
+            raise table.error(
+                1,
+                f"found no header with {NAMES}, and {len(rows):,} rows of {len(columns):,} numbers "
+                "are no square matrix",
+            )
+        if _has_numbers_as_names(self._values):
+            raise table.error(1, f"found no header with {NAMES}")
+        self.notes.append(
+            f"{self._name}: the matrix has no names, so its regions are region0 to "
+            f"{self.regions[-1]}; its largest latency was read as "
+            f"{np.fmax.reduce(self._values, axis=None):g} ms"
+        )
+
+    def _read_with_names(self) -> None:
+        table = self._table
         self._lines = self._find_rows()
         columns = self._find_columns()
         self.regions = list(columns | self._lines)
@@ -120,6 +157,8 @@ class LatencyMatrix:
         unit = number[3] if number else None
         if unit in UNIT_MS and not cell.startswith("#"):  # an error such as #REF! is not empty
             milliseconds = self._table.parse_number(line, column, index, cell) * UNIT_MS[unit]
+            if milliseconds == UNMEASURED and not self._table.header_line:
+                return math.nan
             if math.isnan(milliseconds) or 0 <= milliseconds <= MAX_LATENCY_MS:
                 return milliseconds
         raise self._table.error(
@@ -131,8 +170,19 @@ def _open_table(file: CsvFile) -> CsvTable:
     """Find the header, which differs from a title in that it repeats names of the first column."""
     rows = (row for mark in file.separators for _, row in split_records(file.sample, mark))
     labels = {column_key(row[0]) for row in rows if any(map(str.isalpha, row[0]))}
-    expected = "the regions' names, which must contain a letter and also be in the first column"
     header = find_header(file.sample, file.separators, labels, min_columns=2, min_keys=2)
-    if header is None:
-        raise file.error(1, f"found no header with {expected}")
-    return CsvTable(file, header)
+    if header:
+        return CsvTable(file, header)
+    for header in guess_headers(file.sample, file.separators):
+        if not header.line and header.width > 1:
+            return CsvTable(file, header)
+    raise file.error(1, f"found no header with {NAMES}")
+
+
+def _has_numbers_as_names(values: NDArray[np.float64]) -> bool:
+    """Return whether the first row and column number the regions, as pandas writes them."""
+    top, left = values[0, 1:], values[1:, 0]
+    if not np.array_equal(top, left) or not math.isnan(values[0, 0]):
+        return False
+    counts_up = len(top) > 1 and (np.diff(top) == 1).all()
+    return bool(counts_up or not np.isnan(values.diagonal()).all())

@@ -50,3 +50,19 @@ def test_doubtful_edges_get_a_note(edges, note):
     graph = import_graph(source, 2, "graph", LATENCY)
     assert [text.endswith(note) for text in graph.notes] == [True] * bool(note)
     assert graph.conditions[1, 0] == {"latency": round(edges[0][2] * 1e9)}
+
+
+@pytest.mark.parametrize(("scope", "last"), [("edge", 0.3), ("all", 0.3), ("node", None)])
+def test_graphml_default_applies_where_a_value_is_missing(tmp_path, scope, last):
+    (tmp_path / "g.graphml").write_text(
+        '<graphml xmlns="http://graphml.graphdrawing.org/xmlns">'
+        f'<key id="d" for="{scope}" attr.name="delay" attr.type="double">'
+        "<default>0.3</default></key>"
+        '<key id="r" for="node" attr.name="rack" attr.type="string"><default/></key>'
+        '<graph edgedefault="undirected"><node id="a"/><node id="b"/><node id="c"/>'
+        '<edge source="a" target="b"><data key="d">0.1</data></edge><edge source="b" target="c"/>'
+        "</graph></graphml>"
+    )
+    graph = graph_files.read_graph_file(tmp_path / "g.graphml")
+    assert [*graph.edges(data="delay")] == [("a", "b", 0.1), ("b", "c", last)]
+    assert graph.nodes["a"] == ({} if scope == "edge" else {"delay": 0.3})

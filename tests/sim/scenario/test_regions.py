@@ -53,7 +53,7 @@ def test_saved_variants_give_the_same_matrix(tmp_path, content):
         (",4", ",-4", ":3: column 'São Paulo': expected a latency"),
         (",4", ",4%", ":3: column 'São Paulo': expected a latency"),
         (",4", ",#REF!", ":3: column 'São Paulo': expected a latency"),
-        (CLEAN, "0,45,110\n45,0,80\n110,80,0\n", "found no header with the regions' names"),
+        (CLEAN, "0,45,110\n45,0,80\n", "found no header with the regions' names"),
         ("\nOslo", "\nOlso", ":2: expected the first cell to be one of the regions"),
         ("\nOslo", "\nNorway", ":2: expected the first cell"),
         (",4\n", ",4\nTotal,112.5,114.5\n", ":4: expected the first cell"),
