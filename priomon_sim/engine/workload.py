@@ -23,6 +23,7 @@ from priomon_results.formatting import format_duration, format_number
 from priomon_sim.inputs.folders import list_data_files
 from priomon_sim.inputs.trace import Trace, read_trace
 from priomon_sim.inputs.trace_clock import align_machines
+from priomon_sim.inputs.trace_pauses import close_pauses, mark_filled, remove_marks
 from priomon_sim.inputs.trace_reading import list_names
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.fields import hash_file
@@ -85,7 +86,7 @@ def true_values(
         ]
         return generated, every, []
 
-    trace = load_trace(scenario, workload)
+    trace = mark_filled(load_trace(scenario, workload))
     step = scenario.gossip.period if workload.every is None else workload.every
     if step == AS_RECORDED:
         step = round(trace.interval * SECOND)
@@ -95,6 +96,7 @@ def true_values(
     position = window.random()
     if workload.random_window:
         trace = shuffle_machines(trace, window)
+    trace = close_pauses(trace, scenario.nodes)
     if workload.align == "time":
         trace = align_machines(trace, scenario.nodes)
 
@@ -110,7 +112,9 @@ def true_values(
     if any(reading):
         notes.append("; ".join(filter(None, reading)))
     notes += [f"the trace may be misread: {warning}" for warning in trace.warnings]
-    return replay_series(trace, scenario.nodes, scenario.seed, steps), step, notes
+    series = replay_series(trace, scenario.nodes, scenario.seed, steps)
+    notes += remove_marks(series)
+    return series, step, notes
 
 
 def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:

@@ -235,9 +235,8 @@ class CsvTable:
         self.first_row = first_row
         self._marks: list[str] = []
         self._default_mark = "." if self.separator in POINT_SEPARATORS else ""
-        # For dates such as 1/2/2026: whether the day comes first, and the first such date seen.
-        self._day_first: bool | None = None
-        self._first_date: tuple[int, int] | None = None
+        # For each column of dates such as 1/2/2026: the first one, and whether the day comes first.
+        self._date_orders: dict[int, tuple[tuple[int, int], bool | None]] = {}
         self._serial_column: int | None = None
 
     def _read_unit_row(self) -> None:
@@ -464,19 +463,20 @@ class CsvTable:
         if match is None or match[2] == ".":
             return match is not None
         date = int(match[1]), int(match[3])
-        if self._first_date is None:
-            self._first_date = date
-            self._day_first = _find_day_first(self.cells(index))
-            if self._day_first is None:
-                self._day_first = self.similar.is_day_first(index)
-            if self._day_first is None:
+        if index not in self._date_orders:
+            day_first = _find_day_first(self.cells(index))
+            if day_first is None:
+                day_first = self.similar.is_day_first(index)
+            if day_first is None:
                 self.similar.unclear_dates.add(date)
-        if self._day_first is None and date != self._first_date:
+            self._date_orders[index] = date, day_first
+        first_date, day_first = self._date_orders[index]
+        if day_first is None and date != first_date:
             raise self.error(
                 line,
                 f"column {column!r}: cannot tell the day from the month; write dates as 2026-01-31",
             )
-        return bool(self._day_first)
+        return bool(day_first)
 
 
 def _find_day_first(cells: Iterable[str]) -> bool | None:

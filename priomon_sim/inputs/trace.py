@@ -7,6 +7,7 @@ each machine's rows must be sorted by time, in either direction. The steps are:
     trace_table.py, trace_sadf.py   read the rows of one file
     trace_hosts.py                  joins the files of one host
     trace_rows.py                   makes each series regular
+    trace_pauses.py                 skips the pauses between the files of a host
     trace_clock.py                  puts the series on one clock
 
 Exports from PrioMon, sysstat (`sadf -d`), Netdata and Grafana are recognised automatically.
@@ -61,7 +62,8 @@ class Trace:
     The field `series` has one array for each machine in `nodes`, with one row per `interval`
     seconds and one column per metric, which is NaN if the machine lacks that metric. `filled`
     counts the values that were inserted to fill gaps, and `notes` explain how the file was read.
-    `warnings` say where that reading may be wrong.
+    `warnings` say where that reading may be wrong. `filled_shares` has the share of each row that
+    was filled in. A long pause between two files has no rows; see trace_pauses.py.
 
     Until the machines are aligned, `times` has the time of each row, or without `has_times`, its
     number. `aligned` has the indexes of the machines that are on one clock; see trace_clock.py.
@@ -76,6 +78,7 @@ class Trace:
     has_times: bool = True
     aligned: Set[int] = frozenset()
     warnings: Sequence[str] = ()
+    filled_shares: Sequence[NDArray[np.float64]] = ()
 
 
 def read_trace(
@@ -146,11 +149,12 @@ def read_trace(
         list(machines),
         [each.values for each in slots],
         interval,
-        sum(each.filled for each in slots),
+        sum(int(each.filled.sum()) for each in slots),
         notes,
         times=[each.times for each in slots],
         has_times=True in reading.has_times,
         warnings=[*reading.list_warnings()],
+        filled_shares=[each.filled / len(metrics) for each in slots],
     )
 
 

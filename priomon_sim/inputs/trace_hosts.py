@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 
 from priomon_sim.inputs.trace_reading import Reading, list_names
-from priomon_sim.inputs.trace_rows import MAX_GAP_SLOTS, Gaps, MachineRows, find_interval
+from priomon_sim.inputs.trace_rows import Gaps, MachineRows, find_interval
 
 
 def join_hosts(
@@ -46,8 +46,6 @@ def _find_obstacle(parts: Sequence[MachineRows], interval: float | None, gaps: G
         step = later.times[0] - earlier.times[-1]  # 0 if both have the sample at midnight
         if step < 0 or later.times[0] == earlier.times[0]:
             return "their times overlap"
-        if interval and step > MAX_GAP_SLOTS * interval:
-            return f"they are more than {MAX_GAP_SLOTS:,} samples apart"
         if interval and step and gaps == "refuse" and not 0.5 <= step / interval <= 1.5:
             return "there is a gap between them, and workload.gaps is refuse"
     return ""

@@ -1,17 +1,22 @@
 """Finds the clocks in a table: columns such as `epoch` or `t`, which must not be replayed.
 
-A clock's unit is unknown. So unlike a time column, it only puts the rows in order.
+A clock's unit is unknown. So unlike a time column, it only puts the rows in order. Numbers are a
+clock only under a clock's name, and dates that are written as text under any name.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Set
+import re
+from collections.abc import Iterator, Set
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from priomon_results.stats.quantiles import median
 from priomon_sim.inputs.csv_table import CsvTable, TraceError
+from priomon_sim.inputs.trace_reading import Reading
+from priomon_sim.inputs.trace_rows import DAY_SECONDS
 
 CLOCK_WORDS = {
     *("t", "ts", "time", "timestamp", "stamp", "date", "datetime", "epoch", "unix", "unixtime"),
@@ -23,12 +28,15 @@ ROW_NUMBER_WORDS = {"index", "sample", "step"}
 QUALIFIERS = {"s", "us", "min", "h", "start", "end", "local", "relative", "since", "in"}
 MIN_UNIX_SECONDS = 1e9
 MIN_FORWARD_SHARE = 0.8  # of the steps of a clock that sometimes starts over
+MIN_EVEN_SHARE = 0.8  # of the steps of a clock that sometimes misses a row
+MAX_JITTER = 0.1  # of a step that counts as even
+TEMPERATURE_NAME = re.compile(r"T|[Tt]\W*(\N{DEGREE SIGN}|deg)C\W*")
 
 Times = NDArray[np.float64]
 
 
 class Clock(NamedTuple):
-    """A column with a clock's name and values."""
+    """A column that tells the order of the rows."""
 
     column: int
     times: dict[int, float] | None
@@ -41,24 +49,32 @@ def has_clock_name(table: CsvTable, index: int) -> bool:
     return bool(words) and words <= CLOCK_WORDS
 
 
-def find_clocks(table: CsvTable, used: Set[int | None], node: int | None) -> Iterator[Clock]:
+def find_clocks(
+    table: CsvTable, used: Set[int | None], node: int | None, reading: Reading
+) -> Iterator[Clock]:
     """Yield the clocks among the columns that are not `used`. The column `node` names machines."""
-    for index in range(len(table.names)):
-        if index in used or not has_clock_name(table, index):
-            continue
-        times: dict[int, float] = {}
-        by_machine: dict[str, list[float]] = {}
-        try:
-            for line, cells in table.rows():
-                times[line] = table.parse_time(line, "", index, cells[index])
-                by_machine.setdefault("" if node is None else cells[node], []).append(times[line])
-        except TraceError:
-            continue
-        series = [np.array(each) for each in by_machine.values()]
-        has_dates = table.has_dates(index)
-        if all(_can_sort(each, has_dates) for each in series):
+    candidates = {
+        index: parsed
+        for index in range(len(table.names))
+        if index not in used and (has_clock_name(table, index) or table.has_dates(index))
+        if (parsed := _parse_times(table, index, node, reading))
+    }
+    has_days = any(
+        table.has_dates(index) and series[0][0] >= DAY_SECONDS
+        for index, (_, series) in candidates.items()
+    )
+    for index, (times, series) in candidates.items():
+        name, has_dates = table.names[index], table.has_dates(index)
+        steps = np.concatenate([np.diff(each) for each in series])
+        falls = steps.any() and (steps <= 0).all()
+        if not has_clock_name(table, index) and not (has_days and steps.any()):
+            if falls:  # without a day, 00:05:00 can also be the time that is left
+                reading.warn(table.file, _describe_doubt(name, "a countdown"))
+        elif falls and _is_temperature(table, index, series[0][0], steps):
+            reading.notes.append(_describe_doubt(name, "a temperature"))
+        elif all(_can_sort(each, has_dates) for each in series):
             yield Clock(index, times)
-        elif has_dates or _mostly_advances(series):
+        elif has_dates or _mostly_advances(steps):
             yield Clock(index, None)
 
 
@@ -66,12 +82,49 @@ def rank_clock(table: CsvTable, clock: Clock) -> tuple[float, ...]:
     """Return a key that is highest for the clock that should order the rows.
 
     A Unix time comes first, and a row's number last. Other clocks may be the parts of one time,
-    such as `sec` and `ms`, of which the leftmost is the most significant.
+    such as `sec` and `ms`, of which the leftmost is the most significant. Of dates under other
+    names, the one that changes most often is the likeliest to be the time of the row.
     """
     if not clock.times:
         return ()
+    latest = max(MIN_UNIX_SECONDS, *clock.times.values())
+    is_unix_time, is_named = latest > MIN_UNIX_SECONDS, has_clock_name(table, clock.column)
     is_time = table.keys[clock.column] not in ROW_NUMBER_WORDS
-    return max(MIN_UNIX_SECONDS, *clock.times.values()), is_time, -clock.column
+    detail = latest if is_named else len({*clock.times.values()})
+    return is_unix_time, is_time, is_named, detail, -clock.column
+
+
+def _parse_times(
+    table: CsvTable, index: int, node: int | None, reading: Reading
+) -> tuple[dict[int, float], list[Times]] | None:
+    """Return a column's times by line and by machine, or None if some cell has no time."""
+    times: dict[int, float] = {}
+    by_machine: dict[str, list[float]] = {}
+    try:
+        for line, cells in table.rows():
+            times[line] = table.parse_time(line, table.names[index], index, cells[index])
+            by_machine.setdefault("" if node is None else cells[node], []).append(times[line])
+    except TraceError as error:
+        if table.has_dates(index) and False in reading.has_times:
+            cause = str(error).removeprefix(f"{table.file.path}:")
+            reading.warn(table.file, f"some dates cannot order the rows (line {cause})")
+        return None
+    return times, [np.array(each) for each in by_machine.values()]
+
+
+def _is_temperature(table: CsvTable, index: int, first: float, steps: Times) -> bool:
+    """Return whether a column is named like a temperature, and its steps are uneven."""
+    if table.has_dates(index) or first > MIN_UNIX_SECONDS:
+        return False
+    is_even = np.isclose(steps, median(steps[steps != 0]), rtol=MAX_JITTER)
+    return bool(TEMPERATURE_NAME.fullmatch(table.names[index]) and is_even.mean() < MIN_EVEN_SHARE)
+
+
+def _describe_doubt(name: str, meaning: str) -> str:
+    return (
+        f"the falling column {name!r} was taken for {meaning}, so it does not order the rows "
+        "(if it is the time, name it in workload.columns)"
+    )
 
 
 def _can_sort(times: Times, has_dates: bool) -> bool:
@@ -90,6 +143,5 @@ def _can_sort(times: Times, has_dates: bool) -> bool:
     return bool(gaps.max() < 1.5 * gaps.min() and not wraps_around)
 
 
-def _mostly_advances(series: Iterable[Times]) -> bool:
-    steps = np.concatenate([np.diff(times) for times in series])
+def _mostly_advances(steps: Times) -> bool:
     return bool(steps.any() and (steps[steps != 0] > 0).mean() >= MIN_FORWARD_SHARE)

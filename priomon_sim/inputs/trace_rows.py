@@ -3,7 +3,7 @@
 The *interval* is the recording's median time step, and a *slot* is one interval long. Real
 recordings jitter, so a step of 0.5 to 1.5 intervals counts as one slot. Missing rows, rows that are
 too close together and empty cells are *gaps*. They are either rejected, or filled with the last
-value and counted.
+value and counted. A long pause between two files is left to trace_pauses.py.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from priomon_sim.inputs.csv_table import CsvFile, TraceError
 HOUR_SECONDS = 3600
 DAY_SECONDS = 86_400
 MAX_GAP_SLOTS = 10_000  # filling a longer gap would invent most of the series
+MIN_PAUSE_SLOTS = 10  # a shorter time between two files is an ordinary gap
 NAME_THE_MACHINES = "if a column names the machines, give it as workload.columns.node"
 REPEATED_HOUR = "an hour repeats, as local times do when summer time ends"
 USE_UTC = "export the times in UTC, or with an offset such as +01:00"
@@ -33,7 +34,7 @@ class Slots(NamedTuple):
 
     values: NDArray[np.float64]
     times: NDArray[np.float64]
-    filled: int  # values
+    filled: NDArray[np.intp]  # how many of the values were filled in
     skipped: int  # rows
 
 
@@ -149,7 +150,7 @@ def put_oldest_first(rows: MachineRows) -> None:
 
 def resample(rows: MachineRows, metrics: Sequence[str], interval: float, gaps: Gaps) -> Slots:
     """Return one row per `interval`. Raises `TraceError`."""
-    values, filled = _fill_empty_cells(rows, metrics, gaps)
+    values, empty = _fill_empty_cells(rows, metrics, gaps)
     row_of_slot = array("q")
     times = array("d")
     # Each step is measured from the previous slot, so that jitter does not accumulate.
@@ -164,7 +165,8 @@ def resample(rows: MachineRows, metrics: Sequence[str], interval: float, gaps: G
                     "repair the recording or set gaps to hold"
                 ),
             )
-        if slots > MAX_GAP_SLOTS:
+        is_pause = slots > MIN_PAUSE_SLOTS and rows.files[index] is not rows.files[index - 1]
+        if slots > MAX_GAP_SLOTS and not is_pause:
             raise rows.error(
                 index,
                 f"found a gap of {slots * interval:g} s; expected at most {MAX_GAP_SLOTS} samples",
@@ -172,9 +174,8 @@ def resample(rows: MachineRows, metrics: Sequence[str], interval: float, gaps: G
         if slots < 0.5:  # if several rows fall into one slot, the last one wins
             row_of_slot[-1] = index
             continue
-        if slots > 1.5:
+        if slots > 1.5 and not is_pause:
             missing = round(slots) - 1
-            filled += missing * len(metrics)
             row_of_slot.extend([row_of_slot[-1]] * missing)
             step = (time - slot_start) / (missing + 1)
             times.extend(slot_start + step * slot for slot in range(1, missing + 1))
@@ -182,17 +183,20 @@ def resample(rows: MachineRows, metrics: Sequence[str], interval: float, gaps: G
         times.append(time)
         slot_start = time
     skipped = len(rows.times) - len(set(row_of_slot))
-    return Slots(values[np.frombuffer(row_of_slot, np.int64)], np.array(times), filled, skipped)
+    chosen = np.frombuffer(row_of_slot, np.int64)
+    is_repeated = np.diff(chosen, prepend=-1) == 0
+    filled = np.where(is_repeated, len(metrics), empty[chosen])
+    return Slots(values[chosen], np.array(times), filled, skipped)
 
 
 def _fill_empty_cells(
     rows: MachineRows, metrics: Sequence[str], gaps: Gaps
-) -> tuple[NDArray[np.float64], int]:
-    """Replace each NaN with the previous row's value. Return the result and the number replaced."""
+) -> tuple[NDArray[np.float64], NDArray[np.intp]]:
+    """Replace each NaN with the previous row's value. Also return their number in each row."""
     values = np.column_stack([np.frombuffer(column) for column in rows.values])
     missing = np.isnan(values) & ~rows.lacks
     if not missing.any():
-        return values, 0
+        return values, missing.sum(axis=1)
     row, column = np.argwhere(missing)[0]
     if gaps == "refuse":
         raise rows.error(
@@ -212,4 +216,4 @@ def _fill_empty_cells(
         )
     valid_rows = np.where(missing, 0, np.arange(len(values))[:, None])
     last_valid_rows = np.maximum.accumulate(valid_rows)
-    return np.take_along_axis(values, last_valid_rows, axis=0), int(missing.sum())
+    return np.take_along_axis(values, last_valid_rows, axis=0), missing.sum(axis=1)

@@ -96,7 +96,7 @@ def read_table(table: CsvTable, reading: Reading) -> dict[str, MachineRows]:
         if formula := find_formula(table, metric, reading.units[metric], columns):
             formulas[metric] = formula
             used |= formula.indexes
-    clocks = [] if time_columns and formulas else [*find_clocks(table, used, node_index)]
+    clocks = [] if time_columns and formulas else [*find_clocks(table, used, node_index, reading)]
     free = [index for index, name in enumerate(table.names) if name and index not in used]
     if not formulas and len(free) == 1:  # the only column is the metric, whatever its name
         clocks = []

@@ -86,6 +86,12 @@ def test_run_warns_of_two_readings_until_the_setting_decides(tmp_path):
         ("epoch,cpu\n1800000009,3\n1800000009,2\n1800000000,1", None, [[1, 2, 3]]),
         ("sec,ms,cpu\n1,900,1\n2,890,2\n3,880,3", None, [[1, 2, 3]]),
         ("index,t,cpu\n0,0.3,3\n1,0.2,2\n2,0.1,1", None, [[1, 2, 3]]),
+        ("when,cpu\n2026-01-31 10:01,2\n2026-01-31 10:00,1", None, [[1, 2]]),
+        ("Datum;Zeit;cpu\n31.01.2026;10:01;2\n31.01.2026;10:00;1", None, [[1, 2]]),
+        ("booted,cpu\n2026-01-31,1\n2026-01-31,2", None, [[1, 2]]),
+        ("due,epoch,cpu\n2040-01-02,1800000000,1\n2040-01-01,1800000001,2", None, [[1, 2]]),
+        ("T,cpu\n61.5,1\n61.4,2\n60.2,3\n59.8,4", None, [[1, 2, 3, 4]]),
+        ("T,cpu\n30.1,4\n20,3\n10,2\n0,1", None, [[1, 2, 3, 4]]),
         ("time left,cpu\n9,1\n8,2", None, [[1, 2]]),
     ],
 )
@@ -111,11 +117,8 @@ def test_clock_orders_the_rows_and_is_no_metric(read, text, column, values):
             [[1, 2], [3, 4]],
             "overlap",
         ),
-        (
-            ["time,host,cpu\n0,a,1\n1,a,2", "time,host,cpu\n20000,a,3\n20001,a,4"],
-            [[1, 2], [3, 4]],
-            "samples apart",
-        ),
+        (["left,cpu\n0:09:00,1\n0:08:00,2"], [[1, 2]], "a countdown"),
+        (["when,cpu\n2/3/2026,2\n1/3/2026,1"], [[2, 1]], "the day from the month"),
         (
             [f"time,host,cpu\n{day}/3/2026 1:00,a,1\n{day}/3/2026 2:00,a,2" for day in "12"],
             [[1, 2], [1, 2]],
