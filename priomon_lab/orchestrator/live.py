@@ -286,6 +286,7 @@ class LiveRun:
         )
         actions = self._dispatcher.applied
         summary |= summarise_faults(self._scenario, self._plan, actions, self.observer, self.now)
+        summary |= self._plan.workload_summary
         endings = [ending for _, ending in self.traces.endings.values() if ending]
         hop_delays = [ending["hop_delay"] for ending in endings if "hop_delay" in ending]
         snapshot_interval = self._scenario.measure.spread_every

@@ -12,7 +12,7 @@ from dataclasses import replace
 from functools import lru_cache
 from pathlib import Path
 from random import Random
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -20,6 +20,7 @@ from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import Metric
 from priomon_results import workload_speed
 from priomon_results.formatting import format_duration, format_number
+from priomon_sim.engine.recorded_machines import assign_replays, reorder_machines
 from priomon_sim.inputs.folders import list_data_files
 from priomon_sim.inputs.trace import Trace, read_trace
 from priomon_sim.inputs.trace_clock import align_machines
@@ -47,6 +48,15 @@ GZIP_RATIO = 5  # of a typical recording
 LARGE_FILE_MAX_LINES = 100_000
 
 
+class WorkloadRows(NamedTuple):
+    """The rows of values that the nodes of a run have."""
+
+    series: list[Series]  # by node: float64 [rows, metrics]
+    step: int  # the duration (ns) of a row
+    notes: list[str]  # on the source of the values
+    summary: dict[str, Any]  # the entries that it adds to the run's summary
+
+
 def find_implied_step(scenario: Scenario) -> int | None:
     """Return the duration (ns) of the workload's rows, unless it has a speed of its own."""
     settings = scenario.model_dump(mode="json", include={"workload", "sample_every", "gossip"})
@@ -72,10 +82,14 @@ def note_implied_speed(scenario: Scenario) -> list[str]:
 def true_values(
     scenario: Scenario, workload: Workload, metrics: Sequence[Metric], every: int
 ) -> tuple[list[Series], int, list[str]]:
-    """Return every node's rows of values, the duration of a row, and notes on their source.
+    """Return every node's rows of values, the duration of a row, and notes on their source."""
+    return create_rows(scenario, workload, metrics, every)[:3]
 
-    Each series is float64 [rows, metrics]. `every` is the sampling interval. Raises `TraceError`.
-    """
+
+def create_rows(
+    scenario: Scenario, workload: Workload, metrics: Sequence[Metric], every: int
+) -> WorkloadRows:
+    """Generate or replay a workload. `every` is the sampling interval. Raises `TraceError`."""
     if isinstance(workload, Synthetic):
         every = workload.every or every
         steps = scenario.duration // every + SPARE_ROWS
@@ -84,7 +98,7 @@ def true_values(
             synthetic_series(models, every / 1e9, scenario.seed, node, steps)
             for node in range(scenario.nodes)
         ]
-        return generated, every, []
+        return WorkloadRows(generated, every, [], {})
 
     trace = mark_filled(load_trace(scenario, workload))
     step = scenario.gossip.period if workload.every is None else workload.every
@@ -94,8 +108,11 @@ def true_values(
 
     window = Random(f"{scenario.seed} window")
     position = window.random()
+    names = scenario.node_names()
     if workload.random_window:
-        trace = shuffle_machines(trace, window)
+        trace, replays = shuffle_machines(trace, window), [*range(scenario.nodes)]
+    else:
+        trace, replays = assign_replays(trace, names)
     trace = close_pauses(trace, scenario.nodes)
     if workload.align == "time":
         trace = align_machines(trace, scenario.nodes)
@@ -114,7 +131,11 @@ def true_values(
     notes += [f"the trace may be misread: {warning}" for warning in trace.warnings]
     series = replay_series(trace, scenario.nodes, scenario.seed, steps)
     notes += remove_marks(series)
-    return series, step, notes
+    summary = {}
+    if len(trace.nodes) > 1:
+        machines = (trace.nodes[replay % len(trace.nodes)] for replay in replays)
+        summary["replayed_machines"] = dict(sorted(zip(names, machines, strict=True)))
+    return WorkloadRows([series[replay] for replay in replays], step, notes, summary)
 
 
 def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:
@@ -184,13 +205,7 @@ def synthetic_series(
 
 def shuffle_machines(trace: Trace, random: Random) -> Trace:
     """Return a recording with its machines in a random order."""
-    order = random.sample(range(len(trace.nodes)), len(trace.nodes))
-    return replace(
-        trace,
-        nodes=[trace.nodes[machine] for machine in order],
-        series=[trace.series[machine] for machine in order],
-        times=trace.times and [trace.times[machine] for machine in order],
-    )
+    return reorder_machines(trace, random.sample(range(len(trace.nodes)), len(trace.nodes)))
 
 
 def move_window(trace: Trace, position: float, steps: int) -> tuple[Trace, int]:

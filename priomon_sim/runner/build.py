@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import groupby
 from math import isqrt
 from operator import itemgetter
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -24,7 +25,7 @@ from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.lifecycle import EventDriver
 from priomon_sim.engine.queries import QueryLoad
 from priomon_sim.engine.true_values import TrueValues, draw_phases
-from priomon_sim.engine.workload import note_implied_speed, true_values
+from priomon_sim.engine.workload import create_rows, note_implied_speed, true_values
 from priomon_sim.faults.actions import (
     TimedAction,
 )
@@ -69,6 +70,7 @@ class ClusterPlan(Plan):
     step: int
     phases: list[int] | None  # None if the series are real agents' samples
     averaging: Averaging | None = None
+    workload_summary: dict[str, Any] = field(default_factory=dict)  # see `WorkloadRows`
     link: links.LinkModel  # the default model
     lines: dict[int, links.LinkModel]  # see `Links`
     links: LinkOverrides
@@ -130,6 +132,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     sample_every = scenario.sample_interval
 
     notes: list[str] = []
+    workload_summary: dict[str, Any] = {}
     step, is_sampled = sample_every, series is not None
     if series is not None:
         _check_series(series, scenario.nodes, len(metrics))
@@ -138,7 +141,9 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
             f"(at least {min(map(len, series)):,} samples each)."
         )
     elif scenario.workload is not None:
-        series, step, notes = true_values(scenario, scenario.workload, metrics, sample_every)
+        series, step, notes, workload_summary = create_rows(
+            scenario, scenario.workload, metrics, sample_every
+        )
     else:
         notes.append(
             "there is no workload: real agents measure their machines, "
@@ -165,6 +170,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
         averaging=plan_averaging(scenario, step),
         series=series,
         step=step,
+        workload_summary=workload_summary,
         phases=None if is_sampled else draw_phases(scenario.nodes, step, scenario.seed),
         link=network.default,
         links=network.overrides,

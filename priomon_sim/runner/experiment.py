@@ -250,7 +250,7 @@ def _start_measuring(
         lean_prober = LeanProber(simulation, writer, progress)
         if processes is not None:
             processes.start(LeanCluster(simulation, lean_prober))
-        return lean_prober.finish
+        return lambda: lean_prober.finish() | simulation.samples.summary
 
     prober = probes.Prober(simulation, writer, lambda: progress(simulation.driver.now))
     if processes is not None:

@@ -14,7 +14,7 @@ from priomon_sim.engine.array_driver import ArrayDriver, check_can_restart
 from priomon_sim.engine.churn import ChurnPlayer
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.lean_driver import LeanDriver
-from priomon_sim.engine.workload import true_values
+from priomon_sim.engine.workload import create_rows
 from priomon_sim.inputs.row_means import Averaging, average_rows
 from priomon_sim.network.rng import delay_quantile
 from priomon_sim.planning.plan import MAX_NETWORKX_NODES, Plan, create_plan
@@ -39,6 +39,7 @@ class Samples:
     def __init__(self, scenario: Scenario, clock: Clock) -> None:
         self.metrics = scenario.enabled_metrics()
         self.overrides: dict[int, dict[str, float]] = {}  # by node: values that a process has set
+        self.summary: dict[str, Any] = {}  # see `WorkloadRows`; empty if no node read a value
         self._scenario = scenario
         self._clock = clock
         self._interval = scenario.sample_interval
@@ -51,7 +52,9 @@ class Samples:
         check_memory(scenario, 8 * values)
         if scenario.workload is None:
             return build.default_series(scenario, self.metrics, self._interval), self._interval
-        return true_values(scenario, scenario.workload, self.metrics, self._interval)[:2]
+        rows = create_rows(scenario, scenario.workload, self.metrics, self._interval)
+        self.summary = rows.summary
+        return rows.series, rows.step
 
     @cached_property
     def _averaging(self) -> Averaging | None:

@@ -281,6 +281,7 @@ def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
     actions = simulation.dispatcher.applied
     return summarise(observer, facts) | {
         **summarise_faults(simulation.scenario, simulation.plan, actions, observer, driver.now),
+        **simulation.plan.workload_summary,
         "spreads_metrics": _spreads_metrics(simulation),
         "churn": simulation.plan.timeline.departures.summarise(driver.now),
         "custom_measures": driver.measures.summary(),

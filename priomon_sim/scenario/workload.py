@@ -84,7 +84,8 @@ class ColumnMap(Settings, extra="allow"):
 class Trace(Settings):
     """A workload that replays metrics recorded on real machines.
 
-    If there are more nodes than recorded machines, the extra nodes start at random offsets.
+    A node replays the machine that has its name, if there is one. If there are more nodes than
+    recorded machines, the extra nodes start at random offsets.
     """
 
     kind: Literal["trace"]
@@ -117,8 +118,8 @@ class Trace(Settings):
     """
     random_window: bool = False
     """Whether each seed draws the machines and the period to replay, so that the confidence
-    intervals of a sweep cover the whole recording. Otherwise, every seed replays the first
-    machines from the start.
+    intervals of a sweep cover the whole recording. Names are then not matched. Otherwise, every
+    seed replays the same machines from the start.
 
     Default: false.
     """

@@ -1,0 +1,72 @@
+"""Decides which recorded machine each node replays.
+
+A run has one *replay* per node. Replay i is machine i of the trace, and further replays repeat the
+machines from random offsets. A node gets the replay of the machine that has its name, and the other
+nodes take the remaining replays in order.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from priomon_sim.faults.targets import numbered_names
+from priomon_sim.inputs.trace import Trace
+from priomon_sim.inputs.trace_reading import list_names
+from priomon_sim.scenario.graph_import import vertex_name
+
+PADDING = re.compile(r"(?<=^node)0+(?=\d+$)")  # node07 is node7 in a larger cluster
+
+
+def assign_replays(trace: Trace, names: Sequence[str]) -> tuple[Trace, list[int]]:
+    """Return the trace with the replayed machines first, and the number of each node's replay."""
+    if sorted(names) == numbered_names(len(names)):
+        # The user did not choose these names, so they do not choose the machines.
+        matches = _match_names(names, trace.nodes)
+    else:
+        matches = _match_names(names, [vertex_name(machine) for machine in trace.nodes])
+        order = dict.fromkeys([*matches.values(), *range(len(trace.nodes))])
+        trace = reorder_machines(trace, [*order])
+        matches = {node: machine for machine, node in enumerate(matches)}
+    own = {node: machine for node, machine in matches.items() if machine < len(names)}
+    unused = iter(sorted({*range(len(names))} - {*own.values()}))
+    replays = [own[node] if node in own else next(unused) for node in range(len(names))]
+    if matches:
+        trace = replace(trace, notes=[*trace.notes, *_note_matches(names, matches, own)])
+    return trace, replays
+
+
+def reorder_machines(trace: Trace, order: Sequence[int]) -> Trace:
+    """Return a recording that has not been aligned yet, with its machines in the given order."""
+    return replace(
+        trace,
+        nodes=[trace.nodes[machine] for machine in order],
+        series=[trace.series[machine] for machine in order],
+        times=trace.times and [trace.times[machine] for machine in order],
+    )
+
+
+def _match_names(names: Sequence[str], machines: Sequence[str]) -> dict[int, int]:
+    """Return the index of the machine that has a node's name, by node. An exact match wins."""
+    nodes = {name: node for node, name in enumerate(names)}
+    unpadded = {PADDING.sub("", name): node for name, node in nodes.items()}
+    matches = {nodes[name]: machine for machine, name in enumerate(machines) if name in nodes}
+    for machine, name in enumerate(machines):
+        if name not in nodes and (short := PADDING.sub("", name)) in unpadded:
+            matches.setdefault(unpadded[short], machine)
+    return dict(sorted(matches.items()))
+
+
+def _note_matches(
+    names: Sequence[str], matches: Mapping[int, int], own: Mapping[int, int]
+) -> Iterator[str]:
+    others = sorted(name for node, name in enumerate(names) if node not in own)
+    if own:
+        exceptions = f", except {list_names(others, 3)}" if others else ""
+        yield f"each node replays the machine of its name{exceptions}"
+    if unreplayed := sorted(names[node] for node in matches if node not in own):
+        yield (
+            f"only the first {len(names):,} recorded machines are replayed, "
+            f"which leaves out {list_names(unreplayed, 3)}"
+        )
