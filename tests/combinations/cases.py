@@ -1,0 +1,58 @@
+"""Chooses few cases that together contain every triple of features: a covering array."""
+
+from itertools import combinations, product
+from random import Random
+from typing import NamedTuple
+
+from priomon_sim.invariants.fuzz import FAULT_KINDS
+
+CANDIDATES = 40  # for each case; the one with the most new triples is taken
+
+
+class Case(NamedTuple):
+    """One choice for each feature. A cluster has servers and devices; see story.py."""
+
+    fault: str
+    victim: str
+    graph: str
+    period: int
+    budgets: bool
+    nat: bool
+    alarms: bool
+    unit: bool  # `suspicion_unit`
+    slow: bool
+
+    def __str__(self):
+        features = [name for name, value in self._asdict().items() if value is True]
+        return "-".join([self.fault, self.victim, self.graph, f"{self.period}s", *features])
+
+
+def list_all_cases():
+    """Return every combination in which each feature can take effect."""
+    faults = [kind for kind in FAULT_KINDS if kind != "one-way"] + ["deaf", "mute"]
+    choices = [faults, ["server", "device"], ["complete", "ring", "star"], [1, 10, 60]]
+    cases = map(Case._make, product(*choices, *[[False, True]] * 5))
+    return [case for case in cases if not (case.unit and case.period == 1)]
+
+
+def list_triples(case):
+    """Return each set of three (feature, value) pairs that a case contains."""
+    return combinations(enumerate(case), 3)
+
+
+def cover_triples(seed):
+    """Return cases that contain every triple. Each seed gives other cases."""
+    random = Random(f"{seed} cases")
+    cases_with = {}
+    for case in list_all_cases():
+        for triple in list_triples(case):
+            cases_with.setdefault(triple, []).append(case)
+    missing = set(cases_with)
+    chosen = []
+    for triple in sorted(cases_with, key=lambda triple: len(cases_with[triple])):  # rarest first
+        if triple in missing:
+            candidates = random.choices(cases_with[triple], k=CANDIDATES)
+            best = max(candidates, key=lambda case: len(missing.intersection(list_triples(case))))
+            missing.difference_update(list_triples(best))
+            chosen.append(best)
+    return chosen

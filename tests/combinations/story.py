@@ -1,0 +1,263 @@
+"""Runs one case, and measures how well the protocol keeps each of its promises.
+
+A cluster has four servers and two or three devices. Only devices have data budgets, NAT routers
+and slow lines. Every case tells the same story:
+
+1. A fault strikes the *victim*. Healthy nodes raise alarms.
+2. The fault goes on, and the spending of the healthy devices is measured.
+3. A *bystander* crashes, and the healthy nodes must declare it dead.
+4. The victim raises an alarm, and the fault ends. All views must become right again.
+
+No healthy node may ever declare another one dead. All times are in seconds.
+"""
+
+from math import inf
+from random import Random
+from typing import NamedTuple
+
+import networkx as nx
+
+from priomon_core.config import SECOND
+from priomon_core.data_budget import MONTH, send_interval
+from priomon_core.events import Died
+from priomon_core.state.messages import State
+from tests.support.long_periods import AlarmCluster
+
+SERVERS = range(4)
+HUB = 0  # it has the smallest key, so it is usually the root too
+UNIT = 3
+ALARM_SECONDS = 20
+RETURN_SECONDS = 45
+MAX_SPENDING = 1.5  # as a multiple of the budget's rate
+SPENDING_INTERVALS = 8  # spending is measured over this many send intervals
+PATIENCE = 3  # a wait ends at this multiple of its limit
+
+
+class Outcome(NamedTuple):
+    """One measurement of a promise, and the most that the promise allows."""
+
+    promise: str
+    value: float
+    limit: float
+
+    @property
+    def is_broken(self):
+        return self.value > self.limit
+
+    def __str__(self):
+        return f"{self.promise} {self.value:.3g} (limit {self.limit:.3g})"
+
+
+def describe_fault(kind, lasts):
+    """Return the settings of a fault."""
+    return {
+        "crash": {"kind": "crash"},
+        "leave": {"kind": "leave", "back_after": lasts},
+        "restart": {"kind": "crash", "back_after": lasts},
+        "pause": {"kind": "pause", "lasts": lasts},
+        "starve": {"kind": "starve", "lasts": lasts, "blocked": 8, "running": 1},
+        "flap": {"kind": "starve", "lasts": lasts, "blocked": 12, "running": 6},
+        "partition": {"kind": "partition", "lasts": lasts},
+        "deaf": {"kind": "partition", "lasts": lasts, "direction": "in"},
+        "mute": {"kind": "partition", "lasts": lasts, "direction": "out"},
+        "degrade": {"kind": "degrade", "lasts": lasts, "conditions": {"loss": "60%"}},
+        "churn": {"kind": "churn", "lasts": lasts, "lifetime": max(120, lasts // 8), "down": 5},
+        "skew": {"kind": "skew", "rate": 0.8},
+    }[kind]
+
+
+def build_graph(shape, devices):
+    """Return the overlay. In a ring of servers, each device has three of them as neighbours."""
+    size = len(SERVERS) + len(devices)
+    if shape != "ring":
+        return nx.star_graph(size - 1) if shape == "star" else nx.complete_graph(size)
+    graph = nx.cycle_graph(SERVERS)
+    graph.add_edges_from((i, (i + step) % len(SERVERS)) for i in devices for step in range(3))
+    return graph
+
+
+def name_nodes(nodes):
+    return ", ".join(f"node{node}" for node in nodes)
+
+
+class Story:
+    """The run of one case. The seed chooses the size, the budget, the nodes and the times."""
+
+    def __init__(self, case, seed):
+        self.case = case
+        self.random = random = Random(f"{seed} {case}")
+        self.devices = range(len(SERVERS), random.choice([6, 7]))
+        self.graph = build_graph(case.graph, self.devices)
+        self.victim = random.choice(SERVERS if case.victim == "server" else self.devices)
+        if case.victim == "server" and random.random() < 0.5:
+            self.victim = HUB
+        self.healthy = [node for node in self.graph if node != self.victim]
+        self.bystander = random.choice([i for i in self.healthy if self._is_dispensable(i)])
+        self.budget = random.choice([10, 30]) * 10**6
+        self.interval = 0
+        if case.budgets:
+            self.interval = send_interval(self.budget, len(self.graph), len(self.devices)) / SECOND
+        self.turn = max(case.period, self.interval)  # between the routine datagrams of a device
+
+        self.fault_at = round(max(40, 12 * case.period) + random.uniform(2, 3) * self.turn)
+        self.settled_at = self.fault_at + round(60 + 3 * self.turn)
+        self.crash_at = self.settled_at + round(SPENDING_INTERVALS * self.turn * case.budgets)
+        self.return_at = self.crash_at + round(self._limit_verdict())
+        self.cluster = self._build_cluster()
+        self.driver = self.cluster.driver
+        self.driver.on_send = None
+        self.outcomes = []
+        self.false_deaths = []  # (time, observer, event)
+        self._waits = []  # (promise, start, limit, condition)
+
+    def _is_dispensable(self, node):
+        """Return whether the other healthy servers stay connected if this node crashes."""
+        if self.case.graph == "star":
+            return node != HUB
+        return nx.is_connected(self.graph.subgraph(set(SERVERS) - {node, self.victim}))
+
+    def _build_cluster(self):
+        case, devices = self.case, name_nodes(self.devices)
+        fault = describe_fault(case.fault, self.return_at - self.fault_at)
+        settings = {
+            "duration": 10 * self.return_at,
+            "topology": nx.relabel_nodes(self.graph, lambda node: name_nodes([node])),
+            "network": {"latency": "20 ms"},
+            "faults": [fault | {"at": self.fault_at, "nodes": name_nodes([self.victim])}],
+        }
+        if case.budgets:
+            settings["data"] = {"budget": f"{self.budget // 10**6} MB/month", "nodes": devices}
+        if case.nat:
+            settings["network"]["routers"] = devices.split(", ")
+        if case.unit:
+            settings["detection"] = {"detector": "swim", "suspicion_unit": UNIT}
+        if case.slow:
+            line = {"bandwidth": "16 kbit/s", "queue": "4 kB"}
+            slowdown = {"kind": "degrade", "at": 0, "nodes": devices, "conditions": line}
+            settings["faults"].insert(0, slowdown)
+        size = len(self.graph)
+        seed, is_idle = self.random.randrange(10**6), self.random.random() < 0.5
+        return AlarmCluster(size, case.period, seed, rounds=0, is_idle=is_idle, **settings)
+
+    # The story
+
+    def run(self):
+        """Return the outcomes."""
+        self._run_to(self.fault_at + 2)
+        self._raise_alarm(self.random.choice([i for i in self.healthy if i in SERVERS]))
+        self._run_to(self.fault_at + 40)
+        self._raise_alarm(self.random.choice([i for i in self.healthy if i in self.devices]))
+        self._run_to(self.settled_at)
+        if self.case.budgets:
+            self._measure_spending()
+        self._crash_bystander()
+        self._end_fault()
+        while self._waits:
+            self._run_to(self.now + self.turn)
+        self._run_to(self.now + 30 + 3 * self.turn)
+        self._collect_false_deaths()
+        return [*self.outcomes, Outcome("deaths", len(self.false_deaths), 0)]
+
+    def _raise_alarm(self, origin):
+        if self.case.alarms:
+            self.cluster.raise_alarm(origin)
+            self._await_update("alarm", origin, self._find_connected(origin), ALARM_SECONDS)
+
+    def _measure_spending(self):
+        spent = self.driver.traffic.budget_spent
+        before = {node: spent(node) for node in self.devices if node != self.victim}
+        self._run_to(self.crash_at)
+        allowed = self.budget * (self.crash_at - self.settled_at) * SECOND / MONTH
+        most = max(spent(node) - earlier for node, earlier in before.items())
+        self.outcomes.append(Outcome("spending", most / allowed, MAX_SPENDING))
+
+    def _crash_bystander(self):
+        self._collect_false_deaths()
+        observers = [node for node in self._find_connected(self.bystander) if node in SERVERS]
+        self.healthy.remove(self.bystander)
+        self.driver.stop(self.bystander)
+
+        def is_known():
+            return all(self._is_gone(node, self.bystander) for node in observers)
+
+        if observers:
+            self._waits.append(("verdict", self.now, self._limit_verdict(), is_known))
+
+    def _limit_verdict(self):
+        """Allow for the time until a node is missed, and for the suspicion."""
+        unit = UNIT if self.case.unit else self.case.period
+        is_metered = self.case.budgets and self.bystander in self.devices
+        return 15 * self.case.period + 30 * unit + 4 * self.interval * is_metered
+
+    def _end_fault(self):
+        victim, driver = self.victim, self.driver
+        self._run_to(self.return_at - 30)
+        has_alarm = self.case.alarms and driver.is_awake(victim) and self.case.fault != "churn"
+        if has_alarm:
+            self.cluster.raise_alarm(victim)
+        self._run_to(self.return_at + 0.5)
+        if not driver.is_awake(victim):
+            return
+        if self.case.alarms:
+            if not has_alarm:
+                self.cluster.raise_alarm(victim)
+            self._await_update("return", victim, self.healthy, RETURN_SECONDS)
+        limit = RETURN_SECONDS + 10 * self.case.period + 3 * self.interval
+        self._waits.append(("views", self.now, limit, self._are_views_right))
+
+    # Observations
+
+    @property
+    def now(self):
+        return self.driver.now / SECOND
+
+    def _find_connected(self, node):
+        """Return the other nodes that a node can reach without the victim."""
+        return nx.node_connected_component(self.graph.subgraph(self.healthy), node) - {node}
+
+    def _await_update(self, promise, origin, observers, limit):
+        """Wait for a node's latest update. With a budget, a device may only get it by polling."""
+        versions, slots = self.driver.versions, self.driver.slots
+        slot = slots[origin]
+        version = versions[slot, slot]
+
+        def has_reached(nodes):
+            return lambda: all(versions[slots[i], slot] >= version for i in nodes & {*self.healthy})
+
+        polling = set(observers) & set(self.devices if self.case.budgets else ())
+        for nodes, extra in ((set(observers) - polling, 0), (polling, 2 * self.turn)):
+            if nodes:
+                name = f"polled {promise}" if extra else promise
+                self._waits.append((name, self.now, limit + extra, has_reached(nodes)))
+
+    def _is_gone(self, observer, node):
+        """Return whether an observer does not know a node, or believes it to be dead."""
+        core, key = self.driver.nodes[observer], self.driver.nodes[node].replica.key
+        return core.replica.known(key) is None or core.detection.membership.state(key) >= State.DEAD
+
+    def _are_views_right(self):
+        running = self.cluster.awake()
+        return all(self._is_gone(i, j) != (j in running) for i in running for j in self.graph)
+
+    def _collect_false_deaths(self):
+        generations = self.driver.generations
+        names = generations.identity_names
+        for at, slot, event in self.driver.take_membership_events():
+            observer = generations.node[slot]
+            is_verdict = isinstance(event, Died) and observer in self.healthy
+            if is_verdict and names.index(event.name) in self._find_connected(observer):
+                self.false_deaths.append((at / SECOND, observer, event))
+
+    def _run_to(self, end):
+        """Advance the time, and time the open waits to within 0.25 s or 5%."""
+        while end - self.now > 1e-6:
+            steps = [max(0.25, (self.now - start) / 20) for _, start, _, _ in self._waits]
+            self.cluster.run(min([end - self.now, *steps]))
+            for wait in list(self._waits):
+                promise, start, limit, condition = wait
+                is_met = condition()
+                if is_met or self.now - start > PATIENCE * limit:
+                    self._waits.remove(wait)
+                    self.outcomes.append(
+                        Outcome(promise, self.now - start if is_met else inf, limit)
+                    )
