@@ -120,6 +120,8 @@ def ask_cluster():
     for route in ("nodes", "nodes/nobody", "overview", "alerts", "silences", "checks"):
         ask(f"GET /v1/{route}", get, f"/v1/{route}")
     ask("gaps in the history", lambda: get("/v1/history/calm?seconds=30")["gaps"])
+    ask("period", lambda: get("/v1/status")["period_seconds"])
+    ask("state in a query", lambda: run_command("query calm --json")["state"])
     ask("GET /metrics", read_series)
     ask("nodes()", list_objects, priomon.nodes)
     ask("checks()", list_objects, priomon.checks)

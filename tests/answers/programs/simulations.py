@@ -168,6 +168,12 @@ def compare_seeds():
     return {"exit code": done.returncode, **without({"notes"}, json.loads(done.stdout)["trade"])}
 
 
+def describe_faults(faults, **settings):
+    settings |= {"defaults": "agent", "faults": faults, "measure": {"after": "2 s"}}
+    summary = summarize(own.PushPull, duration="90 s", start="known", **settings)
+    return {key: summary.get(key) for key in ("agreement", "overlay_split", "detection")}
+
+
 def run_file():
     return without({*INCIDENTAL, "report"}, run_command("sim run site.yaml --json"))
 
@@ -219,6 +225,16 @@ BARE = {f"m{first}": write_rows("{1}", first) for first in (0, 6)}
 ask("folder without times", replay_layout, "bare", BARE, every="1 s")
 WIDE = {"all.csv": "web,db\n" + write_rows("{1},{0}")}
 ask("column for each machine", replay_layout, "wide", WIDE, every="1 s")
+DAILY = {f"day{at}.csv": "time,host,cpu\n" + write_rows("{},pi,{}", at) for at in (0, 30)}
+ask("files of one host", replay_layout, "joined", DAILY)
+ask("files of one host, kept apart", replay_layout, "apart", DAILY, join_files=False)
+COMMAS = {"m": write_rows("{1},5")}
+ask("separator", replay_layout, "commas", COMMAS, every="1 s", separator="none")
+ask("agent's defaults", lambda: sim.load(nodes=4, duration="5 s", defaults="agent").dump())
+ask("crash on a ring", describe_faults, [CRASH], topology={"kind": "ring"})
+ask("healed partition", describe_faults, NETWORKS["partition"]["faults"])
+QUICK = {"gossip": {"period": "10 s"}, "detection": {"suspicion_unit": "2 s"}}
+ask("suspicion_unit", lambda: describe_faults([CRASH], **QUICK)["detection"]["never"])
 
 Path("trace.csv").write_text(
     "time,cpu,memory,network,storage\n"

@@ -66,6 +66,17 @@ def test_child_finalizes_its_own_objects_and_none_of_its_parent(tmp_path):
     assert gzip.decompress((tmp_path / "log.gz").read_bytes()) == b"first last"
 
 
+def test_compressed_file_that_a_child_leaves_open_is_complete(tmp_path):
+    kept = []
+
+    def log():
+        kept.append(gzip.open(tmp_path / "log.gz", "wt"))  # noqa: SIM115
+        kept[0].write("row")
+
+    Fork(log).wait()
+    assert gzip.decompress((tmp_path / "log.gz").read_bytes()) == b"row"
+
+
 def test_each_child_reads_on_from_the_position_of_its_parent(tmp_path):
     (tmp_path / "rows").write_text("header\n" + "row\n" * 10_000)
     with (tmp_path / "rows").open() as file:

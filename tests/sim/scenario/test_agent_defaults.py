@@ -38,6 +38,12 @@ def test_top_level_filter_replaces_the_agents_but_not_a_metrics_own():
     assert filters == ["none", "schedule", "none", "none"]
 
 
+def test_trace_is_replayed_at_its_recorded_speed(tmp_path):
+    (tmp_path / "t.csv").write_text("time,cpu,memory,network,storage\n0,5,5,5,5\n30,9,9,9,9\n")
+    plan = plan_cluster(load(workload={"kind": "trace", "path": tmp_path / "t.csv"}))
+    assert plan.step == 30 * SECOND
+
+
 def test_linear_network_has_no_lasting_error():
     assert load(metrics={"network": {"scale": "linear"}}).metrics["network"].lasting_error is None
 
