@@ -73,6 +73,7 @@ nav:
           - guides/live-validation.md
           - guides/testbed.md
   - Reference:
+      - reference/glossary.md
       - Agent:
           - Agent commands: reference/agent-commands.md
           - Agent settings: reference/agent-settings.md
@@ -108,6 +109,7 @@ nav:
           - reference/simulator-performance.md
           - reference/agent-performance.md
   - Design:
+      - design/architecture.md
       - Protocol:
           - design/algorithm.md
           - design/priorities.md

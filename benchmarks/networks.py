@@ -300,7 +300,7 @@ class Row(NamedTuple):
 
 
 HEADER = (
-    "| Network | Bad seeds | Lag p99 | Critical | Crash | Recovery | Within 5 s | False deaths "
+    "| Network | Bad seeds | Lag p99 | Critical | Crash | Catching up | Within 5 s | False deaths "
     "| B/s |"
 )
 

@@ -1,7 +1,7 @@
 """The monitor: everything that alerts or remembers, as features on top of a node.
 
 assembly.py builds them, features.py lists their commands, and
-CONTRIBUTING.md describes their layers.
+docs/design/architecture.md describes their layers.
 """
 
 import priomon_core as priomon_core  # installs the import hooks for the paths of earlier releases

@@ -86,6 +86,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "tuning": guides.tuning,
         "notebooks": guides.notebooks,
         "drift": script("tools.draw_drift"),
+        "architecture": script("tools.draw_architecture"),
     },
     "library": {
         "protocols": guides.protocols,

@@ -1,4 +1,4 @@
-// The entry point of the page. CONTRIBUTING.md describes the folders.
+// The entry point of the page. docs/design/architecture.md describes the folders.
 
 import { App } from "./frame/app.js";
 import { connect } from "./lib/cluster.js";
