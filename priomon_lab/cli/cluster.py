@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from priomon_lab.cli.options import parse_agents, testbed_options
+from priomon_lab.cli.options import SLOWDOWN_OPTION, parse_agents, testbed_options
 from priomon_lab.cli.process import (
     EXIT_FAILED,
     EXIT_INCONCLUSIVE,
@@ -35,6 +35,7 @@ Examples:
   python -m priomon_lab cluster scenarios/live-alarms.yaml --strict
   python -m priomon_lab cluster scenarios/live-priorities.yaml --network kernel
   python -m priomon_lab cluster scenarios/live10.yaml --seeds 1..5 --set network.loss=20%
+  python -m priomon_lab cluster scenarios/loss20.yaml --set nodes=100 --slowdown 10
   python -m priomon_lab cluster scenarios/live-alarms.yaml --network real \\
       --agents edge1 --agents edge2 --all-agents --token-file http.token"""
 )
@@ -50,6 +51,7 @@ Examples:
     "--seeds", metavar="FIRST..LAST", help="Run once for each seed of a range, such as 1..5."
 )
 @testbed_options
+@SLOWDOWN_OPTION
 @click.option("--details", is_flag=True, help="Print all measures.")
 @STRICT_OPTION
 @click.option(
@@ -77,6 +79,7 @@ def cluster(
     agents: tuple[str, ...] = (),
     all_agents: bool = False,
     token_file: Path | None = None,
+    slowdown: int = 1,
 ) -> None:
     """Compare SCENARIO on real agents with its simulation.
 
@@ -116,8 +119,10 @@ def cluster(
     with exiting_on_errors(context, "interrupted" + ("" if hosts else "; all agents were stopped")):
         scenarios = load_scenarios(scenario, overrides, seeds)
         from priomon_lab.orchestrator.fleet import SMALLEST_BURST, needs_burst
+        from priomon_lab.orchestrator.slowdown import check_slowdown
         from priomon_lab.orchestrator.validation import expand_seeds, note_ignored_sweep
 
+        check_slowdown(slowdown, scenarios[0], kernel, network == "real")
         if not quiet:
             for line in note_ignored_sweep(scenarios[0], scenario):
                 click.echo(line, err=True)
@@ -134,7 +139,7 @@ def cluster(
             if not quiet:
                 click.echo(f"note: tc needs a burst, so all runs use {burst}", err=True)
         scenarios = scenarios if seeds else expand_seeds(scenarios[0])
-        exit_code = _run(scenarios, kernel, pool, output, details, as_json, quiet, strict)
+        exit_code = _run(scenarios, kernel, pool, output, details, as_json, quiet, strict, slowdown)
     context.exit(exit_code)
 
 
@@ -166,19 +171,23 @@ def _run(
     as_json: bool,
     quiet: bool,
     strict: bool,
+    slowdown: int,
 ) -> int:
     """Run the scenarios live and simulated, print how they compare, and return the exit code."""
     from priomon_lab.orchestrator.fleet import check_size, start_agents, start_kernel_agents
+    from priomon_lab.orchestrator.slowdown import warn_of_size
     from priomon_lab.orchestrator.supported import check_live_scenario
     from priomon_lab.orchestrator.validation import validate
     from priomon_lab.sockets import validation as sockets
+    from priomon_results.slowdown import SLOWDOWN, add_slowdown
     from priomon_results.store import Store
     from priomon_sim.cli.options import make_folder
     from priomon_sim.cli.tables import print_findings
     from priomon_sim.runner.progress import run_progress
 
     def show_progress(scenario: Scenario, mode: str) -> AbstractContextManager[Progress]:
-        return run_progress(scenario, quiet, mode)
+        label = add_slowdown(mode, {SLOWDOWN: slowdown}) if mode == "live" else mode
+        return run_progress(scenario, quiet, label)
 
     def log(line: str) -> None:
         if not quiet:
@@ -193,6 +202,8 @@ def _run(
     if has_agents:
         if pool is None:
             check_size(scenarios[0])  # the other scenarios differ only in their seed
+            for line in warn_of_size(scenarios[0], slowdown, kernel):
+                log(line)
         check_live_scenario(scenarios[0], kernel, real)
     else:
         sockets.check_socket_scenario(scenarios[0], kernel)
@@ -213,6 +224,7 @@ def _run(
                 real=real,
                 log=log,
                 agent_options=pool.format_options() if pool else (),
+                slowdown=slowdown,
             )
     else:
         pairs, comparison = sockets.validate_protocol(scenarios, folder, show_progress, command)

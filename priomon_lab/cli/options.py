@@ -9,6 +9,7 @@ import click
 
 from priomon_core.errors import SettingError
 from priomon_core.state.identity import Address
+from priomon_lab.experiment.run_clock import MAX_SLOWDOWN
 from priomon_node.settings.values import HTTP_PORT, parse_address
 
 AGENTS_OPTION = click.option(
@@ -24,6 +25,17 @@ ALL_AGENTS_OPTION = click.option(
     "--all-agents",
     is_flag=True,
     help="Run scenarios on all agents that --agents finds, unless a run sets its number of nodes.",
+)
+SLOWDOWN_OPTION = click.option(
+    "--slowdown",
+    type=click.IntRange(1, MAX_SLOWDOWN),
+    default=1,
+    envvar="PRIOMON_LAB_SLOWDOWN",  # for Compose, where a user's arguments replace the file's
+    metavar="N",
+    help=(
+        "Run the agents' clock N times slower, for many agents or a busy host. "
+        "Results are in the scenario's time."
+    ),
 )
 
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from priomon_core.errors import PriomonError, SettingError
-from priomon_lab.cli.options import AGENTS_OPTION, ALL_AGENTS_OPTION, parse_agents
+from priomon_lab.cli.options import AGENTS_OPTION, ALL_AGENTS_OPTION, SLOWDOWN_OPTION, parse_agents
 from priomon_node.settings.values import is_loopback, parse_address
 from priomon_sim.cli.options import STRICT_OPTION
 from priomon_sim.shipped import find_scenario_folder, locate_scenario
@@ -92,6 +92,7 @@ Examples:
     help="Directory for results.",
 )
 @STRICT_OPTION
+@SLOWDOWN_OPTION
 def orchestrate(
     scenario: Path | None,
     agents: tuple[str, ...],
@@ -105,6 +106,7 @@ def orchestrate(
     all_agents: bool = False,
     strict: bool = False,
     network: str = "emulated",
+    slowdown: int = 1,
 ) -> None:
     """Serve a web UI for runs on real agents.
 
@@ -158,7 +160,7 @@ def orchestrate(
         certificate = Certificate(tls_certificate, tls_key) if tls_certificate and tls_key else None
         tokens = Tokens(commanding=token_file)
         runs = RunManager(
-            results, provide_agents, lambda line: click.echo(line, err=True), pool, strict
+            results, provide_agents, lambda line: click.echo(line, err=True), pool, strict, slowdown
         )
         if scenario is not None:
             runs.start(scenario)

@@ -10,7 +10,7 @@ from typing import Any
 
 import click
 
-from priomon_lab.cli.options import parse_agents, testbed_options
+from priomon_lab.cli.options import SLOWDOWN_OPTION, parse_agents, testbed_options
 from priomon_lab.cli.process import (
     EXIT_FAILED,
     EXIT_INCONCLUSIVE,
@@ -40,9 +40,15 @@ Examples:
 @SCENARIO_ARGUMENT
 @SET_OPTION
 @testbed_options
+@SLOWDOWN_OPTION
 @STRICT_OPTION
 @click.option(
     "--repeat-inconclusive", is_flag=True, help="Also repeat the runs whose host was overloaded."
+)
+@click.option(
+    "--repeat-disagreeing",
+    is_flag=True,
+    help="Also repeat the runs that disagree with their simulation. The report lists each attempt.",
 )
 @OUTPUT_OPTION
 @JSON_OPTION
@@ -61,6 +67,8 @@ def sweep(
     output: Path | None,
     as_json: bool,
     quiet: bool,
+    slowdown: int = 1,
+    repeat_disagreeing: bool = False,
 ) -> None:
     """Run the sweep of SCENARIO on real agents, and simulate it.
 
@@ -88,7 +96,7 @@ def sweep(
     pool = None
     if hosts and token_file:
         pool = AgentPool(hosts, token_file, all_agents, network == "real")
-    placement = Placement(pool, network == "kernel")
+    placement = Placement(pool, network == "kernel", slowdown)
     with exiting_on_errors(context), noting_interrupts() as stop:
         plan = load_live_plan(scenario, parse_overrides(overrides), placement, log)
         print_notes(plan.describe_merged_points(), quiet)
@@ -110,7 +118,7 @@ def sweep(
                 stop=stop,
                 log=log,
                 report_progress=lambda each, mode: run_progress(each, quiet, mode),
-            ).run(repeat_inconclusive)
+            ).run(repeat_inconclusive, repeat_disagreeing)
             command = shlex.join(["python", "-m", "priomon_lab", *sys.argv[1:]])
             document = report_sweep(
                 "lab-sweep", plan, store, number, counts, command, as_json, quiet

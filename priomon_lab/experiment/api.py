@@ -30,7 +30,6 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
-from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_lab.experiment.amendments import Amendment, NewSpike
 from priomon_lab.experiment.assignment import Assignment, read_assignment
@@ -39,7 +38,7 @@ from priomon_lab.experiment.json_fields import from_json
 from priomon_lab.experiment.participant import Participant, Sampler, replace_agent
 from priomon_lab.experiment.probing import ProbeRequest, probe_peers
 from priomon_node.network.udp import WILDCARDS
-from priomon_node.runtime.concurrency import now_ns
+from priomon_node.runtime.concurrency import now_ns, slow_ticks
 from priomon_node.web.server import read_body
 
 if TYPE_CHECKING:
@@ -112,7 +111,9 @@ class ExperimentApi:
         is_wildcard = bound.host in WILDCARDS and self._program.settings.advertise is None
         wildcard = str(bound) if is_wildcard else None
         host = socket.gethostname()
-        return Greeting(self._instance, host, self._code, wildcard, now_ns(), time.time_ns())
+        return Greeting(
+            self._instance, host, self._code, wildcard, now_ns(), time.time_ns(), can_slow_down=True
+        )
 
     async def _probe_peers(self, request: Request) -> Response:
         wanted = from_json("request", await _read_json(request), ProbeRequest)
@@ -147,14 +148,15 @@ class ExperimentApi:
         if previous is not None:
             self._release(previous)
         self._participant = Participant(assignment, program, measure)
+        slow_ticks(assignment.slowdown)
         self._acknowledged = 0
         program.log.info("experiment begins", run=assignment.run, name=assignment.name)
         if self._idle_timer is not None:
             self._idle_timer.cancel()
-        self._deadline = (
-            asyncio.get_running_loop().time()
-            + (assignment.duration + 2 * assignment.patience) / SECOND
+        limit = self._participant.clock.to_real_seconds(
+            assignment.duration + 2 * assignment.patience
         )
+        self._deadline = asyncio.get_running_loop().time() + limit
         self._restart_timeout()
         return {"run": assignment.run, "name": assignment.name}
 
@@ -206,6 +208,7 @@ class ExperimentApi:
     def _release(self, participant: Participant) -> None:
         """Stop the experiment's node and restore the program's regular monitoring agent."""
         participant.close()
+        slow_ticks(1)
         replace_agent(self._program, self._regular_agent, self._program.transport)
 
     def _make_sampler(self, assignment: Assignment) -> Sampler:
@@ -236,14 +239,9 @@ class ExperimentApi:
         """Restart the timeout for the orchestrator's next request."""
         if self._timeout_timer is not None:
             self._timeout_timer.cancel()
-        loop = asyncio.get_running_loop()
-        self._timeout_timer = loop.call_at(
-            min(
-                loop.time() + self._require_participant().assignment.patience / SECOND,
-                self._deadline,
-            ),
-            self._on_timeout,
-        )
+        loop, participant = asyncio.get_running_loop(), self._require_participant()
+        due = loop.time() + participant.clock.to_real_seconds(participant.assignment.patience)
+        self._timeout_timer = loop.call_at(min(due, self._deadline), self._on_timeout)
 
     def _on_timeout(self) -> None:
         self._program.log.warning(

@@ -19,6 +19,7 @@ from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.strategy import needs_streams
 from priomon_lab.experiment.json_fields import from_json, reject_value
+from priomon_lab.experiment.run_clock import MAX_SLOWDOWN
 from priomon_lab.experiment.underlay import Underlay
 from priomon_sim.faults.actions import (
     SkewClock,
@@ -69,6 +70,7 @@ class Assignment:
         lists_versions: Whether the known versions are listed at each `follow_every`.
         real_delays: The delay that the real network has to each node, and that is not emulated.
         is_sparse: Whether any node lacks some other node among its `peers`.
+        slowdown: The real seconds that one second of the run takes. Only the starts are real times.
     """
 
     run: str
@@ -103,6 +105,7 @@ class Assignment:
     lists_versions: bool = field(default=True, metadata={"optional": True})
     real_delays: tuple[int, ...] = field(default=(), metadata={"optional": True})
     is_sparse: bool = field(default=False, metadata={"optional": True})
+    slowdown: int = field(default=1, metadata={"optional": True})
 
     @property
     def address(self) -> Address:
@@ -199,6 +202,8 @@ def check_assignment(assignment: Assignment) -> None:
     for name, limit in (("duration", MAX_DURATION_NS), ("patience", MAX_TIMEOUT_NS)):
         if not 0 < (value := getattr(assignment, name)) <= limit:
             reject_value(name, value, f"more than 0 and at most {limit // SECOND} s, in ns")
+    if not 1 <= assignment.slowdown <= MAX_SLOWDOWN:
+        reject_value("slowdown", assignment.slowdown, f"1 to {MAX_SLOWDOWN}")
     intervals = {
         name: getattr(assignment, name) for name in ("sample_every", "follow_every", "probe_every")
     }

@@ -29,6 +29,7 @@ class Greeting(NamedTuple):
         wildcard: The wildcard address of its gossip socket, unless it has another or --advertise.
         monotonic: The clock on which it runs experiments, in ns.
         unix: Its system clock at the same moment, in ns.
+        can_slow_down: Whether it accepts an assignment's `slowdown`, as agents after 0.9.0 do.
     """
 
     instance: str
@@ -37,6 +38,7 @@ class Greeting(NamedTuple):
     wildcard: str | None
     monotonic: int
     unix: int
+    can_slow_down: bool = False
 
 
 @cache

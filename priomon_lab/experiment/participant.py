@@ -145,7 +145,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         start = assignment.monotonic_start
         if start is None:
             start = monotonic() + assignment.start - unix()
-        self.clock = RunClock(monotonic, start)
+        self.clock = RunClock(monotonic, start, assignment.slowdown)
         self._assigned_at = self.now()
         self._links = assignment.new_links()
         self._node_indexes = {address: number for number, address in enumerate(assignment.nodes)}
@@ -208,14 +208,14 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         now, target = self.now(), self._node_indexes.get(Address(*addr))
         if target is None:
             raise OSError(EHOSTUNREACH, "the address is not part of this run")
-        loop, real_delays = asyncio.get_running_loop(), self.assignment.real_delays
+        real_delays = self.assignment.real_delays
         for arrival in self._links.arrivals(
             self.assignment.node, target, len(data) + UDP_IPV4_HEADERS, now
         ):
             due = max(now, arrival - real_delays[target]) if real_delays else arrival
             wake_at = due - self._processing.timer_lead
             if wake_at > now:
-                loop.call_later((wake_at - now) / SECOND, self._end_delay, data, addr, due, wake_at)
+                self.clock.call_at(wake_at, self._end_delay, data, addr, due, wake_at)
             else:
                 self._transmit(data, addr, due)
 
@@ -244,9 +244,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
             len(data) + UDP_IPV4_HEADERS,
             now,
         ):
-            asyncio.get_running_loop().call_later(
-                (at - now) / SECOND, self._pass_to_agent, data, addr
-            )
+            self.clock.call_at(at, self._pass_to_agent, data, addr)
 
     def _pass_to_agent(self, data: bytes, addr: tuple[Any, ...]) -> None:
         if not self._closed and self.current is not None:
@@ -272,10 +270,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
                 self.trace.append(["failed", when, f"{type(action).__name__}: {error!r}"])
                 raise
         if self._pending_actions:
-            wait = self._pending_actions[0][0] - self.now()
-            self._action_timer = asyncio.get_running_loop().call_later(
-                max(0, wait) / SECOND, self._run_actions
-            )
+            self._action_timer = self.clock.call_at(self._pending_actions[0][0], self._run_actions)
 
     def _apply(self, when: int, action: Action) -> None:
         match action:
@@ -291,7 +286,8 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
                     if isinstance(later, ResumeNode | StopNode)
                 )
                 remaining = next(end_times, self.assignment.duration) - self.now()
-                self._sleep(min(max(0, remaining), self.assignment.patience) / SECOND)
+                length = min(max(0, remaining), self.assignment.patience)
+                self._sleep(self.clock.to_real_seconds(length))
                 self._resumed_at = self.now()
             case SkewClock(_, rate):
                 self._clock_rate = rate
@@ -331,15 +327,13 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
 
     def _schedule_probe(self) -> None:
         """Schedule the next snapshot of the node's state, or the end of the run."""
-        now, assignment = self.now(), self.assignment
+        assignment = self.assignment
         next_times = (
             self._last_probe_at // interval * interval + interval
             for interval in (assignment.follow_every, assignment.probe_every)
         )
         due = min(*next_times, assignment.duration + 1)
-        self._probe_timer = asyncio.get_running_loop().call_later(
-            max(0, due - now) / SECOND, self._probe, due
-        )
+        self._probe_timer = self.clock.call_at(due, self._probe, due)
 
     def _probe(self, due: int) -> None:
         assignment = self.assignment

@@ -2,23 +2,42 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 
+from priomon_core.config import SECOND
+
 SLEW_RATE = 0.02  # a correction of 1 ms takes 50 ms
+MAX_SLOWDOWN = 1000
 
 
 class RunClock:
-    """The nanoseconds since `start`, which is a time on the clock `monotonic`."""
+    """The nanoseconds since `start`, which is a time on the clock `monotonic`.
 
-    def __init__(self, monotonic: Callable[[], int], start: int) -> None:
+    One second of the run lasts `slowdown` real seconds.
+    """
+
+    def __init__(self, monotonic: Callable[[], int], start: int, slowdown: int = 1) -> None:
         self._monotonic = monotonic
+        self._slowdown = slowdown
         self._wanted_start = self._previous_start = start
         self._corrected_at = monotonic()
 
     def now(self) -> int:
         """Return the time of the run, which is negative before its start."""
         now = self._monotonic()
-        return now - self._start_at(now)
+        return (now - self._start_at(now)) // self._slowdown
+
+    def to_real_seconds(self, duration: int) -> float:
+        """Return how long `duration` ns of the run really take."""
+        return duration * self._slowdown / SECOND
+
+    def call_at(
+        self, when: int, callback: Callable[..., None], *arguments: object
+    ) -> asyncio.TimerHandle:
+        """Make the event loop call a function at a time of the run."""
+        delay = self.to_real_seconds(max(0, when - self.now()))
+        return asyncio.get_running_loop().call_later(delay, callback, *arguments)
 
     def correct(self, start: int) -> None:
         """Move the start gradually, so that the time neither jumps nor runs backwards."""

@@ -81,6 +81,7 @@ class TracedAgent(Tracer):
         self._unsent_before = links.unsent_bytes(assignment.node, run_time())
         # Counts of sent messages, by predicted and actual size.
         self._sent_sizes: Counter[tuple[int, int]] = Counter()
+        self._clock_rate = 1.0  # relative to the run time
         # The run time and the local time at which the clock rate last changed.
         self._rate_changed_at = self._local_time_at_change = started_at
         # Seed the random streams in the same way as the simulator's driver.
@@ -111,6 +112,7 @@ class TracedAgent(Tracer):
             self._check,
             assignment.alarm_every,
         )
+        self.agent.clock_rate = 1 / assignment.slowdown
         # As in the simulation, skip the startup sync of the replicated stores and trust all nodes.
         self.agent.node.stores.start(0)
         self.agent.replica.trusts = True
@@ -119,13 +121,14 @@ class TracedAgent(Tracer):
 
     def _local_time(self) -> int:
         return self._local_time_at_change + int(
-            (self._run_time() - self._rate_changed_at) * self.agent.clock_rate
+            (self._run_time() - self._rate_changed_at) * self._clock_rate
         )
 
     def set_clock_rate(self, rate: float) -> None:
         """Change the speed of the node's clock to `rate`."""
         self._local_time_at_change, self._rate_changed_at = self._local_time(), self._run_time()
-        self.agent.clock_rate = rate
+        self._clock_rate = rate
+        self.agent.clock_rate = rate / self._assignment.slowdown
         self.agent.schedule()
 
     def _next_sample(self, now: int) -> Sequence[float]:

@@ -26,6 +26,7 @@ from priomon_results.comparison.runs import Comparison
 from priomon_results.comparison.trade import Trade, weigh_change
 from priomon_results.measure.headlines import Figure, Headline, read_figures
 from priomon_results.schema import Run
+from priomon_results.slowdown import name_slowdown, read_slowdown
 from priomon_results.store import Store
 
 # Only files of these types are served.
@@ -52,6 +53,11 @@ class LiveRunRow:
     record: Record | None
     figures: Mapping[Headline, Figure]
     trade: Trade | None
+
+    @property
+    def slowdown(self) -> str:
+        """The factor of a slowed run in words, or else ""."""
+        return name_slowdown(read_slowdown(run.summary) for run in self.runs)
 
     def effect_on(self, headline: Headline) -> str:
         """Return how a headline has changed since the previous run, or "" if unknown."""

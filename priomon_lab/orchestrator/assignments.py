@@ -32,6 +32,7 @@ def create_assignment(
     timeout: int,
     monotonic_start: int | None = None,
     real: bool = False,
+    slowdown: int = 1,
 ) -> Assignment:
     """Return the assignment of a node. If `real`, the plan describes the agents' real network.
 
@@ -82,6 +83,7 @@ def create_assignment(
         monotonic_start=monotonic_start,
         lists_versions=members[node].greeting is None,  # older agents reject the field
         is_sparse=_can_watch(members[node]) and is_sparse(plan.peers),
+        slowdown=slowdown,
     )
     if real:
         return _with_only_faults(assignment, plan)

@@ -19,6 +19,8 @@ from tempfile import TemporaryDirectory
 from threading import Thread
 from typing import Any
 
+import psutil
+
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.state.identity import Address
 from priomon_lab.kernel.layout import Layout
@@ -31,6 +33,7 @@ from priomon_node.network.keys import Key, write_key
 from priomon_node.settings.agent import PREFIX
 from priomon_node.settings.values import parse_address
 from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.host import available_memory
 from priomon_sim.scenario.document import Scenario
 
 START_TIMEOUT_SECONDS = 60.0  # for the first agent to become ready, and then for each further one
@@ -38,7 +41,8 @@ STOP_TIMEOUT_SECONDS = 5.0
 MAX_LOG_LINES = 20
 ANY_PORT = ("--bind", "127.0.0.1:0", "--http", "127.0.0.1:0")
 SMALLEST_BURST = ("network.burst", "1500B")  # one packet
-MAX_AGENTS = 200  # per machine; each needs 20 to 40 MB
+MAX_AGENTS = 200  # on any machine; for more, its free memory decides
+AGENT_BYTES = 40_000_000
 
 
 class StartError(PriomonError):
@@ -194,9 +198,12 @@ def _start_interpreter(launch: Launch, environment: Mapping[str, str]) -> subpro
 
 def check_size(scenario: Scenario) -> None:
     """Raise `SettingError` if the scenario has too many nodes for one machine."""
-    if scenario.nodes > MAX_AGENTS:
+    free = min(available_memory(), psutil.virtual_memory().available)  # swapping would stall them
+    limit = max(MAX_AGENTS, free // AGENT_BYTES)
+    if scenario.nodes > limit:
         raise SettingError(
-            f"nodes: found {scenario.nodes}, but one machine can run at most {MAX_AGENTS} agents; "
+            f"nodes: found {scenario.nodes}, but this machine can run at most {limit} agents "
+            f"with its {free / 1e9:.1f} GB of free memory; "
             "use fewer, or simulate them with `python -m priomon_sim`"
         )
 

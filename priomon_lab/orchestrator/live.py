@@ -27,17 +27,19 @@ from priomon_lab.orchestrator.controls import Controls, reserve_generations
 from priomon_lab.orchestrator.detection import RevisableDispatcher, describe_stops
 from priomon_lab.orchestrator.history import History
 from priomon_lab.orchestrator.script import Script
+from priomon_lab.orchestrator.slowdown import find_obstacle, suggest_slowdown
 from priomon_lab.orchestrator.traces import TraceMerger
 from priomon_lab.orchestrator.view import ClusterView
 from priomon_node.client.http_client import ClientError
 from priomon_node.runtime.types import Json
 from priomon_results.measure.observer import ClusterSnapshot, Observer
-from priomon_results.measure.overload import describe_lateness, is_overloaded
+from priomon_results.measure.overload import advise_slowdown, describe_lateness, is_overloaded
 from priomon_results.measure.priorities import summarise_priorities
 from priomon_results.measure.summary import Summary, summarise
 from priomon_results.measure.truth import summarise_truth
 from priomon_results.measure.warmup import Traffic
 from priomon_results.overview import stop_sentence
+from priomon_results.slowdown import SLOWDOWN
 from priomon_results.store import RunWriter
 from priomon_sim.engine.generations import Generations
 from priomon_sim.invariants.check import cluster_info
@@ -55,6 +57,7 @@ from priomon_sim.runner.probes import (
 from priomon_sim.runner.replay import create_recorder, replay_header
 from priomon_sim.scenario.document import Scenario
 
+# These times are on the clock of the run, which may be slowed. Only the lead is in real time.
 POLL_INTERVAL_SECONDS = 1.0
 AGENT_TIMEOUT_SECONDS = 3.0  # after this long without a response, an agent counts as silent
 # Agents leave the experiment after this long without a request, in case this process has died.
@@ -95,7 +98,8 @@ class LiveRun:
     """One run of `scenario` on real agents, in which the agent `members[i]` acts as node i.
 
     `progress` is called periodically with the run time in nanoseconds, and `log` with warnings. If
-    `real`, the scenario's network is that of the agents, which then emulate only faults.
+    `real`, the scenario's network is that of the agents, which then emulate only faults. One
+    second of the run takes `slowdown` real seconds.
     """
 
     def __init__(
@@ -107,6 +111,7 @@ class LiveRun:
         progress: Callable[[int], None],
         log: LogLine = lambda line: None,
         real: bool = False,
+        slowdown: int = 1,
     ) -> None:
         if len(members) != scenario.nodes:
             raise LiveError(
@@ -120,6 +125,7 @@ class LiveRun:
         self._progress = progress
         self._log = log
         self._is_real = real
+        self._slowdown = slowdown
         self._writer = writer
         self._network = members[0].network
         degraded = [fault.conditions for fault in scenario.faults if fault.kind == "degrade"]
@@ -179,7 +185,7 @@ class LiveRun:
         self._entries_read = [0] * scenario.nodes  # per agent
         self._monotonic_start = 0  # in ns
         self._clocks: dict[int, AgentClock] = {}  # by node, unless it shares this machine's
-        self._contact = Contact(members, AGENT_TIMEOUT_SECONDS, self._timeout)
+        self._contact = Contact(members, AGENT_TIMEOUT_SECONDS * slowdown, self._timeout * slowdown)
         self._awaited: set[int] = set()  # the silent nodes that have not been given up
         self._has_reported_overload = False
 
@@ -216,7 +222,7 @@ class LiveRun:
             return self._controls.act(action, name)
 
     def _clock(self) -> int:
-        return round(time.monotonic() * SECOND) - self._monotonic_start
+        return (round(time.monotonic() * SECOND) - self._monotonic_start) // self._slowdown
 
     def latest_probe(self) -> tuple[float, float, list[Json]] | None:
         """Return the latest periodic measurement (probe) of the cluster, or None before the first.
@@ -291,6 +297,7 @@ class LiveRun:
         hop_delays = [ending["hop_delay"] for ending in endings if "hop_delay" in ending]
         snapshot_interval = self._scenario.measure.spread_every
         summary |= self._link_summary | {
+            SLOWDOWN: self._slowdown,
             "stops": self._describe_stops(),
             "killed": [self._generations.names[node] for node in sorted(self.script.lost)],
             "processing_seconds": estimate_update_delay(hop_delays, len(self._members)),
@@ -311,7 +318,13 @@ class LiveRun:
             for node, member in enumerate(self._members)
             if not member.is_local and is_overloaded(self.traces.timers(node))
         ]
-        return {**self.traces.timers(), "slow_agents": slow}
+        timers = self.traces.timers()
+        kernel = self._network is not None
+        if is_overloaded(timers) and not find_obstacle(
+            self._scenario, kernel, self._is_real, self._members
+        ):
+            timers["suggested_slowdown"] = suggest_slowdown(timers, self._slowdown)
+        return {**timers, "slow_agents": slow}
 
     def _describe_agent(self, node: int) -> Json:
         member, clock = self._members[node], self._clocks.get(node)
@@ -322,7 +335,7 @@ class LiveRun:
             "address": str(member.gossip),
             "code": member.code,
             "clock_offset_seconds": clock and clock.system_offset / SECOND,
-            "clock_uncertainty_seconds": clock and clock.uncertainty / SECOND,
+            "clock_uncertainty_seconds": clock and clock.uncertainty / SECOND / self._slowdown,
             "late_share": self.traces.timers(node)["late_share"],
         }
 
@@ -340,6 +353,7 @@ class LiveRun:
             self.now,
             code_version(),
         )
+        header[SLOWDOWN] = self._slowdown
         header["cost"] = (
             sum(self.traces.traffic().bytes_sent) / len(self._members) / max(1, self.now) * SECOND
         )
@@ -403,14 +417,16 @@ class LiveRun:
             timeout=round(self._timeout * SECOND),
             monotonic_start=clock.convert(self._monotonic_start) if clock else None,
             real=self._is_real,
+            slowdown=self._slowdown,
         )
 
     def _collect_traces(self, threads: ThreadPoolExecutor, start: float, stop: Event) -> None:
         """Poll and merge the traces until every agent has finished or has been given up."""
         pending: dict[Future[Json], int] = {}
-        nodes, end = set(range(len(self._members))), start + self._scenario.duration / SECOND
+        nodes = set(range(len(self._members)))
+        end = start + self._scenario.duration / SECOND * self._slowdown
         while not stop.is_set() and not all(self._is_finished(node, end) for node in nodes):
-            next_poll = time.monotonic() + POLL_INTERVAL_SECONDS
+            next_poll = time.monotonic() + POLL_INTERVAL_SECONDS * self._slowdown
             for node in nodes - set(pending.values()) - self.traces.endings.keys():
                 pending[threads.submit(self._poll, node)] = node
             done, _ = wait(pending, max(0.0, next_poll - time.monotonic()))
@@ -463,7 +479,8 @@ class LiveRun:
             )
         awaited = silent - contact.lost - paused.keys()
         if new := [self._members[node].name for node in sorted(awaited - self._awaited)]:
-            self._log(f"no response from {format_names(new)}; waiting up to {self._timeout:g} s")
+            seconds = self._timeout * self._slowdown
+            self._log(f"no response from {format_names(new)}; waiting up to {seconds:g} s")
         self._awaited = awaited
         # A paused agent may still have entries from an outage before its pause.
         return contact.lost | {
@@ -478,7 +495,10 @@ class LiveRun:
         timers = self._describe_timers()
         if is_overloaded(timers) or timers["slow_agents"]:
             self._has_reported_overload = True
-            self._log(f"warning: {describe_lateness([timers], f'by {self.now / SECOND:.0f} s')}")
+            warning = describe_lateness([timers], f"by {self.now / SECOND:.0f} s")
+            if option := advise_slowdown([timers]):
+                warning += f"; try {option}"
+            self._log(f"warning: {warning}")
 
     def _finish_poll(self, responses: dict[int, Future[Json]]) -> None:
         self._contact.count_poll()
@@ -530,7 +550,7 @@ class LiveRun:
         return (
             node in self.traces.endings
             or (node in self._contact.lost and time.monotonic() > end)
-            or self._contact.last_response[node] > end + END_TIMEOUT_SECONDS
+            or self._contact.last_response[node] > end + END_TIMEOUT_SECONDS * self._slowdown
         )
 
     def _release(self, member: Member) -> None:

@@ -63,6 +63,7 @@ class Progress:
     truth: Json | None = None
     workload: str | None = None
     result: Json | None = None
+    slowdown: int = 1
 
     @property
     def running(self) -> bool:
@@ -77,6 +78,7 @@ class Progress:
             phase=self.phase,
             log=self.log,
             since=self.since,
+            slowdown=self.slowdown,
             scenario=scenario.name,
             folder=scenario.name,
             seed=scenario.seed,
@@ -127,7 +129,7 @@ class Progress:
     def seconds_left(self, now: float) -> float | None:
         """Estimate the seconds left in the phase at `now` (monotonic seconds)."""
         if self.phase == "live":
-            return max(0.0, self.duration_seconds - self.t_seconds)
+            return max(0.0, self.duration_seconds - self.t_seconds) * self.slowdown
         if self.phase == "simulated" and self.t_seconds > 0:
             return max(0.0, (now - self.since) * (self.duration_seconds / self.t_seconds - 1))
         return None

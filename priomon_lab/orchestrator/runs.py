@@ -22,6 +22,7 @@ from priomon_lab.orchestrator.live import LiveRun
 from priomon_lab.orchestrator.pool import AgentPool, Overrides
 from priomon_lab.orchestrator.progress import Phase, Progress
 from priomon_lab.orchestrator.records import describe_latest
+from priomon_lab.orchestrator.slowdown import check_slowdown, warn_of_size
 from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.validation import (
     expand_seeds,
@@ -45,7 +46,8 @@ class RunManager:
     """Starts and stops runs. Results are written below `results`, and log lines to `echo`.
 
     If `agents` takes them from a `pool`, each scenario is fitted to that pool first. `strict`
-    adds reaction time, accuracy and detection time to each verdict.
+    adds reaction time, accuracy and detection time to each verdict. One second of a live run takes
+    `slowdown` real seconds.
     """
 
     def __init__(
@@ -55,6 +57,7 @@ class RunManager:
         echo: LogLine = lambda line: None,
         pool: AgentPool | None = None,
         strict: bool = False,
+        slowdown: int = 1,
     ) -> None:
         self.progress = Progress()
         self.url = ""
@@ -62,6 +65,7 @@ class RunManager:
         self.pool = pool
         self._is_real = pool is not None and pool.real
         self._strict = strict
+        self._slowdown = slowdown
         self._request: tuple[Path, Overrides] | None = None  # of the latest run
         self._results = results
         self._agents = agents
@@ -91,10 +95,12 @@ class RunManager:
                 )
             scenario = load(path, overrides, trusted=False)
             check_live_scenario(scenario, real=self._is_real)
+            check_slowdown(self._slowdown, scenario, real=self._is_real)
             check_writable(self._results / scenario.name)
             self._stop = Event()
             self._request = path, overrides
-            self.progress = Progress(number=self.progress.number + 1).with_scenario(scenario)
+            number = self.progress.number + 1
+            self.progress = Progress(number, slowdown=self._slowdown).with_scenario(scenario)
             count = self.pool.wanted(scenario, overrides) if self.pool else scenario.nodes
             self._enter_phase("gathering", f"waiting for {count or 'all'} agents")
             self._thread = Thread(target=self._run, args=(scenario, path, overrides), name="run")
@@ -140,12 +146,15 @@ class RunManager:
                 overrides = capacity.fit(path, overrides)
                 scenario = load(path, overrides, trusted=False)
                 capacity.check(scenario)
-            for line in note_ignored_sweep(scenario, path):
+            warnings = [] if self.pool else warn_of_size(scenario, self._slowdown)
+            for line in [*warnings, *note_ignored_sweep(scenario, path)]:
                 self._log(line)
             scenarios = [scenario] if "seed" in dict(overrides) else expand_seeds(scenario)
             settings = [word for setting in overrides for word in ("--set", "=".join(setting))]
             agent_options = self.pool.format_options() if self.pool else []
-            command = format_command(path, [*settings, *agent_options], self._strict)
+            command = format_command(
+                path, [*settings, *agent_options], self._strict, self._slowdown
+            )
             pairs, comparison = validate(
                 scenarios,
                 self._provide_agents,
@@ -158,6 +167,7 @@ class RunManager:
                 real=self._is_real,
                 log=self._log,
                 agent_options=agent_options,
+                slowdown=self._slowdown,
             )
             result = describe_latest(folder)
         except InterruptedRunError as error:

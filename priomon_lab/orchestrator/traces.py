@@ -20,7 +20,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 import numpy as np
@@ -36,6 +36,7 @@ from priomon_lab.orchestrator.history import History, count_published
 from priomon_node.runtime.logs import EVENT_TYPES
 from priomon_results.measure.intervals import Sample
 from priomon_results.measure.observer import ClusterSnapshot, Observer
+from priomon_results.measure.overload import MAX_LATE_SHARE
 from priomon_results.measure.staleness import Publications
 from priomon_results.measure.warmup import SampleCounts, Traffic
 from priomon_results.recording import Recorder
@@ -63,12 +64,11 @@ EMPTY_SNAPSHOT: dict[str, Any] = {
 
 @dataclass(slots=True)
 class _TimerCounts:
-    """The probes that a node has taken, taken late and skipped, and their longest delay in ns."""
+    """The probes that a node has taken and skipped, and the delays (ns) of the late ones."""
 
     taken: int = 0
-    late: int = 0
     skipped: int = 0
-    longest_delay: int = 0
+    delays: list[int] = field(default_factory=list)
 
 
 class TraceMerger:
@@ -180,8 +180,7 @@ class TraceMerger:
                     self.endings[node] = slot, content[1]
                     self._ended_at = content[0]
                 case "late":
-                    timers.late += 1
-                    timers.longest_delay = max(timers.longest_delay, content[1])
+                    timers.delays.append(content[1])
                 case "skipped":
                     timers.skipped += 1
                     instant, generation = content
@@ -365,14 +364,17 @@ class TraceMerger:
         """Return statistics on how late one agent or all of them took their scheduled snapshots.
 
         A very late snapshot is skipped, so there can be more late snapshots than recorded ones.
-        `skipped_snapshots` counts those of nodes that were running.
+        `skipped_snapshots` counts those of nodes that were running. A delay that is not late is 0.
         """
         counts = self._timers if node is None else [self._timers[node]]
-        taken, late = sum(each.taken for each in counts), sum(each.late for each in counts)
+        late = sorted((delay for each in counts for delay in each.delays), reverse=True)
+        total = max(1, sum(each.taken for each in counts), len(late))
+        excused = int(total * MAX_LATE_SHARE)
         return {
             "late_after_seconds": LATE_NS / 1e9,
-            "late_share": late / max(1, taken, late),
-            "longest_delay_seconds": max(each.longest_delay for each in counts) / 1e9,
+            "late_share": len(late) / total,
+            "p95_delay_seconds": max(late[excused:], default=0) / 1e9,
+            "longest_delay_seconds": max(late, default=0) / 1e9,
             "skipped_snapshots": sum(each.skipped for each in counts),
         }
 

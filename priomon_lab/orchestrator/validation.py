@@ -15,6 +15,7 @@ from priomon_core.formatting import format_names
 from priomon_lab.orchestrator.agents import LogLine, Member
 from priomon_lab.orchestrator.live import LiveRun
 from priomon_lab.orchestrator.records import create_record_folder, write_record
+from priomon_lab.orchestrator.slowdown import check_slowdown
 from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.testbed import Testbed, inspect_testbed
 from priomon_lab.seeds import with_fixed_faults, with_following_seeds
@@ -24,6 +25,7 @@ from priomon_results.comparison.runs import Comparison
 from priomon_results.measure.overload import describe_lateness, is_overloaded
 from priomon_results.measure.summary import Summary
 from priomon_results.schema import Run, Status
+from priomon_results.slowdown import note_slowdown
 from priomon_results.store import Store
 from priomon_sim.planning.default_notes import note_simulator_defaults
 from priomon_sim.runner.build import Series, plan_cluster
@@ -89,6 +91,7 @@ def validate(
     real: bool = False,
     log: LogLine = lambda line: None,
     agent_options: Sequence[str] = (),
+    slowdown: int = 1,
 ) -> tuple[list[tuple[Summary, Summary]], Comparison]:
     """Run each scenario live and simulated. Return the pairs of summaries and the comparison.
 
@@ -101,6 +104,7 @@ def validate(
     - `real`: replaces the scenarios' network with the one that the agents measure.
     - `log`: gets warnings as soon as they arise.
     - `agent_options`: the options of `cluster` that select the same agents and network again.
+    - `slowdown`: the real seconds that one second of a live run takes.
 
     Raises `PriomonError`, or `InterruptedRunError` on Ctrl-C or when `stop` is set.
     """
@@ -135,6 +139,7 @@ def validate(
                         strict,
                         testbed,
                         log,
+                        slowdown,
                     )
             if len(scenarios) == 1 and played is not scenario:
                 scenario = as_played = played
@@ -153,17 +158,20 @@ def validate(
         write_scenario(as_played, kept / "scenario.yaml")
         if has_new_faults:
             options = ["--network", "kernel"] if kernel else agent_options
-            command = format_command(kept / "scenario.yaml", options, strict)
+            command = format_command(kept / "scenario.yaml", options, strict, slowdown)
         shown, compared = [twin.id, live_id], compared_runs(store, live_id)
         comparison = write_compared_outputs(store, shown, compared, folder, command)
         write_record(folder, kept, live_runs, comparison)
         return pairs, comparison
 
 
-def format_command(path: Path, options: Sequence[str], strict: bool) -> list[str]:
+def format_command(
+    path: Path, options: Sequence[str], strict: bool, slowdown: int = 1
+) -> list[str]:
     """Return the words of the command that runs a scenario file on agents."""
     verdict = ["--strict"] if strict else []
-    return ["python", "-m", "priomon_lab", "cluster", str(path), *options, *verdict]
+    clock = ["--slowdown", str(slowdown)] if slowdown > 1 else []
+    return ["python", "-m", "priomon_lab", "cluster", str(path), *options, *verdict, *clock]
 
 
 def needs_range(scenario: Scenario, has_own_network: bool) -> bool:
@@ -265,19 +273,27 @@ def play(
     strict: bool = False,
     testbed: Testbed = UNINSPECTED,
     log: LogLine = lambda line: None,
+    slowdown: int = 1,
 ) -> tuple[int, Summary, Series | None, Scenario]:
     """Do the work of `execute_live`, and also return the scenario with the faults that happened.
 
     Several seeds keep the hash of their common scenario, so that they are compared together.
     """
     started_at = time.monotonic()
+    kernel, real = any(each.network for each in members), testbed.network is not None
+    check_slowdown(slowdown, scenario, kernel, real, members)
     members = testbed.choose_addresses(members)
     plan = plan_cluster(scenario)
-    notes = [*plan.notes, *note_simulator_defaults(scenario), *testbed.notes]
-    if any(each.network for each in members):
+    notes = [
+        *note_slowdown(slowdown),
+        *plan.notes,
+        *note_simulator_defaults(scenario),
+        *testbed.notes,
+    ]
+    if kernel:
         notes.append(KERNEL_NOTE)
     with store.begin(run_header(scenario, "live", notes)) as writer:
-        run = LiveRun(scenario, plan, members, writer, progress, log, testbed.network is not None)
+        run = LiveRun(scenario, plan, members, writer, progress, log, real, slowdown)
         on_start(run)
         try:
             run.run(stop)

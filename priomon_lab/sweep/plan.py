@@ -14,6 +14,7 @@ from priomon_lab.kernel.layout import Layout
 from priomon_lab.orchestrator.agents import LogLine
 from priomon_lab.orchestrator.fleet import SMALLEST_BURST, check_size, needs_burst
 from priomon_lab.orchestrator.pool import AgentPool, Overrides
+from priomon_lab.orchestrator.slowdown import check_slowdown
 from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.sockets.validation import check_socket_scenario
 from priomon_results.sweep.store import LIVE, MODE, SIMULATED
@@ -25,10 +26,14 @@ from priomon_sim.sweeps.plan import BaseScenario, Plan, Point, load_plan
 
 @dataclass(frozen=True, slots=True)
 class Placement:
-    """The place of the real nodes: the agents of a `pool`, or else processes on this machine."""
+    """The place of the real nodes: the agents of a `pool`, or else processes on this machine.
+
+    `slowdown` is no part of its name, so a sweep can resume with another factor.
+    """
 
     pool: AgentPool | None = None
     kernel: bool = False
+    slowdown: int = 1
 
     @property
     def is_real(self) -> bool:
@@ -42,6 +47,7 @@ class Placement:
 
     def check(self, scenario: Scenario) -> None:
         """Raise `PriomonError` unless the scenario can run here."""
+        check_slowdown(self.slowdown, scenario, self.kernel, self.is_real)
         if scenario.level != "replica" and self.pool is None:
             check_socket_scenario(scenario, self.kernel)
             plan_lean_cluster(scenario)

@@ -15,6 +15,7 @@ from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
 from priomon_lab.orchestrator import fleet
 from priomon_lab.orchestrator.agents import AgentError, LogLine, Member
+from priomon_lab.orchestrator.slowdown import check_slowdown, warn_of_size
 from priomon_lab.orchestrator.testbed import Testbed, inspect_testbed
 from priomon_lab.orchestrator.validation import (
     UNINSPECTED,
@@ -31,20 +32,23 @@ from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.live_runs import STRICT
 from priomon_results.comparison.runs import Comparison
 from priomon_results.formatting import format_count, format_duration
-from priomon_results.measure.caveats import OVERLOADED, VERDICT_KEY
+from priomon_results.measure.caveats import DISAGREES, OVERLOADED, VERDICT_KEY, Caveat
 from priomon_results.measure.curves import all_curves
 from priomon_results.measure.summary import Summary
 from priomon_results.schema import Run
+from priomon_results.slowdown import read_slowdown
 from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.store import Store, StoreError
 from priomon_results.sweep.live import describe_run, name_outcome
 from priomon_results.sweep.store import (
+    EARLIER_OUTCOMES,
     LIVE,
     MODE,
     SIMULATED,
     Outcome,
     Point,
     planned_points,
+    read_earlier_outcomes,
     read_summary,
     record_outcomes,
 )
@@ -79,47 +83,75 @@ class LiveSweep:
     _surveyed: Sequence[str] = field(default=(), init=False)  # the names of the agents
     _to_play: Sequence[Point] = field(default=(), init=False)
 
-    def run(self, repeat_inconclusive: bool = False) -> tuple[int, RunCounts]:
+    def run(
+        self, repeat_inconclusive: bool = False, repeat_disagreeing: bool = False
+    ) -> tuple[int, RunCounts]:
         """Compute the missing runs. The result and the errors are those of `run_plan`."""
         self._id = store_plan(self.plan, self.store)
-        self._reset_outdated(repeat_inconclusive)
+        wanted = {OVERLOADED: repeat_inconclusive, DISAGREES: repeat_disagreeing}
+        self._reset_outdated([caveat for caveat in wanted if wanted[caveat]])
         missing = planned_points(self.store, self._id, ["pending", "failed"])
         self._to_play = [point for point in missing if point.parameters[MODE] == LIVE]
+        self._note_other_slowdowns()
         if self._to_play:
-            self._log_duration()
+            self._announce()
             self._inspect_testbed()
         counts = run_sweep(self._id, self.store, Pool(self._compute), lambda counts: None)
         return self._id, replace(counts, reused=self.plan.count_runs() - counts.total)
 
-    def _reset_outdated(self, repeat_inconclusive: bool) -> None:
-        """Make the twins pending whose live run is missing, or lacks the verdict that is wanted."""
+    def _reset_outdated(self, repeated: Sequence[Caveat]) -> None:
+        """Make the live runs with one of these caveats pending, and all twins that are outdated."""
         outdated = []
         for point in planned_points(self.store, self._id, ["complete"]):
             is_twin = point.parameters[MODE] == SIMULATED
             _, live = read_summary(self.store, self._id, point.number - is_twin, point.seed)
-            is_repeated = not live or (repeat_inconclusive and OVERLOADED.applies(live))
-            if is_repeated or (is_twin and live[STRICT] != self.strict):
+            is_repeated = not live or any(caveat.applies(live) for caveat in repeated)
+            if is_twin and (is_repeated or live[STRICT] != self.strict):
                 outdated.append(Outcome(point.id, "pending"))
+            elif is_repeated:
+                history = self._encode_history(point, name_outcome(live))
+                outdated.append(Outcome(point.id, "pending", summary=history))
         record_outcomes(self.store, outdated)
 
-    def _log_duration(self) -> None:
-        durations = {
-            point.number: self.plan.base.variant(point.values, self.plan.scenario.seed).duration
-            for point in self.plan.points
-        }
-        seconds = sum(durations[each.number] / SECOND + OVERHEAD_SECONDS for each in self._to_play)
+    def _encode_history(self, point: Point, *latest: str) -> bytes:
+        """Return the summary of a point without results, which keeps its earlier outcomes."""
+        outcomes = [*read_earlier_outcomes(self.store, point.id), *latest]
+        return json.dumps({EARLIER_OUTCOMES: outcomes}).encode()
+
+    def _announce(self) -> None:
+        """Log how long the live runs will take, and whether one is too large for this machine."""
+        scenarios = [self.plan.base.variant(values_of(each), each.seed) for each in self._to_play]
+        slowdown = self.placement.slowdown
+        seconds = sum(each.duration / SECOND * slowdown + OVERHEAD_SECONDS for each in scenarios)
         self.log(
             f"{format_count(len(self.plan.points) // 2, 'point')} with "
             f"{format_count(len(self.plan.seeds), 'seed')} each: "
             f"{format_count(len(self._to_play), 'live run')} to do, "
             f"in about {format_duration(seconds)}"
         )
+        if self.placement.pool is None:
+            largest = max(scenarios, key=lambda scenario: scenario.nodes)
+            for line in warn_of_size(largest, slowdown, self.placement.kernel):
+                self.log(line)
+
+    def _note_other_slowdowns(self) -> None:
+        factors = [
+            read_slowdown(read_summary(self.store, self._id, point.number, point.seed)[1])
+            for point in planned_points(self.store, self._id, ["complete"])
+            if point.parameters[MODE] == LIVE
+        ]
+        if count := sum(factor != self.placement.slowdown for factor in factors):
+            self.log(
+                f"note: keeping {format_count(count, 'live run')} with another --slowdown; "
+                "to run all points again, choose another --output"
+            )
 
     def _inspect_testbed(self) -> None:
         """Inspect the agents of the largest point. The other points use the first of those."""
         if pool := self.placement.pool:
             largest = find_largest(self.plan)
             with pool.provide(largest, self.log, self.stop) as members:
+                check_slowdown(self.placement.slowdown, largest, members=members)
                 self._testbed = inspect_testbed(largest, members, pool.real, self.log)
                 self._surveyed = [member.name for member in members]
 
@@ -132,7 +164,8 @@ class LiveSweep:
             raise  # the next run could not be stored either
         except Exception as error:
             self.log(f"  failed: {describe_error(error)}")
-            return Outcome(point.id, "failed", error=describe_error(error))
+            history = self._encode_history(point)
+            return Outcome(point.id, "failed", summary=history, error=describe_error(error))
 
     def _prepare(self, point: Point) -> tuple[Scenario, Testbed]:
         """Return a point's scenario, with the measured network if any, and its testbed."""
@@ -166,6 +199,7 @@ class LiveSweep:
                 strict=self.strict,
                 testbed=testbed,
                 log=self.log,
+                slowdown=self.placement.slowdown,
             )
             return self._keep_live_run(point, number, played, series)
 
@@ -189,9 +223,9 @@ class LiveSweep:
         """Store a live run with all that its twin needs, without waiting for its agents to stop."""
         samples = [[[*map(finite_or_none, row)] for row in node] for node in series or ()]
         for_twin = {"played": played.dump(), "measured_samples": samples}
-        outcome = self._to_outcome(
-            point, number, for_twin | {STRICT: self.strict, VERDICT_KEY: None}
-        )
+        earlier = read_earlier_outcomes(self.store, point.id)
+        verdict = {STRICT: self.strict, VERDICT_KEY: None, EARLIER_OUTCOMES: earlier}
+        outcome = self._to_outcome(point, number, for_twin | verdict)
         record_outcomes(self.store, [outcome])
         return outcome
 

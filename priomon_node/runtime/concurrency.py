@@ -38,6 +38,13 @@ _STILL_HANGING = "an earlier call still hangs"
 now_ns = select_clock()
 
 _tick_offset = 0.0  # the fraction of a second, in event loop time, at which ticks fall
+_tick_slowdown = 1
+
+
+def slow_ticks(factor: int) -> None:
+    """Make all periodic tasks `factor` times slower, for an experiment on a slow clock."""
+    global _tick_slowdown
+    _tick_slowdown = factor
 
 
 def align_ticks(when: float) -> None:
@@ -46,7 +53,7 @@ def align_ticks(when: float) -> None:
     Pass a time at which the process has to wake up anyway. See `next_tick`.
     """
     global _tick_offset
-    _tick_offset = when % 1.0
+    _tick_offset = when % _tick_slowdown
 
 
 def next_tick(seconds: float) -> float:
@@ -55,6 +62,7 @@ def next_tick(seconds: float) -> float:
     The result is the multiple of `seconds` (a "tick") that is closest to one period from now.
     Periodic tasks thus wake up together, which saves CPU time on an idle machine.
     """
+    seconds *= _tick_slowdown
     now = asyncio.get_running_loop().time() - _tick_offset
     return (now / seconds + 1.5) // 1 * seconds + _tick_offset
 

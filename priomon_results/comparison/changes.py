@@ -9,8 +9,9 @@ from itertools import chain
 from typing import Any, Literal, NamedTuple
 
 from priomon_core.formatting import format_names
-from priomon_results.schema import RunHeader
+from priomon_results.schema import Run, RunHeader
 from priomon_results.settings import flatten_settings
+from priomon_results.slowdown import read_slowdown
 from priomon_results.sweep.store import Sweep
 
 # These settings label a run or choose its seed, and do not describe the cluster.
@@ -95,6 +96,10 @@ def find_changes(before: RunHeader | Sweep, after: RunHeader | Sweep) -> Changes
         others.append(OtherChange("release", "PrioMon", before.code_version, after.code_version))
     if isinstance(before, RunHeader) and isinstance(after, RunHeader) and before.mode != after.mode:
         others.append(OtherChange("mode", "the mode", before.mode, after.mode))
+    elif isinstance(before, Run) and isinstance(after, Run):
+        factors = [str(read_slowdown(side.summary)) for side in (before, after)]
+        if factors[0] != factors[1]:
+            others.append(OtherChange("mode", "the slowdown", *factors))
     was_on, is_on = (side.machine.get("testbed", "none") for side in (before, after))
     if was_on != is_on:
         others.append(OtherChange("mode", "the testbed", was_on, is_on))

@@ -19,6 +19,7 @@ from priomon_results.comparison.trade import Trade, weigh_change
 from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.schema import Run
 from priomon_results.settings import flatten_settings
+from priomon_results.slowdown import add_slowdown
 
 Group = list[Run]
 # Durations may differ by this fraction, because a live run ends slightly late.
@@ -165,7 +166,7 @@ def _identifying_properties(run: Run) -> tuple[str, ...]:
 
 def _mode_label(run: Run) -> str:
     network = INDEPENDENT_NETWORKS.get(run.summary.get("network", ""))
-    return MODE_LABELS[run.mode] + (f" ({network})" if network else "")
+    return add_slowdown(MODE_LABELS[run.mode] + (f" ({network})" if network else ""), run.summary)
 
 
 def _label_settings(a: Run, b: Run) -> tuple[str, str]:

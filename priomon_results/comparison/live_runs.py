@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from priomon_results.schema import Run
+from priomon_results.slowdown import read_slowdown
 from priomon_results.store import Store
 
 FOR_LIVE_RUN = "for_live_run"
@@ -32,8 +33,11 @@ def compared_runs(store: Store, number: int) -> list[int]:
     runs = _runs_of_scenario(store, live)
     if (live.mode, live.status) != ("live", "complete") or all(run.mode == "live" for run in runs):
         return []
-    network = live.summary.get("network")
-    return [run.id for run in runs if run.mode == "sim" or run.summary.get("network") == network]
+    return [run.id for run in runs if run.mode == "sim" or _read_setup(run) == _read_setup(live)]
+
+
+def _read_setup(live: Run) -> tuple[str | None, int]:
+    return live.summary.get("network"), read_slowdown(live.summary)
 
 
 def _runs_of_scenario(store: Store, like: Run) -> list[Run]:

@@ -40,7 +40,19 @@ def overload_reason(summaries: Iterable[Mapping[str, Any]]) -> str | None:
     machines = (
         "idle machines" if any(each.get("slow_agents") for each in timers) else "an idle machine"
     )
-    return f"{lateness}. Repeat the run on {machines}, or with fewer nodes"
+    remedies = f"on {machines}, or with fewer nodes"
+    if option := advise_slowdown(timers):
+        remedies = f"with {option}, {remedies}"
+    return f"{lateness}. Repeat the run {remedies}"
+
+
+def advise_slowdown(timers: Sequence[Mapping[str, Any]]) -> str:
+    """Return the option that should suit all of these runs, or "" if they cannot be slowed."""
+    factor = max(each.get("suggested_slowdown", 0) for each in timers)
+    if not factor:
+        return ""
+    has_other_hosts = any(each.get("slow_agents") for each in timers)
+    return f"--slowdown {factor}" + (f" (on Compose, SLOWDOWN={factor})" if has_other_hosts else "")
 
 
 def describe_lateness(timers: Sequence[Mapping[str, Any]], when: str) -> str:

@@ -15,6 +15,7 @@ from priomon_core.metrics import BUILT_IN
 from priomon_results.formatting import short_class_name
 from priomon_results.plots.chart import PALETTE, Chart, Floats, Panel
 from priomon_results.schema import Rows, Run, RunRows
+from priomon_results.slowdown import add_slowdown
 from priomon_results.stats.quantiles import QUARTILES, quantiles
 
 T = TypeVar("T")
@@ -107,8 +108,8 @@ def describe_runs(runs: Sequence[Run]) -> str:
         seeds_text,
         "PrioMon " + ", ".join(sorted({run.code_version for run in runs})),
     ]
-    if any(run.mode == "live" for run in runs):
-        parts.insert(1, "live")
+    if live := [run.summary for run in runs if run.mode == "live"]:
+        parts.insert(1, add_slowdown("live", *live))
     unfinished = sum(run.status != "complete" for run in runs)
     if unfinished:
         parts.append(

@@ -7,15 +7,24 @@ from typing import Any
 
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_count, format_number
 from priomon_results.measure.built_in import BYTES_KEY
-from priomon_results.measure.caveats import LIVE_CAVEATS, OVERLOADED, VERDICT_KEY, VIOLATION
+from priomon_results.measure.caveats import (
+    DISAGREES,
+    LIVE_CAVEATS,
+    OVERLOADED,
+    VERDICT_KEY,
+    VIOLATION,
+)
 from priomon_results.measure.entry import Summary
+from priomon_results.slowdown import SLOWDOWN, read_slowdown
 from priomon_results.store import Store
 from priomon_results.sweep.store import (
+    EARLIER_OUTCOMES,
     FILE_HASHES_KEY,
     LIVE,
     MODE,
     Point,
     planned_points,
+    read_earlier_outcomes,
     read_summary,
 )
 from priomon_results.sweep.table import SweepTable, with_unit
@@ -57,14 +66,28 @@ def compare_modes(store: Store, table: SweepTable) -> Findings:
         )
         if run["verdict"] and run["outcome"] not in (AGREES, OVERLOADED.mark):
             reasons.append(f"Run {run['run']} ({describe_run(point)}): {run['verdict']}.")
+        if earlier := run[EARLIER_OUTCOMES]:
+            history = ", then ".join([*earlier, run["outcome"]])
+            reasons.append(
+                f"The point {describe_run(point)} ran {run['attempts']} times: {history}."
+            )
     headings = [with_unit(path, table.sweep.units[path]) for path in paths]
     headings += ["seed", "simulated", "live", "difference", "outcome"]
+    for key in (SLOWDOWN, "attempts"):
+        if any((run[key] or 1) > 1 for run in runs):
+            headings.append(key)
+            for row, run in zip(rows, runs, strict=True):
+                row.append(str(run[key] or PLACEHOLDER))
     title = "Traffic per node (B/s), and the outcome of all measures"
     outcomes = Counter(run["outcome"] for run in runs)
     counts = ", ".join(f"{outcome} ({count:,})" for outcome, count in outcomes.most_common())
     overall = f"Outcomes of {format_count(len(runs), 'live run')}: {counts}."
     if outcomes[OVERLOADED.mark]:
-        reasons.append("Repeat the inconclusive runs on an idle host with --repeat-inconclusive.")
+        factor = max(run["suggested_slowdown"] or 0 for run in runs)
+        remedy = f"with --slowdown {factor}" if factor else "on an idle host with"
+        reasons.append(f"Repeat the inconclusive runs {remedy} --repeat-inconclusive.")
+    if outcomes[DISAGREES.mark]:
+        reasons.append("To see whether runs disagree only by chance, add --repeat-disagreeing.")
     section = Section(title, headings, rows, text_columns=len(paths))
     return Findings([overall, *reasons, RANGE_NOTE], [section], {"live": runs})
 
@@ -73,11 +96,16 @@ def _compare_run(store: Store, sweep: int, point: Point) -> dict[str, Any]:
     _, live = read_summary(store, sweep, point.number, point.seed)
     _, twin = read_summary(store, sweep, point.number + 1, point.seed)
     verdict = live.get(VERDICT_KEY) or {"outside": [], "text": None}
+    earlier = read_earlier_outcomes(store, point.id)
     return {
         "axes": {path: value for path, value in point.axes.items() if path != MODE},
         "seed": point.seed,
         "run": live.get("run"),
         "outcome": name_outcome(live),
+        "attempts": len(earlier) + 1,
+        EARLIER_OUTCOMES: earlier,
+        SLOWDOWN: read_slowdown(live) if live else None,
+        "suggested_slowdown": (live.get("timers") or {}).get("suggested_slowdown"),
         "outside": verdict["outside"],
         "verdict": live["examination"]["verdict"] if VIOLATION.applies(live) else verdict["text"],
         BYTES_KEY: {"simulated": twin.get(BYTES_KEY), "live": live.get(BYTES_KEY)},

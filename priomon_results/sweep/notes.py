@@ -6,6 +6,7 @@ import json
 from collections import defaultdict
 
 from priomon_results.measure.caveats import CAVEATS, Caveat, find_caveats
+from priomon_results.slowdown import SLOWDOWN, name_slowdown
 from priomon_results.store import Store
 from priomon_results.sweep.store import LIVE, MODE
 
@@ -43,3 +44,13 @@ def read_caveats(store: Store, sweep: int) -> dict[int, list[Caveat]]:
     ):
         found[point].update(find_caveats(json.loads(summary)))
     return {point: sorted(caveats, key=CAVEATS.index) for point, caveats in found.items()}
+
+
+def describe_slowdown(store: Store, sweep: int) -> str:
+    """Return the factors of a sweep's live runs in words, or "" if none was slowed."""
+    rows = store.query(
+        f"SELECT json_extract(summary, '$.{SLOWDOWN}') FROM point"
+        " WHERE sweep = ? AND status = 'complete' AND number IS NOT NULL",
+        sweep,
+    )
+    return name_slowdown(factor for (factor,) in rows if factor)

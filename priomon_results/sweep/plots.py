@@ -383,6 +383,7 @@ def sweep_chart(
     caption = [
         format_count(table.count_points(), "point"),
         format_count(table.seeds, "seed"),
+        table.slowdown and f"real nodes {table.slowdown}",
         f"PrioMon {table.sweep.code_version}",
         note.removeprefix(" · "),
     ]

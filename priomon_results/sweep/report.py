@@ -13,6 +13,7 @@ from priomon_results.measure.names import measure_label
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.render import render_svg, save_chart
 from priomon_results.store import Store
+from priomon_results.sweep.outputs import locate_outputs
 from priomon_results.sweep.plots import plot_headlines, plot_overview
 from priomon_results.sweep.store import planned_points
 from priomon_results.sweep.table import (
@@ -58,9 +59,10 @@ def write_sweep_report(
     effects = sensitivities(table)
     pending = len(planned_points(store, table.sweep.id, ["pending"]))
     charts = {"headlines": plot_headlines(table), **(charts or {}), "sweep": plot_overview(table)}
-    (path.parent / "plots").mkdir(exist_ok=True)
+    plots = locate_outputs(path.parent, table.sweep.scenario, table.has_modes).plots
+    plots.mkdir(parents=True, exist_ok=True)
     for name, chart in charts.items():
-        save_chart(chart, path.parent / "plots" / name)
+        save_chart(chart, plots / name)
     html = render_template(
         "sweep.html",
         kind=path.stem,

@@ -42,6 +42,8 @@ PointStatus = Literal["pending", "complete", "failed"]
 FILE_HASHES_KEY = "files"
 # The extra axis of a live sweep, and its values. A live point's simulation has the next number.
 MODE, LIVE, SIMULATED = "mode", "live", "simulated"
+# The key in the summary of a live point that lists the outcomes of the runs that it has repeated.
+EARLIER_OUTCOMES = "earlier_outcomes"
 HAS_RESULTS = "id IN (SELECT sweep FROM point WHERE status = 'complete')"
 
 
@@ -245,10 +247,19 @@ def parse_axes(text: str) -> dict[str, Any]:
 
 def read_summary(store: Store, sweep: int, number: int, seed: int) -> tuple[int, dict[str, Any]]:
     """Return the `Point.id` of a planned run, and its summary, which is empty until complete."""
-    [(point, summary)] = store.query(
-        "SELECT id, summary FROM point WHERE (sweep, number, seed) = (?, ?, ?)", sweep, number, seed
+    [(point, status, summary)] = store.query(
+        "SELECT id, status, summary FROM point WHERE (sweep, number, seed) = (?, ?, ?)",
+        sweep,
+        number,
+        seed,
     )
-    return point, json.loads(summary)
+    return point, json.loads(summary) if status == "complete" else {}
+
+
+def read_earlier_outcomes(store: Store, point: int) -> list[str]:
+    """Return the outcomes of the replaced live runs of the point with this `Point.id`."""
+    [(summary,)] = store.query("SELECT summary FROM point WHERE id = ?", point)
+    return list(json.loads(summary).get(EARLIER_OUTCOMES, ()))
 
 
 def read_curves(store: Store, point: int) -> list[MeasureCurve]:

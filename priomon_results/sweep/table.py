@@ -44,7 +44,7 @@ from priomon_results.stats.quantiles import (
     quartiles,
 )
 from priomon_results.store import Store
-from priomon_results.sweep.notes import read_caveats
+from priomon_results.sweep.notes import describe_slowdown, read_caveats
 from priomon_results.sweep.store import (
     LIVE,
     MODE,
@@ -122,6 +122,7 @@ class SweepTable:
     rows: Sequence[SweepRow]
     custom: Sequence[str] = ()  # the names of the measures that a user's protocol recorded
     percent_paths: Collection[str] = ()  # the settings whose values the sweep writes in percent
+    slowdown: str = ""  # the factors of its live runs in words, if any was slowed
 
     @property
     def paths(self) -> list[str]:
@@ -274,7 +275,8 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
         )
         rows.append(row)
     custom = custom_measure_names(store, sweep.id)
-    return SweepTable(sweep, rows, custom, _find_percent_paths(store, sweep.id))
+    slowdown = describe_slowdown(store, sweep.id) if MODE in sweep.units else ""
+    return SweepTable(sweep, rows, custom, _find_percent_paths(store, sweep.id), slowdown)
 
 
 def _find_percent_paths(store: Store, sweep: int) -> set[str]:
@@ -501,7 +503,7 @@ def point_section(table: SweepTable, limit: int | None = None) -> Section:
             axes[paths.index(DESCRIPTION)] += " (baseline)"
         cells = [str(figures.get(name, PLACEHOLDER)) for name in measures]
         rows.append(axes + cells + [", ".join(marks[first.point])] * has_marks)
-    notes = []
+    notes = [f"The live runs were {table.slowdown}."] if table.slowdown else []
     constant = [
         f"{measure_label(name)} {_format_median(row)}"
         for name in headline_measures(table)

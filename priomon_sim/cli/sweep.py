@@ -220,6 +220,7 @@ def report_sweep(
     from priomon_results.formatting import Findings, format_count
     from priomon_results.sweep.figures import plot_custom_curves, save_sweep_plots
     from priomon_results.sweep.notes import read_notes
+    from priomon_results.sweep.outputs import locate_outputs
     from priomon_results.sweep.report import write_sweep_report
     from priomon_results.sweep.store import planned_points
     from priomon_results.sweep.table import (
@@ -240,8 +241,9 @@ def report_sweep(
     failures = planned_points(store, sweep_id, ["failed"])
     if curves := plot_custom_curves(store, table):
         charts["curves"] = curves
-    make_folder(folder / "plots")
-    pictures = save_sweep_plots(store, table, folder / "plots") if is_users_sweep else []
+    plots = locate_outputs(folder, plan.scenario.name, table.has_modes).plots
+    make_folder(plots)
+    pictures = save_sweep_plots(store, table, plots) if is_users_sweep else []
     write_sweep_report(store, table, report, command, findings, charts, pictures)
 
     document |= {
@@ -436,15 +438,16 @@ def sweep_plot(
     from priomon_results.plots.spec import PlotSpec
     from priomon_results.store import Store
     from priomon_results.sweep.figures import plot_sweep, save_sweep_plots
+    from priomon_results.sweep.outputs import locate_outputs
     from priomon_results.sweep.plots import plot_headlines, plot_overview
     from priomon_results.sweep.table import read_table
 
     if (x is None) != (y is None) or (by is not None and x is None):
         raise click.UsageError("--x and --y must be used together, and --by needs both")
-    folder = output or database.parent / "plots"
-    make_folder(folder)
     with Store(database, readonly=True) as store:
         table = read_table(store, sweep_id)
+        usual = locate_outputs(database.parent, table.sweep.scenario, table.has_modes).plots
+        make_folder(folder := output or usual)
         if x and y:
             chart = plot_sweep(store, table, PlotSpec(x=x, y=y, by=by or ""))
             name = f"sweep {y} over {x}" + (f" by {by}" if by else "")

@@ -22,6 +22,7 @@ from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import with_saving_runs
 from priomon_results.overview_tables import error_section, metric_section, overview_rows
 from priomon_results.schema import Run
+from priomon_results.slowdown import add_slowdown
 from priomon_results.store import Store
 
 DEFAULT_WIDTH = 120  # in characters, if the output is not a terminal
@@ -192,7 +193,7 @@ def print_runs(runs: Sequence[Run]) -> None:
         cells = (
             run.id,
             run.scenario,
-            run.mode if has_live_runs else "",
+            add_slowdown(run.mode, run.summary) if has_live_runs else "",
             settings,
             run.seed,
             run.strategy,

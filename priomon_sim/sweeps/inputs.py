@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from priomon_results.sweep.outputs import locate_outputs
 from priomon_sim.runner.experiment import write_settings
 from priomon_sim.runner.inputs import InputCopies
 from priomon_sim.scenario.classes import find_classes, find_strings, names_input
@@ -63,7 +64,7 @@ def current_code(settings: Mapping[str, Any]) -> Iterator[None]:
 
 
 def save_inputs(plan: Plan, folder: Path) -> None:
-    """Save a sweep's scenario as NAME-sweep.yaml, with copies of its files and modules.
+    """Save a sweep's scenario in `folder`, with copies of its files and modules.
 
     Defaults are not spelled out, because some of them follow the settings that vary.
     """
@@ -86,6 +87,6 @@ def save_inputs(plan: Plan, folder: Path) -> None:
         return inputs.class_names.get(value, value) if isinstance(value, str) else value
 
     original_folder = plan.base.folder.resolve()
-    path = folder / f"{plan.scenario.name}-sweep.yaml"
+    path = locate_outputs(folder, plan.scenario.name, is_live=bool(plan.testbed)).scenario
     if path.resolve() != Path(plan.base.source.location_of(()).file).resolve():
         write_settings(relocate(plan.base.source.data), path)

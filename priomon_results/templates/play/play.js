@@ -192,7 +192,8 @@ class Player {
       byId("subset").textContent =
         `This file has the updates of ${recording.followed} of ${machines}.`;
     }
-    const mode = recording.mode === "live" ? "Real agents" : "Simulated";
+    const slowed = recording.slowdown > 1 ? `, slowed ${recording.slowdown} times` : "";
+    const mode = recording.mode === "live" ? `Real agents${slowed}` : "Simulated";
     byId("source").textContent =
       `${mode}, ${recording.name}, seed ${recording.seed}, PrioMon ${recording.code}`;
     byId("slider").max = recording.duration;

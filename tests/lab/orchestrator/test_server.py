@@ -235,7 +235,8 @@ def test_form_shows_the_loss_in_percent(site):
     assert 'name="set.network.loss" value="20"' in site.request("/start", **BROWSER)[2]
 
 
-def test_form_keeps_its_values_when_one_machine_cannot_run_them(site):
+def test_form_keeps_its_values_when_one_machine_cannot_run_them(site, monkeypatch):
+    monkeypatch.setattr("priomon_lab.orchestrator.fleet.available_memory", lambda: 0)
     status, _, page = submit(site, {"nodes": "201", "gossip.period": "250 ms"})
     assert (status, site.runs.progress.number) == (400, 0)
     assert "at most 200 agents" in page and 'value="250 ms"' in page

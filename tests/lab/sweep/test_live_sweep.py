@@ -1,6 +1,7 @@
 """Tests `lab sweep`, with a second simulation in place of real agents."""
 
 import json
+import os
 from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
@@ -22,6 +23,7 @@ from priomon_results.store import Store
 from priomon_results.sweep.figures import plot_sweep
 from priomon_results.sweep.plots import plot_heat_map
 from priomon_results.sweep.table import read_table
+from priomon_sim.cli.main import main as simulator
 from priomon_sim.runner.experiment import execute, run_header
 from tests.lab.orchestrator.test_survey import create_members, survey
 
@@ -53,6 +55,7 @@ def agents(tmp_path, monkeypatch):
         played = scenario.model_copy(update={"faults": agents.faults})
         header, series = run_header(played, "live", ()), agents.series(played.nodes)
         number, summary = execute(played, store, Mock(), series=series, describe=lambda *_: header)
+        summary["slowdown"] = options["slowdown"]
         store.db["run"].update(number, {"summary": json.dumps(summary | result)})
         return number, summary, series, played
 
@@ -139,6 +142,62 @@ def test_inconclusive_run_is_repeated_only_on_request(agents):
     assert agents.played == [3, 4, 4]
 
 
+@pytest.mark.essential
+def test_disagreeing_run_is_repeated_on_request_and_no_attempt_is_hidden(agents):
+    agents.results = {4: {BYTES_KEY: 800}}
+    assert "add --repeat-disagreeing" in invoke(exit_code=1).stdout
+    assert outcomes("--repeat-inconclusive", exit_code=1) == ["agrees", "disagrees"]
+    agents.results = {4: KeyboardInterrupt()}
+    invoke("--repeat-disagreeing", exit_code=130)
+    agents.results = {4: LiveError("no agent has responded")}
+    assert outcomes(exit_code=1) == ["agrees", "failed"]
+    agents.results = {}
+    assert [(each["outcome"], each["attempts"]) for each in sweep()] == [
+        ("agrees", 1),
+        ("agrees", 2),
+    ]
+    assert agents.played == [3, 4, 4, 4, 4]
+    report = Path("results/grid/lab-sweep.html").read_text("utf-8")
+    assert "nodes=4, seed 1 ran 2 times: disagrees, then agrees." in report
+
+
+def test_inconclusive_run_is_repeated_with_the_suggested_slowdown(agents):
+    Path("grid.yaml").write_text(SCENARIO + "workload: {kind: synthetic}")
+    agents.results = {4: {"timers": LATE["timers"] | {"suggested_slowdown": 5}}}
+    assert "with --slowdown 5 --repeat-inconclusive" in invoke().stdout
+    agents.results = {}
+    result = invoke("--json", "--slowdown", "5", "--repeat-inconclusive")
+    assert "keeping 1 live run with another --slowdown" in result.stderr
+    assert "1 live run to do, in about 35 s" in result.stderr
+    assert [each["slowdown"] for each in json.loads(result.stdout)["live"]] == [1, 5]
+    assert "real nodes slowed 1 to 5 times" in plot().caption
+
+
+@pytest.mark.parametrize(("first", "second"), [("lab", "sim"), ("sim", "lab")])
+def test_live_and_simulated_sweep_keep_each_others_files(first, second):
+    Path("grid.yaml").write_text(SCENARIO + "plots: {size: {x: nodes, y: traffic}}")
+
+    def list_written(kind):
+        if kind == "lab":
+            invoke()
+        else:
+            simulate("sweep", "grid.yaml", "--on", "serial")
+        simulate("sweep-plot", DATABASE if kind == "lab" else "results/grid/grid-sweep.db")
+        files = [*Path("results").rglob("*.png"), *Path("results").rglob("*.yaml")]
+        written = {file for file in files if file.stat().st_mtime}
+        for file in written:
+            os.utime(file, (0, 0))
+        return {file.relative_to("results/grid").as_posix() for file in written}
+
+    def simulate(*arguments):
+        assert CliRunner().invoke(simulator, arguments).exit_code == 0
+
+    charts = ("headlines.png", "sweep.png", "sweep-size.png")
+    usual = {"grid-sweep.yaml", *(f"plots/{chart}" for chart in charts)}
+    apart = {f"grid-{second}-sweep.yaml", *(f"plots/{second}-sweep/{chart}" for chart in charts)}
+    assert [*map(list_written, (first, second, first))] == [usual, apart, usual]
+
+
 def test_note_counts_a_live_run_and_its_simulation_as_one():
     output = invoke("--set", "sweep.grid={alarm_every: [none, 2 s]}").stdout
     assert "in 1 of 2 runs, alarm_every has no effect" in output
@@ -198,11 +257,13 @@ def test_real_network_is_measured_once_and_is_another_sweep(agents, monkeypatch)
     [
         ("{nodes: [3, 201], start: [cold, known]}", [], ["at most 200", "nodes=3, start=known"]),
         ("{nodes: [4, 3], gossip.fanout: [1, 3]}", [], ["nodes=3, gossip.fanout=3"]),
+        ("{nodes: [3]}", ["--slowdown", "2"], ["would measure their own machines"]),
         ("{network.loss: [0%, 5%]}", REAL, ["--network real replaces"]),
         ("{gossip.sealed: [true, false]}", REAL, ["encrypt if they have a key"]),
     ],
 )
-def test_all_points_are_checked_before_any_runs(agents, grid, options, messages):
+def test_all_points_are_checked_before_any_runs(agents, grid, options, messages, monkeypatch):
+    monkeypatch.setattr(fleet, "available_memory", lambda: 0)
     result = invoke("--set", f"sweep.grid={grid}", *options, exit_code=2)
     assert all(message in result.stderr for message in messages), result.stderr
     assert not agents.played and not Path("results").exists()
