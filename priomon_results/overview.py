@@ -53,6 +53,7 @@ from priomon_results.overview_faults import (
     describe_split,
     describe_unnoticed,
 )
+from priomon_results.overview_spikes import describe_spikes
 from priomon_results.priority_report import describe_sharing, format_latency
 from priomon_results.schema import Run
 
@@ -94,7 +95,7 @@ def list_faults(run: Run) -> list[str]:
     summary = run.summary
     # Without replicas, the groups lack churn.
     churn = summary.get("churn", ()) if _has_ungrouped_churn(summary) else ()
-    return [*describe_faults(summary), *map(_churn_sentence, churn)]
+    return [*describe_faults(summary), *map(_churn_sentence, churn), *describe_spikes(summary)]
 
 
 def _has_ungrouped_churn(summary: Summary) -> bool:

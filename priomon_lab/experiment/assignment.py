@@ -28,7 +28,7 @@ from priomon_sim.faults.actions import (
     announce_changes,
     change_links,
 )
-from priomon_sim.faults.spikes import Spike
+from priomon_sim.faults.spikes import MIN_STEP_NS, Spike
 from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.network.links import UNREACHABLE, LinkModel, Links
 
@@ -117,6 +117,11 @@ class Assignment:
         step = self.step or self.sample_every
         phase = step // 2 if self.phase is None else self.phase
         return (now + phase) // step
+
+    def value_at(self, metric: int, now: int) -> float:
+        """Return a metric's value in the row of `samples` that holds at the time `now`."""
+        assert self.samples is not None
+        return self.samples[self.row_at(now) % len(self.samples)][metric]
 
     def new_links(self) -> Links:
         """Create this node's emulated outgoing network links. Raises `SettingError`."""
@@ -231,6 +236,8 @@ def check_assignment(assignment: Assignment) -> None:
         reject_value("step", assignment.step, "more than 0 ns")
     if not all(0 <= spike.metric < len(names) for spike in assignment.spikes):
         reject_value("spikes", assignment.spikes, "indexes of metrics")
+    if any(spike.step and spike.step < MIN_STEP_NS for spike in assignment.spikes):
+        reject_value("spikes", assignment.spikes, f"a step of 0, or at least {MIN_STEP_NS} ns")
     if (averaging := assignment.averaging) and not (
         {*averaging.metrics} <= {*range(len(names))} and averaging.check_rows > 0
     ):

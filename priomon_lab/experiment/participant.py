@@ -132,7 +132,8 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
     ) -> None:
         super().__init__()
         self.assignment = assignment
-        self._spikes = Spikes(assignment.spikes)
+        background = None if assignment.samples is None else assignment.value_at
+        self._spikes = Spikes(assignment.spikes, background)
         self.trace: Trace = []
         self.current: TracedAgent | None = None
         """The agent of the current or most recent generation."""

@@ -137,9 +137,9 @@ class TracedAgent(Tracer):
         sample = list(self._measure() if rows is None else rows[row % len(rows)])
         if self._means is not None:
             self._means.apply_to_sample(sample, row)
-        self._spikes.apply(sample, run_time)
-        if rows is None:
+        if rows is None:  # the simulation that replays these samples adds the spikes itself
             self._trace.append(["sampled", _to_json_values(sample)])
+        self._spikes.apply(sample, run_time)
         return sample
 
     def _check(self, indexes: Sequence[int], now: int) -> dict[int, Reading]:

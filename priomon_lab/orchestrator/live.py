@@ -55,6 +55,8 @@ from priomon_sim.runner.probes import (
     narrowest_line,
 )
 from priomon_sim.runner.replay import create_recorder, replay_header
+from priomon_sim.runner.spike_summary import summarise_spikes
+from priomon_sim.runner.spike_tracker import SpikeTracker
 from priomon_sim.scenario.document import Scenario
 
 # These times are on the clock of the run, which may be slowed. Only the lead is in real time.
@@ -153,6 +155,9 @@ class LiveRun:
         history = History(
             cluster_info(plan, generations, detection), self.script.actions, measure.every
         )
+        self._spikes = SpikeTracker(
+            plan, self.script.spikes, self.script.known_values, self.script.stopped_nodes
+        )
         self.traces = TraceMerger(
             generations,
             plan.metrics,
@@ -162,7 +167,8 @@ class LiveRun:
             self._dispatcher,
             history,
             self._recorder,
-            self.script.workload,
+            self.script.known_values,
+            self._spikes,
         )
         faults = fault_rows(plan.timeline.actions, generations.names)
         end = scenario.duration / SECOND
@@ -292,6 +298,7 @@ class LiveRun:
         )
         actions = self._dispatcher.applied
         summary |= summarise_faults(self._scenario, self._plan, actions, self.observer, self.now)
+        summary |= summarise_spikes(self._plan, self._spikes.list_results())
         summary |= self._plan.workload_summary
         endings = [ending for _, ending in self.traces.endings.values() if ending]
         hop_delays = [ending["hop_delay"] for ending in endings if "hop_delay" in ending]

@@ -7,9 +7,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from operator import itemgetter
 from typing import Any
 
+import numpy as np
 from pydantic import TypeAdapter
 
 from priomon_core.config import NEVER
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.faults.actions import (
     CutLinks,
     DegradeLinks,
@@ -34,6 +36,7 @@ class Script:
         actions: All past and future actions, in time order. The list is updated in place.
         spikes: Each spike, with its node.
         workload: The true values of the nodes, or None if agents measure their machines.
+        known_values: The workload, or else NaN apart from the spikes.
         lost: The last sign of life of each agent that has stopped responding, by node.
     """
 
@@ -44,6 +47,10 @@ class Script:
         self.actions = list(self._ordered)
         self.spikes = plan_spikes(plan)
         self.workload = plan.create_workload()
+        unknown = [np.full((1, len(plan.metrics)), np.nan)] * scenario.nodes
+        self.known_values = self.workload or TrueValues(
+            unknown, plan.step, spikes=self.spikes, is_sampled=True
+        )
         self.lost: Mapping[int, int] = {}
 
     def preview(self, at: int, action: StopNode | StartNode) -> list[TimedAction]:
@@ -57,9 +64,8 @@ class Script:
 
     def add_spike(self, node: int, spike: Spike) -> None:
         """Add a spike that an agent has started."""
+        self.known_values.spikes_of(node).add(spike)
         self.spikes.append((node, spike))
-        if self.workload is not None:
-            self.workload.spikes_of(node).add(spike)
 
     def set_lost(self, lost: Mapping[int, int]) -> None:
         """Count exactly these agents as crashed for good, each from the given time."""
@@ -139,6 +145,7 @@ class Script:
                     "metric": self._plan.metrics[spike.metric].name,
                     "value": spike.value,
                     "lasts": lasts,
+                    "exact": spike.is_exact,
                 }
 
     def _fault(self, kind: str, at: int, node: int) -> dict[str, Any]:

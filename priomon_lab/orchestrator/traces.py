@@ -47,6 +47,7 @@ from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.invariants.check import CheckResult
 from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.runner.replay import publications_of
+from priomon_sim.runner.spike_tracker import SpikeTracker
 
 EMPTY_SNAPSHOT: dict[str, Any] = {
     "bytes_sent": 0,
@@ -90,6 +91,7 @@ class TraceMerger:
         history: History,
         recorder: Recorder,
         workload: TrueValues | None = None,
+        spikes: SpikeTracker | None = None,
     ) -> None:
         nodes, origins = len(generations.slots), len(generations.origins)
         self._generations = generations
@@ -102,6 +104,7 @@ class TraceMerger:
         self._history = history
         self._recorder = recorder
         self._workload = workload
+        self._spikes = spikes
         self.kernel: Schedule | None = None
         """The source of the kernel's counters, which replace those of the agents."""
         self._counted_at = 0  # the time of the latest full snapshots
@@ -236,8 +239,10 @@ class TraceMerger:
                 due, self._versions[np.ix_(self._probed_slots, self._recorder.tracks)]
             )
             if due % self._follow_every == 0:
-                arrivals = self._arrivals.take(cluster)
-                observer.track_updates(cluster, arrivals, self._take_samples(due))
+                arrivals, samples = self._arrivals.take(cluster), self._take_samples(due)
+                observer.track_updates(cluster, arrivals, samples)
+                if self._spikes is not None:
+                    self._spikes.add(cluster, arrivals, samples)
                 self._followed_slots = self._probed_slots.tolist()
             if due % self._probe_every == 0:
                 self._counted_at = due

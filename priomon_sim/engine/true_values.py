@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Sequence
+from functools import partial
 from random import Random
 
 import numpy as np
@@ -43,7 +44,7 @@ class TrueValues:
         spikes: By node, for the nodes that have any.
         is_sampled: Whether the rows are real agents' samples, between which nothing is known.
 
-    With `averaging`, nodes read some metrics as means of several rows. A spike is never averaged.
+    With `averaging`, nodes read some metrics as means of several rows.
     """
 
     def __init__(
@@ -66,7 +67,11 @@ class TrueValues:
 
     def spikes_of(self, node: int) -> Spikes:
         """Return the spikes of a node, in order to change them."""
-        return self.spikes.setdefault(node, Spikes())
+        return self.spikes.setdefault(node, Spikes(background=partial(self._read_row, node)))
+
+    def _read_row(self, node: int, metric: int, time: int) -> float:
+        rows = self.series[node]
+        return rows.item((time + self.phases[node]) // self.step % len(rows), metric)
 
     def sample(self, node: int, now: int) -> list[float]:
         """Take a sample of a node's metrics."""

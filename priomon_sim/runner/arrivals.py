@@ -89,3 +89,28 @@ class ArrivalLogs:
         arrivals = np.concatenate(self._arrivals)
         self._arrivals.clear()
         return arrivals
+
+
+class ChangingOriginLog:
+    """Logs the arrivals from a set of nodes that changes during the run."""
+
+    def __init__(self, driver: Driver) -> None:
+        self._driver = driver
+        self._arrivals: list[Arrivals] = []
+        self._log: OriginLog | None = None
+
+    def follow(self, origins: Sequence[int]) -> None:
+        """Log the current generations of these nodes from now on. Call `take` first."""
+        if self._log and self._log.slots != [self._driver.slots[origin] for origin in origins]:
+            self._log.close()
+            self._log = None
+        if origins and not self._log:
+            self._log = OriginLog(self._driver, origins, self._arrivals)
+
+    def take(self) -> Arrivals:
+        """Return the arrivals since the previous call."""
+        if self._log:
+            self._log.flush()
+        arrivals = np.concatenate([np.zeros((0, 5), np.int64), *self._arrivals])
+        self._arrivals.clear()
+        return arrivals

@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_core.config import NEVER, UDP_IPV4_HEADERS, GossipSettings
+from priomon_core.config import UDP_IPV4_HEADERS, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.filter import reload_filters
 from priomon_core.metrics import Metric
@@ -34,6 +34,7 @@ from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.network import links
 from priomon_sim.planning.plan import Plan, create_plan
 from priomon_sim.planning.sampling import note_instant_samples, plan_averaging
+from priomon_sim.planning.spikes import expand_spikes, note_inexact_spikes
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
 from priomon_sim.runner.host import available_memory
@@ -70,6 +71,7 @@ class ClusterPlan(Plan):
     step: int
     phases: list[int] | None  # None if the series are real agents' samples
     averaging: Averaging | None = None
+    spikes: Sequence[tuple[int, Spike]] = ()  # each with one of its nodes
     workload_summary: dict[str, Any] = field(default_factory=dict)  # see `WorkloadRows`
     link: links.LinkModel  # the default model
     lines: dict[int, links.LinkModel]  # see `Links`
@@ -154,6 +156,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     if series is not None and not is_sampled:
         plan.notes.extend(note_implied_speed(scenario))
         plan.notes.extend(note_instant_samples(scenario, step))
+    plan.notes.extend(note_inexact_spikes(scenario, plan.timeline, step))
 
     gossip = scenario.gossip.settings()
     seal = plan.overhead - UDP_IPV4_HEADERS
@@ -170,6 +173,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
         averaging=plan_averaging(scenario, step),
         series=series,
         step=step,
+        spikes=expand_spikes(scenario, plan.timeline, step),
         workload_summary=workload_summary,
         phases=None if is_sampled else draw_phases(scenario.nodes, step, scenario.seed),
         link=network.default,
@@ -284,11 +288,7 @@ def _check_series(series: Series, nodes: int, metrics: int) -> None:
 
 def plan_spikes(plan: ClusterPlan) -> list[tuple[int, Spike]]:
     """Return the scenario's `spike` faults, each with one of its nodes."""
-    columns = {metric.name: column for column, metric in enumerate(plan.metrics)}
-    return [
-        (node, Spike(columns[fault.metric], fault.value, fault.at, until if fault.lasts else NEVER))
-        for fault, node, until in plan.timeline.spikes
-    ]
+    return list(plan.spikes)
 
 
 def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) -> Series:

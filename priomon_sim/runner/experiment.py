@@ -49,6 +49,7 @@ from priomon_sim.runner.mistakes import describe_mistakes
 from priomon_sim.runner.processes import Cluster, LeanCluster, Processes
 from priomon_sim.runner.progress import print_notes
 from priomon_sim.runner.replay import ReplayRecorder
+from priomon_sim.runner.spike_summary import summarise_spikes
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.workload import Workload
 
@@ -262,7 +263,8 @@ def _start_measuring(
         writer.add("custom_distribution", simulation.driver.measures.distribution_rows())
         if recorder is not None:
             writer.keep(recorder.finish(positions, code_version()))
-        return probes.summarise_run(simulation, prober.observer)
+        spikes = summarise_spikes(simulation.plan, prober.spikes.list_results())
+        return probes.summarise_run(simulation, prober.observer) | spikes
 
     return conclude
 

@@ -29,10 +29,11 @@ from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.faults.actions import Action, PauseNode, ResumeNode, StartNode, StopNode
 from priomon_sim.network import topology
 from priomon_sim.protocol import Protocol
-from priomon_sim.runner.arrivals import ArrivalLogs
+from priomon_sim.runner.arrivals import ArrivalLogs, ChangingOriginLog
 from priomon_sim.runner.build import ClusterPlan, Simulation
 from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.runner.fault_summary import summarise_faults
+from priomon_sim.runner.spike_tracker import SpikeTracker
 from priomon_sim.scenario.document import Scenario
 
 MILLISECOND = 1_000_000  # ns
@@ -89,6 +90,12 @@ class Prober:
         first = driver.true_values()  # nodes that start known have sampled already
         self._samples: list[Sample] = [(0, node, 0, first[node].tolist()) for node in origins]
         driver.sample_logs.update(dict.fromkeys(origins, self._samples))
+        # Spikes have their own log of arrivals, so that following them changes no measure.
+        self.spikes = SpikeTracker(
+            plan, plan.spikes, driver.workload, self._find_stopped, scenario.measure.every
+        )
+        self._spike_arrivals = ChangingOriginLog(driver)
+        driver.sample_logs.update({node: self._samples for node, _ in plan.spikes})
         self._track_updates()
 
         # These actions change which nodes an update has to reach.
@@ -104,6 +111,9 @@ class Prober:
         self.observer.windows.note_fault(self._simulation.driver.now)
         if isinstance(action, StopNode | StartNode):
             self._track_updates()
+
+    def _find_stopped(self, now: int) -> list[int]:
+        return [node for node, runs in enumerate(self._simulation.driver.running) if not runs]
 
     def _on_membership_change(self, event: object) -> None:
         self._track_updates()
@@ -140,6 +150,9 @@ class Prober:
         """
         snapshot = take_snapshot(self._simulation)
         self.observer.track_updates(snapshot, self._arrivals.take(snapshot), self._samples)
+        if self._simulation.plan.spikes:
+            self.spikes.add(snapshot, self._spike_arrivals.take(), self._samples)
+            self._spike_arrivals.follow(sorted(self.spikes.origins))
         self._samples.clear()
         return snapshot
 

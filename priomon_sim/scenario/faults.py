@@ -18,7 +18,14 @@ from pydantic import (
 
 from priomon_core.errors import SettingError
 from priomon_core.reads import parse_level
-from priomon_sim.scenario.fields import OrNone, Settings, Shorthand, Targets, yaml_default
+from priomon_sim.scenario.fields import (
+    OrNone,
+    Settings,
+    Shorthand,
+    Targets,
+    omit_if_empty,
+    yaml_default,
+)
 from priomon_sim.scenario.network import Conditions
 from priomon_sim.scenario.units import Duration, PositiveDuration, Share
 
@@ -303,7 +310,15 @@ class Spike(TimedFault):
     metric: str
     """The name of the metric. No default."""
     value: float
-    """The value, in the metric's unit. A short spike lasts until the next sample. No default."""
+    """The value, in the metric's unit. No default."""
+    exact: bool = False
+    """Whether the spike behaves like the same values in a trace, so that samples can miss it or
+    average it. Otherwise, a short spike lasts until the next sample, and no spike is averaged.
+
+    Default: false.
+    """
+
+    _omit_unused = omit_if_empty("exact")
 
 
 Faults = Annotated[

@@ -95,7 +95,7 @@ class VirtualRun:
 
 
 @pytest.fixture
-def lab(virtual_loop, tmp_path, monkeypatch):
+def lab(virtual_loop, tmp_path, monkeypatch, request):
     clocks = SimpleNamespace(
         monotonic=virtual_loop.time,
         monotonic_ns=virtual_loop.nanoseconds,
@@ -103,7 +103,9 @@ def lab(virtual_loop, tmp_path, monkeypatch):
     )
     monkeypatch.setattr(live, "time", clocks)
     (tmp_path / "four.yaml").write_text(SCENARIO)
-    scenario = load(tmp_path / "four.yaml")
+    rows = [f"{t},node{node},{10 * node},40,0,50\n" for t in range(50) for node in range(4)]
+    (tmp_path / "fleet.csv").write_text("time,node,cpu,memory,network,storage\n" + "".join(rows))
+    scenario = load(tmp_path / "four.yaml", getattr(request, "param", ()))
     with (
         Store(tmp_path / "four.db") as store,
         store.begin(run_header(scenario, "live", [])) as writer,
@@ -127,6 +129,23 @@ def test_alarm_spreads_along_the_tree_and_is_simulated_at_the_same_time(lab):
     assert sampled == [simulated.sample(NODE2, entry[1])[0] for entry in offered]
     assert lab.run.script.workload.spikes[NODE2].all == simulated.spikes[NODE2].all
     assert (sampled.count(95), sampled[-1]) == (5, 20)
+    assert lab.run.summary()["spike_groups"][0]["outcomes"] == {"known": 1}
+
+
+SPIKES = """[{kind: spike, at: 5 s, lasts: 2 s, nodes: node1, metric: memory, value: 70},
+    {kind: spike, at: 6 s, lasts: 500 ms, nodes: node2, metric: cpu, value: 60, exact: true}]"""
+RECORDED = [("workload", "{kind: trace, path: fleet.csv}"), ("metrics.cpu.average", "true")]
+
+
+@pytest.mark.parametrize("lab", [[*RECORDED, ("faults", SPIKES)]], indirect=True)
+def test_agents_replay_their_own_machines_and_spikes_as_simulated_nodes_do(lab):
+    lab.advance(6)
+    real, simulated = lab.run.summary(), sim.run(lab.run.script.to_scenario(), duration=10).summary
+    assert real["replayed_machines"] == {f"node{node}": f"node{node}" for node in range(4)}
+    known, averaged = real["spike_groups"]
+    assert known["seconds"] == pytest.approx(simulated["spike_groups"][0]["seconds"], abs=0.02)
+    assert averaged == simulated["spike_groups"][1]
+    assert averaged["means"]["averaged"]["max"] == (20 + 60) / 2
 
 
 def test_crashed_node_is_detected_and_comes_back(lab):

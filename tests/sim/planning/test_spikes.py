@@ -1,10 +1,14 @@
 """Tests the fault `spike`."""
 
+from random import Random
+
+import numpy as np
 import pytest
 
 import priomon_sim as sim
 from priomon_core.config import SECOND
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.engine.true_values import TrueValues
+from priomon_sim.runner.build import build_simulation, plan_cluster
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.errors import ScenarioError
 
@@ -72,3 +76,54 @@ def test_alarm_never_comes_before_its_spike(period, at):
 def test_impossible_spike_is_rejected(tmp_path, setting, value, message):
     with pytest.raises(ScenarioError, match=message):
         load_with(tmp_path, setting, value)
+
+
+def plan_with(faults, period, every=1):
+    spikes = [{"kind": "spike", "nodes": "all", "value": 98} | fault for fault in faults]
+    settings = {"gossip": {"period": period}, "workload": {"kind": "synthetic", "every": every}}
+    return plan_cluster(
+        sim.load(nodes=2, duration=130, defaults="agent", faults=spikes, **settings)
+    )
+
+
+@pytest.mark.parametrize("seed", range(9))
+def test_exact_spikes_are_read_like_the_same_values_in_a_trace(seed):
+    random, period, every = Random(seed), (1, 10, 60)[seed % 3], (1, 0.25)[seed % 2]
+    faults = [
+        {"at": random.randrange(100), "lasts": random.choice([1, 2, 25]), "metric": metric}
+        | {"value": random.randrange(100), "exact": True}
+        for metric in ("cpu", "memory") * 5
+    ]
+    plan = plan_with(faults, period, every)
+    rows = np.array(plan.series)
+    for node, spike in plan.spikes:
+        rows[node, spike.start // plan.step : spike.end // plan.step, spike.metric] = spike.value
+    spiked = TrueValues(plan.series, plan.step, [0, 0], plan.spikes, averaging=plan.averaging)
+    traced = TrueValues(rows, plan.step, [0, 0], averaging=plan.averaging)
+    for tick, now in enumerate(range(SECOND + random.randrange(SECOND), 130 * SECOND, SECOND // 4)):
+        if tick % (4 * period) == 0:
+            assert spiked.sample(0, now) == traced.sample(0, now)
+        assert spiked.check(0, [1], now) == traced.check(0, [1], now)
+
+
+@pytest.mark.parametrize(("period", "lasts"), [(1, 0.2), (10, 1), (10, 2.5), (10, 13.337)])
+def test_means_keep_the_area_of_an_exact_spike_that_does_not_fit_the_rows(period, lasts):
+    plan = plan_with([{"at": 19.9, "lasts": lasts, "metric": "cpu", "exact": True}], period, period)
+    workload = TrueValues(np.zeros((2, 1, 4)), plan.step, spikes=plan.spikes)
+    samples = [workload.sample(0, time * SECOND)[0] for time in range(0, 60, period)]
+    assert sum(samples) * period == pytest.approx(98 * lasts, rel=0.01)
+
+
+@pytest.mark.parametrize(
+    ("metric", "lasts", "period", "effect"),
+    [
+        ("cpu", 1, 10, "short spike is lengthened to the next sample and not averaged;"),
+        ("memory", 1, 10, "short spike is lengthened to the next sample;"),
+        ("cpu", 30, 10, "a spike is not averaged;"),
+        ("memory", 10, 10, None),
+        ("cpu", 6, 1, None),
+    ],
+)
+def test_note_says_how_a_spike_differs_from_a_real_load(metric, lasts, period, effect):
+    notes = " ".join(plan_with([{"at": 5, "lasts": lasts, "metric": metric}], period).notes)
+    assert effect in notes if effect else "spike" not in notes

@@ -1,0 +1,55 @@
+"""Plans how nodes read the `spike` faults, and notes where that differs from a real load."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from math import gcd
+
+from priomon_core.config import NEVER
+from priomon_sim.faults.spikes import MIN_STEP_NS, Spike
+from priomon_sim.planning.sampling import plan_averaging
+from priomon_sim.planning.timeline import Timeline
+from priomon_sim.scenario.model import Scenario
+
+MAX_SUBDIVISIONS = 100  # limits the work for a mean, at the price of rounding an odd length
+
+
+def expand_spikes(scenario: Scenario, timeline: Timeline, step: int) -> list[tuple[int, Spike]]:
+    """Return the spikes, each with one of its nodes. A row of the workload lasts `step` ns."""
+    columns = {metric.name: column for column, metric in enumerate(scenario.enabled_metrics())}
+    lengths = defaultdict(set)
+    for fault, node, _ in timeline.spikes:
+        if fault.exact and fault.lasts:
+            lengths[node, fault.metric].add(fault.lasts)
+    spikes = []
+    for fault, node, until in timeline.spikes:
+        end = until if fault.lasts else NEVER
+        spike = Spike(columns[fault.metric], fault.value, fault.at, end, fault.exact)
+        if fault.exact and scenario.metrics[fault.metric].average:
+            own_step = _find_common_step([step, *lengths[node, fault.metric]])
+            if averaging := plan_averaging(scenario, own_step):
+                spike = replace(spike, step=own_step, check_window=averaging.check_rows * own_step)
+        spikes.append((node, spike))
+    return spikes
+
+
+def _find_common_step(lengths: Sequence[int]) -> int:
+    """Return the longest rows (ns) with which a trace could have values of all these lengths."""
+    return max(gcd(*lengths), min(lengths) // MAX_SUBDIVISIONS, MIN_STEP_NS)
+
+
+def note_inexact_spikes(scenario: Scenario, timeline: Timeline, step: int) -> Iterator[str]:
+    """Yield a note if samples show more of a spike than they would of a real load."""
+    faults = [fault for fault, _, _ in timeline.spikes if not fault.exact]
+    short = [fault for fault in faults if (fault.lasts or NEVER) < scenario.sample_interval]
+    diluted = faults if plan_averaging(scenario, step) else short
+    effects = ["lengthened to the next sample"] if short else []
+    if any(scenario.metrics[fault.metric].average for fault in diluted):
+        effects.append("not averaged")
+    if effects:
+        yield (
+            f"unlike a real load, a {'short ' if short else ''}spike is {' and '.join(effects)}; "
+            "give it `exact: true`"
+        )
