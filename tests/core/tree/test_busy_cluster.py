@@ -4,9 +4,11 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.config import SECOND
-from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.metrics import BUILT_IN, Metric, Priority
 from priomon_core.state.messages import Push
+from priomon_core.state.update_log import new_entries
 from priomon_results.stats.quantiles import median
+from tests.support.lone_node import MS
 from tests.support.lone_tree import HIGH, LOW, LoneTree
 
 PARENT, CHILD = 0, 1
@@ -110,6 +112,32 @@ def test_root_sends_extra_waves_once_its_updates_fill_datagrams():
         node.run(0.1)
         node.push(CHILD)
     assert sum(push.entries.count > 0 for push in pushes(node)) > 20
+
+
+@pytest.mark.parametrize(
+    ("is_large", "subtree", "copies"), [(False, 1, 0), (False, 2, 2), (True, 3, 0), (True, 4, 1)]
+)
+def test_routine_copies_go_only_to_a_child_with_enough_nodes_below_it(is_large, subtree, copies):
+    count = 40 if is_large else 3
+    metrics = [Metric(f"m{number}", "B", 1.0, Priority.HIGH) for number in range(count)]
+    node = busy_root(metrics=metrics, datagram_limit=256)
+    entries = new_entries(subtree)
+    for slot in range(subtree):
+        entries.put(slot, slot, 1, 0, 0, 0)  # no news
+
+    def push_round(from_child):
+        node.log.clear()
+        node.replica.publish([(metric, node.now) for metric in range(count)], node.now)
+        node.push(CHILD, entries=from_child)
+        node.run(1)
+
+    for _ in range(12):  # the child reports each push as lost
+        push_round(None)
+        node.now += 10 * MS
+        node.push(CHILD, got=node.tree.links[CHILD].sent, asks=True)
+    push_round(entries)
+    sent = [push for push in pushes(node) if push.entries.count]
+    assert sum(push is sent[0] for push in sent) == 1 + copies
 
 
 def test_checks_of_a_lossy_child_do_not_move_the_turn():
