@@ -137,6 +137,9 @@ class Strategy(Receiver):
     def _core_forward(self, now: int) -> None:
         """Forward the urgent updates that were held back until `_core_forward_due`."""
 
+    def _core_search_alone(self, choose: Callable[[], Sequence[Peer]], now: int) -> None:
+        """Handle a round without a live partner. `choose` returns departed peers to try."""
+
     def _core_start_ticks(self) -> bool:
         """Return whether the node must call the next four methods between rounds."""
         return False

@@ -27,6 +27,7 @@ A node has two clocks, which call the same repair steps. Ticks run at periods of
     `Shape.drop_failed`       unreachable, or timed out        unreachable
     `Shape.check_root`        unreachable, or pulses missing   unreachable, or no working parent
     offers to other peers     no parent, exploring, `repair`   for a few ticks after trouble
+    `Shape.search_alone`      all peers have departed          no link, after those few ticks
     `SharedSender.catch_up`   a link is not open or in sync    the same, if the peer was just heard
 
 These modes change what a node or a link does:

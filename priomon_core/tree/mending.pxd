@@ -20,8 +20,8 @@ cdef class Mender:
     cdef PulseTracker _pulses
     cdef Senders _senders
     cdef Shape _shape
-    cdef long long _trouble_at, _requested_at, _attached_at, _roster_size, _roster_checksum, _root
-    cdef long long _started_at, _questioned_at, _extra_offers
+    cdef long long _trouble_at, _requested_at, _orphaned_at, _roster_size, _roster_checksum, _root
+    cdef long long _started_at, _questioned_at, _alone_since, _search_at, _extra_offers
     cdef object _outsiders
 
     @cython.locals(acks=AckTimer)
@@ -30,6 +30,7 @@ cdef class Mender:
     cdef long long check_acks(self, long long now) except -1
     @cython.locals(neighbours=Neighbours, link=Link, root=cython.longlong, is_unfinished=bint, is_recent=bint)
     cdef bint mend(self, long long now) except -1
+    cdef _search_if_alone(self, long long now)
     cdef bint _starts_slowly(self, long long now) except -1
     @cython.locals(replica=Replica, has_changed=bint)
     cdef _check_roster(self, long long now)

@@ -13,8 +13,9 @@ The nodes below a failure do not know that they are cut off. They learn it in th
    an extra pulse, and this request travels up to the node whose parent has failed.
 5. That node finds its parent silent, becomes a root, and starts at step 2. The trees then merge.
 
-A node also searches after it has started, lost its parent, or seen a node join or return. Nodes
-with a data budget or a slow line leave all of this to the rounds.
+A node also searches after it has started, lost its parent, or seen a node join or return. A node
+without any link keeps searching, with growing pauses. Nodes with a data budget or a slow line leave
+all of this to the rounds.
 """
 
 from __future__ import annotations
@@ -36,6 +37,7 @@ ORPHAN_NS = 2 * TICK_NS  # a node that finds no new parent in this time becomes 
 ACK_MARGIN_NS = TICK_NS // 4  # an ack may take this much longer than expected
 SILENT_PAUSE_NS = 2 * TICK_NS  # between requests to a silent neighbour
 RETRY_COPIES = 3  # so that even heavy loss rarely makes a neighbour look silent
+ALONE_PAUSE_DIVISOR = 16  # a node without a link pauses for 1/16 of the time that it has had none
 OFFERS_PER_LONE_PEER = 3
 MAX_EXTRA_OFFERS = 16  # per tick
 
@@ -54,7 +56,8 @@ class Mender:
         self._started_at = NEVER  # the first tick
         self._trouble_at = -NEVER  # the last reason to search, apart from an extra pulse
         self._requested_at = -NEVER  # when this node last found that it needs an extra pulse
-        self._attached_at = 0  # the last tick with a parent, or as the root
+        self._orphaned_at = NEVER  # the last tick before the node lost its parent
+        self._alone_since = self._search_at = NEVER  # see `_search_if_alone`
         self._roster_size = self._roster_checksum = 0
         self._root = neighbours.replica.key
         self._questioned_at = -NEVER  # see `_question_root`
@@ -207,11 +210,22 @@ class Mender:
             if is_unfinished and is_recent and not neighbours.replica.pace(link.key):
                 self._senders.shared.catch_up(link, now)
         if now - max(self._trouble_at, self._pulses.extra_at) >= TROUBLE_NS:
+            self._search_if_alone(now)
             return False
+        self._alone_since = self._search_at = NEVER
         for _ in range(1 + self._extra_offers):
             self._shape.search_on_tick(self._choose_strangers(), False, now)
         self._extra_offers = 0
         return True
+
+    def _search_if_alone(self, now: int) -> None:
+        """Go on searching while neither a link nor a full peer would bring this node an alarm."""
+        if self._neighbours.links or self._outsiders.keys:
+            self._alone_since = self._search_at = NEVER
+        elif self._alone_since == NEVER or now >= self._search_at:
+            self._alone_since = min(self._alone_since, now)
+            self._search_at = now + (now - self._alone_since) // ALONE_PAUSE_DIVISOR
+            self._shape.search_alone(self._strategy.choose, now)
 
     def _starts_slowly(self, now: int) -> bool:
         """Return whether the node is new, and its answers may have waited in a queue."""
@@ -243,10 +257,11 @@ class Mender:
         parent = self._neighbours.parent
         if parent is None and not self._pulses.is_root():
             self.note_trouble(now)
-            if now - self._attached_at > ORPHAN_NS:
+            self._orphaned_at = min(self._orphaned_at, now - TICK_NS)
+            if now - self._orphaned_at > ORPHAN_NS:
                 self._shape.check_root(now, True)
             return
-        self._attached_at = now
+        self._orphaned_at = NEVER
         if parent is None:
             return
         if parent.acks.is_silent():

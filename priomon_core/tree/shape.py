@@ -20,7 +20,7 @@ the root.
 
 from __future__ import annotations
 
-from collections.abc import Container, Sequence
+from collections.abc import Callable, Container, Sequence
 
 from priomon_core.config import NEVER
 from priomon_core.data_budget import RateLimit
@@ -160,6 +160,13 @@ class Shape:
         """Offer the pulse to these peers if the line has room, and if `forced`, repair too."""
         if self._may_search(now):
             self._send_offers(peers, forced, now)
+
+    def search_alone(self, choose: Callable[[], Sequence[Peer]], now: int) -> None:
+        """Ask the next peers for a link and for their updates, unless bytes are scarce."""
+        replica = self._neighbours.replica
+        is_limited = replica.pace(replica.key) or self._congestion.is_backing_off()
+        if self.needs_parent(now) and not is_limited and self._may_search(now):
+            self._send_offers(choose(), True, now)
 
     def request_extra_pulse(self, peer: Peer, now: int) -> None:
         """Ask a peer's root for an extra pulse, with an offer that is forced but has no hash."""

@@ -12,8 +12,9 @@ from math import inf
 
 import yaml
 
-from priomon_core.config import FILTERS
+from priomon_core.config import DETECTORS_WITH_TICKS, FILTERS, LONG_PERIOD_NS
 from priomon_core.strategy import needs_streams
+from priomon_core.tree import Tree
 from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
 from priomon_sim.faults.targets import parse_targets
 from priomon_sim.hooks import find_hook
@@ -46,6 +47,7 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *note_idle_checks(scenario),
         *note_frequent_refreshes(scenario),
         *_note_idle_suspicion_unit(scenario),
+        *_note_missing_ticks(scenario),
         *_note_idle_faults(scenario, timeline),
         *(note_undetected_crashes(scenario, timeline) if can_detect else ()),
         *note_forwarding_vertices(network, timeline),
@@ -178,6 +180,24 @@ def _note_idle_suspicion_unit(scenario: Scenario) -> Iterator[str]:
         return
     if note := scenario.detection.settings().explain_unused_unit(scenario.gossip.settings()):
         yield f"detection.{note}"
+
+
+def _note_missing_ticks(scenario: Scenario) -> Iterator[str]:
+    """Note that a subclass or a detector keeps the tree from repairing between long rounds."""
+    strategy = ALL_STRATEGIES.load(scenario.gossip.strategy)
+    is_tree = isinstance(strategy, type) and issubclass(strategy, Tree)
+    if not is_tree or scenario.gossip.period < LONG_PERIOD_NS:
+        return
+    if strategy is not Tree:
+        cause = "a subclass of Tree"
+    elif scenario.detection.detector not in DETECTORS_WITH_TICKS:
+        cause = f"with the detector {scenario.detection.detector}, the tree"
+    else:
+        return
+    yield (
+        f"{cause} gets no ticks, so it repairs only in rounds: after loss or a fault, alarms are "
+        "slower and traffic is lower than with the built-in tree and swim"
+    )
 
 
 def _note_idle_filter_parameters(scenario: Scenario) -> Iterator[str]:

@@ -56,8 +56,6 @@ def draw_incident(seed):
     size = random.randint(6, 30)
     loss = random.choice([0, 0.02, 0.1, 0.2])
     shape = random.choice([*GRAPHS, "complete", "complete"])
-    if shape == "star":  # without ticks, its rim takes minutes to find a hub that has restarted
-        period = max(period, 2)
     is_idle = random.random() < 0.3
     cluster = AlarmCluster(GRAPHS[shape](size, seed), period, seed, loss, is_idle=is_idle)
     cluster.run(random.uniform(0, 4 * period))
@@ -85,3 +83,11 @@ def time_alarms(seed):
 def test_alarm_reaches_all_connected_survivors_within_seconds(seed):
     times, story = time_alarms(seed)
     assert max(times) <= LIMIT_SECONDS, story
+
+
+@pytest.mark.parametrize(("period", "origin"), [(1, 0), (1, 7), (1.9, 0), (10, 0)])
+def test_alarm_is_quick_after_a_hub_has_died_and_restarted(period, origin):
+    cluster = AlarmCluster(nx.star_graph(15), period)
+    restart(cluster, [0], 45 * period)
+    cluster.run(2)
+    assert cluster.time_alarm(origin) <= 5

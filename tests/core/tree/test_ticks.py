@@ -3,10 +3,13 @@
 import networkx as nx
 import pytest
 
+import priomon_sim as sim
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.events import Suspected
+from priomon_core.failure.swim import Swim
 from priomon_core.state.messages import Call, Delta, Push, Summary
 from priomon_core.tree import Tree
+from priomon_sim.runner.build import build_simulation
 from tests.support.long_periods import AlarmCluster
 from tests.support.lossy_network import LossyNetwork
 
@@ -147,6 +150,29 @@ def test_only_the_built_in_tree_ticks_and_only_at_long_periods(strategy, period,
     node = network.living()[0].node
     network.run((node.round_due - network.now) / SECOND + 0.001)
     assert (node.deadline < node.round_due) == has_ticks
+
+
+class UsersSwim(Swim):
+    pass
+
+
+@pytest.mark.parametrize(
+    ("strategy", "detector", "period", "cause"),
+    [
+        (UsersTree, "swim", 2, "a subclass of Tree"),
+        ("tree", "phi", 10, "the detector phi"),
+        ("tree", UsersSwim, 10, "UsersSwim"),
+        ("tree", "swim", 10, None),
+        (Tree, "none", 10, None),
+        (UsersTree, "phi", 1.9, None),
+        ("rumor", "phi", 10, None),
+    ],
+)
+def test_tree_without_ticks_at_a_long_period_gets_a_note(strategy, detector, period, cause):
+    gossip = {"strategy": strategy, "period": period}
+    scenario = sim.load(nodes=3, duration=60, gossip=gossip, detection={"detector": detector})
+    notes = [note for note in build_simulation(scenario).plan.notes if "no ticks" in note]
+    assert [cause in note for note in notes] == ([True] if cause else [])
 
 
 def test_critical_updates_without_an_alarm_start_no_repairs_on_ticks():
