@@ -177,6 +177,17 @@ def upload(env: Any, cluster: Any) -> Iterator[Any]:
             window = 2 * window if window < threshold else window + 1
 
 
+def long_period(seconds: int) -> Settings:
+    """Return 40 long rounds with alarms, which the tree repairs on ticks. Twelve are left out."""
+    return {
+        "duration": 40 * seconds,
+        "start": "cold",
+        "gossip": AGENTS["gossip"] | {"period": seconds},
+        "measure": AGENTS["measure"] | {"after": 12 * seconds, "every": 0.9 * seconds},
+        "metrics": RARE_CRITICAL["metrics"] | {"cpu": {"alarm": 60}},
+    }
+
+
 CRASH = faults("crash", 60, nodes="1") | {"duration": "130 s"}
 UPLOAD: Settings = {"processes": [upload], "restarts": 0}
 WITH_RARE_CRITICAL: dict[str, Settings] = {
@@ -244,6 +255,9 @@ NETWORKS: dict[str, Settings] = {
     "long-chain": random_network(530),  # 47 nodes start cold on a chain of 19 lines of 32 kbit/s
     "branches": star([4] * 13, "32 kbit/s"),
     **{name: network | RARE_CRITICAL for name, network in WITH_RARE_CRITICAL.items()},
+    "period-10-lines": mesh(bandwidth="8 kbit/s", queue="16 kB") | long_period(10),
+    "period-10-sites": star([20, 10], "64 kbit/s") | long_period(10),
+    "period-60-crash": mesh(loss="10%") | faults("crash", 1200, nodes="1") | long_period(60),
 }
 
 

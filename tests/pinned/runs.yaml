@@ -32,3 +32,16 @@ congestion:
 scuttlebutt:
   <<: *faulty
   gossip: {strategy: scuttlebutt, fanout: 2}
+
+ticks:
+  <<: *running
+  nodes: 12
+  duration: 400 s
+  gossip: {sealed: true, period: 20 s}
+  detection: {detector: swim, suspicion_unit: 4 s}
+  alarm_every: 5 s
+  measure: {every: 19 s}
+  faults:
+    - {at: 130 s, kind: crash, nodes: 2, back_after: 90 s}
+    - {at: 170 s, kind: pause, nodes: 1, lasts: 9 s}
+    - {at: 260 s, kind: partition, nodes: 25%, lasts: 50 s}

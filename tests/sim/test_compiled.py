@@ -18,6 +18,11 @@ FAULTS = (
     "{kind: partition, at: 5 s, lasts: 3 s, nodes: 50%}",
     "{kind: leave, at: 9 s, nodes: 1}",
 )
+LATE_FAULTS = (
+    "{kind: crash, at: 150 s, nodes: 3, back_after: 90 s}",
+    "{kind: pause, at: 190 s, lasts: 9 s, nodes: 2}",
+    "{kind: partition, at: 280 s, lasts: 50 s, nodes: 25%}",
+)
 CONDITIONS = (
     "nodes=16",
     "duration=16 s",
@@ -34,6 +39,14 @@ RUNS = {
     ),
     "rumor": ("detection.detector=phi",),
     "tree": ("detection.detector=swim", "gossip.repair=2"),
+    "tree with ticks": (
+        "detection={detector: swim, suspicion_unit: 4 s}",
+        "gossip.period=20 s",
+        "duration=450 s",
+        "metrics.cpu.alarm=35",
+        "queries.rate=0.1",
+        f"faults=[{', '.join(LATE_FAULTS)}]",
+    ),
     "demon": (),  # over TCP
 }
 
