@@ -158,6 +158,10 @@ class Strategy(Receiver):
     def _core_mend(self, now: int) -> None:
         """Do the repairs of one tick."""
 
+    def _core_calm_until(self, now: int) -> int:
+        """Return the time before which ticks do nothing without an input. A tick has just run."""
+        return now
+
     def _core_avoid(self, unreachable: Container[int]) -> None:
         """Route around the nodes with these keys. The node keeps the container up to date."""
 

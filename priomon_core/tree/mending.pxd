@@ -28,8 +28,13 @@ cdef class Mender:
     cdef note_push(self, Push push, Link link, long long now)
     @cython.locals(due=cython.longlong, link=Link, acks=AckTimer)
     cdef long long check_acks(self, long long now) except -1
-    @cython.locals(neighbours=Neighbours, link=Link, root=cython.longlong, is_unfinished=bint, is_recent=bint)
+    @cython.locals(neighbours=Neighbours, link=Link, root=cython.longlong)
     cdef bint mend(self, long long now) except -1
+    @cython.locals(link=Link)
+    cdef bint has_open_acks(self) except -1
+    @cython.locals(is_new=bint, link=Link, parent=Link)
+    cdef long long calm_until(self, long long now) except -1
+    cdef bint _must_catch_up(self, Link link, long long now) except -1
     cdef _search_if_alone(self, long long now)
     cdef bint _starts_slowly(self, long long now) except -1
     @cython.locals(replica=Replica, has_changed=bint)

@@ -159,6 +159,13 @@ class Mender:
             due = min(due, acks.send_at, self._retry_time(link, now))
         return due
 
+    def has_open_acks(self) -> bool:
+        """Return whether the node owes or expects an ack."""
+        for link in self._neighbours.links.values():
+            if link.acks.send_at != NEVER or link.acks.expected_at != NEVER:
+                return True
+        return False
+
     def _retry_time(self, link: Link, now: int) -> int:
         """Return when the ack that a neighbour owes is overdue."""
         acks = link.acks
@@ -205,9 +212,7 @@ class Mender:
             owed = self._outsiders.choose_due(self._strategy.departed, now)
             self._shape.search_on_tick(owed, True, now)
         for link in neighbours.links.values():
-            is_unfinished = not link.is_open() or link.needs_sync()
-            is_recent = ACK_MARGIN_NS < now - link.received_at < TROUBLE_NS
-            if is_unfinished and is_recent and not neighbours.replica.pace(link.key):
+            if now - link.received_at > ACK_MARGIN_NS and self._must_catch_up(link, now):
                 self._senders.shared.catch_up(link, now)
         if now - max(self._trouble_at, self._pulses.extra_at) >= TROUBLE_NS:
             self._search_if_alone(now)
@@ -217,6 +222,25 @@ class Mender:
             self._shape.search_on_tick(self._choose_strangers(), False, now)
         self._extra_offers = 0
         return True
+
+    def calm_until(self, now: int) -> int:
+        """Return the time before which `mend`, which has just run, does nothing without input."""
+        is_new = now - self._started_at < AFTERMATH_NS
+        if is_new or self.had_trouble(now) or self._needs_pulse(now) or self._outsiders.owed:
+            return now
+        for link in self._neighbours.links.values():
+            if self._must_catch_up(link, now):
+                return now
+        parent = self._neighbours.parent
+        if parent is None:
+            return self._search_at
+        return parent.received_at + self._senders.shared.max_silence(parent)
+
+    def _must_catch_up(self, link: Link, now: int) -> bool:
+        """Return whether the link to a peer that was just heard is not open or not in sync."""
+        if now - link.received_at >= TROUBLE_NS or (link.is_open() and not link.needs_sync()):
+            return False
+        return not self._neighbours.replica.pace(link.key)
 
     def _search_if_alone(self, now: int) -> None:
         """Go on searching while neither a link nor a full peer would bring this node an alarm."""

@@ -13,6 +13,7 @@ from priomon_sim.engine.traffic cimport DeliveryLog, Traffic
 from priomon_sim.engine.transport cimport Packet
 
 cdef class Driver(EventDriver)
+cdef class Timer(Scheduled)
 cdef int MAX_WAKES_AT_ONCE
 
 cdef class Envelope:
@@ -24,8 +25,13 @@ cdef class ReplicaNode(Node):
     cdef Driver driver
     cdef GossipNode core
     cdef readonly object adapter
+    cdef Timer timer
+    cdef long long _idle_until
+    cpdef start_timer(self)
+    cpdef resume_ticks(self)
+    @cython.locals(deadline=cython.longlong)
     cdef long long next_wake(self) except -1
-    @cython.locals(core=GossipNode, traffic=Traffic, local=cython.longlong)
+    @cython.locals(core=GossipNode, traffic=Traffic, local=cython.longlong, idle_until=cython.longlong, version=int, is_due=bint)
     cdef wake(self, long long now)
     @cython.locals(log=DeliveryLog)
     cpdef receive(self, int source, object content, long long now)
@@ -39,7 +45,6 @@ cdef class ReplicaNode(Node):
 
 cdef class Timer(Scheduled):
     cdef ReplicaNode node
-    cdef object skew
     cdef int repeats
     @cython.locals(node=ReplicaNode, due=cython.longlong)
     cpdef fire(self, long long now)
@@ -53,6 +58,7 @@ cdef class Driver(EventDriver):
     cdef readonly object settings, detection, workload, generations, versions
     cdef readonly PublicationLog publications
     cdef readonly Traffic traffic
+    cdef public bint skips_ticks
     cdef readonly long long sample_every, alarm_every
     cdef public object on_send
     cdef readonly list nodes, slots, samples, delivery_logs
