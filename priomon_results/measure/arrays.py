@@ -12,6 +12,30 @@ Floats = NDArray[np.float64]
 Integers = NDArray[np.int64]
 Records = NDArray[Any]  # a structured array
 
+MAX_CELLS_PER_KEY = 8  # up to this, a table of all possible keys is faster than sorting
+
+
+class SelectedRows:
+    """Stands for `table[rows]`, but copies only the cells that are read."""
+
+    def __init__(self, table: NDArray[Any] | SelectedRows, rows: Integers) -> None:
+        self._table = table
+        self._rows = rows
+
+    def __getitem__(self, index: Any) -> Any:
+        rows, *others = index if isinstance(index, tuple) else (index,)
+        return self._table[self._rows[rows], *others]
+
+
+def number_distinct(keys: Integers) -> tuple[Integers, Integers]:
+    """Return the distinct non-negative `keys` in order, and the position of each key among them."""
+    size = keys.max(initial=0) + 1
+    if size > MAX_CELLS_PER_KEY * len(keys):
+        return np.unique(keys, return_inverse=True)
+    is_used = np.zeros(size, np.bool_)
+    is_used[keys] = True
+    return np.flatnonzero(is_used), (is_used.cumsum() - 1)[keys]
+
 
 def expand_ranges(starts: Integers, stops: Integers) -> tuple[Integers, Integers]:
     """Return the index i and the number, for every number of every `range(starts[i], stops[i])`."""

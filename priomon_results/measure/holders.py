@@ -12,7 +12,7 @@ from itertools import pairwise
 import numpy as np
 
 from priomon_core.config import NEVER
-from priomon_results.measure.arrays import Floats, Integers, expand_ranges
+from priomon_results.measure.arrays import Floats, Integers, expand_ranges, number_distinct
 from priomon_results.measure.intervals import Interval
 from priomon_results.measure.stages import Stages
 from priomon_results.stats.histogram import Histogram
@@ -36,19 +36,17 @@ class Holders:
         # Number all versions of all tracks, and then only those that are held.
         sizes = interval.newest[origins] + 1
         offsets = sizes.cumsum() - sizes
-        at_start = np.bincount((interval.held + offsets)[is_pair], minlength=sizes.sum())
-        lost, gained = offsets[tracks] + before, offsets[tracks] + after
-        is_held = at_start > 0
-        is_held[gained] = True
-        held, index_of = np.flatnonzero(is_held), is_held.cumsum() - 1
+        keys = (interval.held + offsets)[is_pair], offsets[tracks] + before, offsets[tracks] + after
+        held, indexes = number_distinct(np.concatenate(keys))
+        at_start, lost, gained = np.split(indexes, [len(keys[0]), len(keys[0]) + len(times)])
 
         self._interval = interval
         self._tracks = offsets.searchsorted(held, "right") - 1
         self.slots: Integers = interval.slots[origins[self._tracks]]
         self.versions: Integers = held - offsets[self._tracks]
-        self._at_start = at_start[held]
+        self._at_start = np.bincount(at_start, minlength=len(held))
         # At each of these times, one version loses a holder and another gains one.
-        self._times, self._lost, self._gained = times.copy(), index_of[lost], index_of[gained]
+        self._times, self._lost, self._gained = times.copy(), lost, gained
 
     def _net_gain(self, arrivals: slice) -> Integers:
         gained = np.bincount(self._gained[arrivals], minlength=len(self.versions))

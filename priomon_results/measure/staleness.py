@@ -16,6 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.metrics import ABSENT, STEPS_PER_BOUND, Metric, Priority
+from priomon_results.measure.arrays import Integers, SelectedRows
 from priomon_results.stats.histogram import Histogram
 
 Versions = NDArray[np.unsignedinteger | np.int64]
@@ -36,18 +37,23 @@ class Publications:
     """
 
     newest: NDArray[np.int64]
-    times: NDArray[np.int64]
-    last_change: NDArray[np.unsignedinteger | np.int64]
-    levels: NDArray[np.int64]
+    times: NDArray[np.int64] | SelectedRows
+    last_change: NDArray[np.unsignedinteger | np.int64] | SelectedRows
+    levels: NDArray[np.int64] | SelectedRows
 
     def select(self, origins: NDArray[np.int64]) -> Publications:
-        """Return the update history of only the nodes with the given indexes."""
+        """Return the history of only the nodes with the given indexes, without copying it."""
         return Publications(
             self.newest[origins],
-            self.times[origins],
-            self.last_change[origins],
-            self.levels[origins],
+            SelectedRows(self.times, origins),
+            SelectedRows(self.last_change, origins),
+            SelectedRows(self.levels, origins),
         )
+
+    def lags(self, origins: Integers, versions: Versions, now: int | Integers) -> Integers:
+        """Return for how long (ns) some versions have been out of date at `now`, or 0."""
+        is_old = versions < self.newest[origins]
+        return np.where(is_old, np.maximum(now - self.times[origins, versions + is_old], 0), 0)
 
 
 @dataclass(slots=True)
@@ -149,7 +155,7 @@ def count_holders(
     # lags[o, n] is the lag (ns) of an observer that is n versions behind origin o.
     oldest_missing = np.maximum(newest[:, None] + 1 - np.arange(1, width), 0)
     lags = np.zeros((nodes, width), np.int64)
-    lags[:, 1:] = now - np.take_along_axis(publications.times, oldest_missing, axis=1)
+    lags[:, 1:] = now - publications.times[np.arange(nodes)[:, None], oldest_missing]
 
     sample = np.sort(versions[:: max(1, nodes // SAMPLED_OBSERVERS)], axis=0)
     typical = sample[len(sample) // 2]
