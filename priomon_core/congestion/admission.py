@@ -29,7 +29,7 @@ def is_bulk(message: Message) -> bool:
         return False
     if isinstance(message, Delta):
         return not message.introductions  # a node that cannot join would keep asking
-    return isinstance(message, Digest | Buckets | Selection) or getattr(message, "is_bulk", False)
+    return isinstance(message, _REPAIRS) or getattr(message, "is_bulk", False)
 
 
 def request_kind(message: Message) -> Kind | None:

@@ -224,6 +224,10 @@ class Paths:
         """The longest recent round trip on any path, or 0 if all are short."""
         return max((path.latest for path in self.slow.values()), default=0)
 
+    def measured_keys(self) -> list[int]:
+        """Return the peers whose `expected_round_trip` may differ from that of a stranger."""
+        return [*self._paths, *self.slow]
+
     def nearest_first(self) -> list[int]:
         """Return the keys of the measured peers, sorted by their shortest round trip."""
         known = [self._nearby, *((path.shortest, key) for key, path in self._paths.items())]

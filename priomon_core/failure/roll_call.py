@@ -97,7 +97,7 @@ class RollCall:
         vouching = self._random.sample(list(witnesses), min(WITNESS_PROBES, len(witnesses)))
         if self._awareness.score:
             return vouching
-        membership.shorten_suspicions(self._timeouts.suspicion_factor, now)
+        membership.shorten_suspicions(self._timeouts.suspicion_factors, now)
         count = min(self._owed, MAX_PROBES - len(reported))
         self._owed -= count
         unheard = self._partners.choose_except(count, lambda k: k in witnesses or is_accused(k))

@@ -23,17 +23,6 @@ class Suspicion:
     A suspicion `is_convincing` if it has two accusers, or if this node began it while healthy.
     """
 
-    __slots__ = (
-        "accusers",
-        "began",
-        "deadline",
-        "factor",
-        "is_convincing",
-        "max_timeout",
-        "min_timeout",
-        "needed",
-    )
-
     def __init__(
         self, accuser: int, began: int, min_timeout: int, max_timeout: int, possible: int
     ) -> None:

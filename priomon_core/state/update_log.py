@@ -677,7 +677,7 @@ def has_alarm(entries: Entries, values: Values) -> bool:
 
 def has_critical_update(entries: Entries, values: Values) -> bool:
     """Return whether any entry of a known origin is critical by itself, and not through ageing."""
-    if not (values.has_critical or values.has_crossed):
+    if not (values.has_critical or has_alarm(entries, values)):  # much cheaper than weighing
         return False
     for index in range(entries.count):
         base = entries.bases[index]

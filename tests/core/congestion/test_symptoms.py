@@ -23,7 +23,7 @@ def test_many_suspects_mean_a_queue_only_in_a_crowded_start(rounds, suspects, li
     node, timeouts = start_node(rounds)
     timeouts.note_suspects(suspects, live, node.now)
     assert node.congestion.is_backing_off() is backs_off
-    assert (timeouts.suspicion_factor(node.keys[1], node.now) > 1) is backs_off
+    assert (timeouts.suspicion_factors(node.keys, node.now)[node.keys[1]] > 1) is backs_off
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,7 @@
 """How long a node waits for a peer, given what it knows about slow links."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from priomon_core.config import SECOND
@@ -136,3 +138,17 @@ def test_node_backs_off_if_a_tree_neighbour_reports_a_long_queue(peer, seconds, 
     node.sharing.neighbours = [node.keys[1]]
     reported(peer, round_trip=encode_age(seconds * SECOND))(node)
     assert node.congestion.is_backing_off() is backs_off
+
+
+@pytest.mark.parametrize("situation", SITUATIONS)
+def test_suspects_share_one_computation_and_keep_their_own_factors(situation, monkeypatch):
+    node = LoneNode()
+    node.measure(node.keys[6], MS)
+    measured(7, 200, 200, 200)(node)
+    SITUATIONS[situation][0](node)
+    controller, keys = node.congestion.controller, [*range(500), *node.keys]
+    expected = {key: timeouts.suspicion_factor(controller, key, SECOND, node.now) for key in keys}
+    compute = Mock(wraps=timeouts.suspicion_factor)
+    monkeypatch.setattr(timeouts, "suspicion_factor", compute)
+    assert timeouts.suspicion_factors(controller, keys, SECOND, node.now) == expected
+    assert compute.call_count <= len(node.keys)

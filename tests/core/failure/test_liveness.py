@@ -443,7 +443,7 @@ def test_accusation_is_rebroadcast_shortly_before_the_suspicion_times_out() -> N
 def test_extended_suspicion_is_rebroadcast_early_enough_for_a_slow_reply() -> None:
     node = new_membership()
     node.suspect(A, 0, "silent")
-    node.extend_suspicions(lambda key, now: 10, 0)
+    node.extend_suspicions(lambda keys, now: dict.fromkeys(keys, 10), 0)
     assert node.final_checks(node.deadline - 11 * SECOND) == []
     assert node.final_checks(node.deadline - 10 * SECOND) == [A]
 

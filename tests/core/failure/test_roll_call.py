@@ -160,11 +160,11 @@ def test_witnesses_end_the_extra_time_that_a_blocked_line_gave_to_suspects():
     node = prober()
     fail_probes(node, MANY_SUSPECTS)
     usual = node.membership.deadline
-    node.membership.extend_suspicions(lambda key, now: 15, node.now)
+    node.membership.extend_suspicions(lambda keys, now: dict.fromkeys(keys, 15), node.now)
     node.round()
     assert node.membership.deadline == usual
 
-    node.membership.extend_suspicions(lambda key, now: 15, node.now)
+    node.membership.extend_suspicions(lambda keys, now: dict.fromkeys(keys, 15), node.now)
     node.now = usual
     fail_probes(node, MANY_SUSPECTS)
     node.round()

@@ -20,7 +20,7 @@ def test_suspect_is_avoided_on_good_evidence_until_it_refutes(accusers, factor, 
             node.detection.accuse(key, node.now, "no answer")
         else:
             membership.apply_claim(Claim(key, State.SUSPECT, 0, node.keys[accuser]), node.now)
-    membership.extend_suspicions(lambda key, now: factor, 0)
+    membership.extend_suspicions(lambda keys, now: dict.fromkeys(keys, factor), 0)
     assert (key in unreachable) is is_avoided
     membership.apply_claim(Claim(key, State.ALIVE, 1), node.now)
     assert key not in unreachable
