@@ -58,6 +58,13 @@ class ClusterSnapshot:
         """The slot of each node's generation."""
         return np.arange(len(self.live)) if self.instances is None else self.instances
 
+    def has_same_nodes(self, other: ClusterSnapshot) -> bool:
+        """Return whether the same generations of the same nodes are live in both snapshots."""
+        return (
+            self.live.tolist() == other.live.tolist()
+            and self.slots.tolist() == other.slots.tolist()
+        )
+
     def live_only(self) -> ClusterSnapshot:
         """Return the snapshot without the nodes that are down."""
         if self.live.all():

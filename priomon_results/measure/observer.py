@@ -6,7 +6,8 @@ The simulator and the orchestrator of real agents both pass `ClusterSnapshot` ob
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from itertools import count, pairwise
 from random import Random
 from typing import Any
@@ -21,22 +22,19 @@ from priomon_results.measure.dissemination import SHARES
 from priomon_results.measure.intervals import Arrivals, Sample
 from priomon_results.measure.intervals import ClusterSnapshot as ClusterSnapshot
 from priomon_results.measure.latency import REACTION_PREFIX, TRUE_PREFIX, named_histograms
+from priomon_results.measure.probe_batch import Probe, ProbeBatch
 from priomon_results.measure.queries import Query
 from priomon_results.measure.recovery import RecoveryTracker
 from priomon_results.measure.stages import Workload
 from priomon_results.measure.staleness import (
     Distributions,
     Publications,
-    count_known,
-    measure_staleness,
 )
-from priomon_results.measure.tracking import Tracking
+from priomon_results.measure.tracking import Tracking, uninterrupted
 from priomon_results.measure.warmup import SampleCounts, Traffic, WarmupSplit, Window, Windows
 from priomon_results.stats.histogram import Histogram
-from priomon_results.stats.quantiles import finite_or_none, median
+from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.store import RunWriter
-
-Row = tuple[Any, ...]
 
 
 def choose_origins(nodes: int, followed: int) -> list[int]:
@@ -88,6 +86,9 @@ class Observer:
         self.queries: list[Query] = []
         self.unconverged_node = 0
         """A node that did not know all others in the latest snapshot."""
+        self.batch_size = 1
+        """The number of probes that are measured together. Above 1, see `flush_probes`."""
+        self._probes: list[Probe] = []
         self._false_positive_ids = count()
         self._writer = writer
 
@@ -137,26 +138,35 @@ class Observer:
         `truth` has the latest samples, with a row per node, a column per metric, and NaN for a
         missing sample.
         """
-        live = snapshot.live_only()
-        measured = measure_staleness(
-            live.versions, live.publications, truth[snapshot.live], self.metrics, snapshot.now
-        )
-        self.coverage = measured.coverage
-        seconds = snapshot.now / 1e9
-        # The rows come from generators, so they cost nothing in a sweep, which discards them.
-        self._writer.add("sample", _sample_rows(seconds, len(live.versions), measured, traffic))
-        self._writer.add("node_sample", _node_rows(snapshot, measured, traffic))
-        self._writer.add("metric_sample", _metric_rows(seconds, self.metrics, measured, traffic))
-        self.views.add_probe(snapshot, measured, self.detection)
-
-        downtime = 0 if self.detection is None else self.detection.downtime(snapshot.now)
-        self.windows.add(Window(snapshot.now, measured, traffic, downtime))
-
-        if snapshot.believed_alive is not None and snapshot.live.any():
-            alive = snapshot.believed_alive[snapshot.live]
-            row = (seconds, int(alive.min()), median(alive), int(alive.max()))
-            self._writer.add("belief", [row])
+        if self._probes and not snapshot.has_same_nodes(self._probes[-1].snapshot):
+            self.flush_probes()
+        if self.batch_size > 1:  # the nodes go on changing their versions
+            snapshot = replace(snapshot, versions=snapshot.versions.copy())
+        downtime, has_unaware_observers = 0, False
+        if self.detection is not None:
+            downtime = self.detection.downtime(snapshot.now)
+            has_unaware_observers = self.detection.has_unaware_observers()
+        unmeasured = Distributions.empty(len(self.metrics))
+        self.windows.add(Window(snapshot.now, unmeasured, traffic, downtime))
+        self._probes.append(Probe(snapshot, truth, traffic, has_unaware_observers))
+        if len(self._probes) >= self.batch_size:
+            self.flush_probes()
         self._write_false_positives()
+
+    @uninterrupted()
+    def flush_probes(self) -> None:
+        """Measure and store the probes that are waiting for their batch to fill."""
+        probes, self._probes = self._probes, []
+        if not probes:
+            return
+        batch = ProbeBatch(probes, self.metrics)
+        self.coverage = float(batch.staleness.coverage[-1])
+        self.views.add_probes(batch)
+        self.windows.fill(batch.times, batch.staleness)
+        self._writer.add("sample", batch.sample_rows())
+        self._writer.add("node_sample", batch.node_rows())
+        self._writer.add("metric_sample", batch.metric_rows())
+        self._writer.add("belief", batch.belief_rows())
 
     def recovery(self) -> dict[str, float | None] | None:
         """Return how long the cluster took to recover from its last partition, if one has ended.
@@ -170,6 +180,7 @@ class Observer:
 
     def split(self) -> WarmupSplit:
         """Return the measurements so far, split into the warm-up and the steady state."""
+        self.flush_probes()
         self.tracking.flush()
         split = self.windows.split(self.converged_at)
         _use_exact_lag(split.steady, self.tracking.lags.between(split.steady_since))
@@ -271,46 +282,3 @@ def _use_exact_lag(probed: Distributions, exact: Histogram) -> None:
         if probed.lag.maximum > exact.maximum:  # the probes cover all origins
             exact.add(np.array([probed.lag.maximum]), np.ones(1, np.int64))
         probed.lag = exact
-
-
-def _sample_rows(
-    seconds: float, live_count: int, measured: Distributions, traffic: Traffic
-) -> Iterator[Row]:
-    yield (
-        seconds,
-        measured.coverage,
-        live_count,
-        sum(traffic.bytes_sent),
-        sum(traffic.datagrams_sent),
-        traffic.messages_sent,
-        traffic.published,
-        traffic.delivered,
-        *map(finite_or_none, measured.lag.quantiles(0.5, 0.99, 1.0)),
-        *map(finite_or_none, measured.age.quantiles(0.5, 0.99)),
-    )
-
-
-def _node_rows(
-    snapshot: ClusterSnapshot, measured: Distributions, traffic: Traffic
-) -> Iterator[Row]:
-    known = count_known(snapshot.versions).tolist()
-    lags = np.full(len(known), np.nan)
-    lags[snapshot.live] = measured.lag_by_observer
-    columns = (
-        [snapshot.now / 1e9] * len(known),
-        range(len(known)),
-        traffic.bytes_sent,
-        traffic.datagrams_sent,
-        traffic.bytes_received,
-        known,
-        map(finite_or_none, lags.tolist()),
-    )
-    yield from zip(*columns, strict=True)
-
-
-def _metric_rows(
-    seconds: float, metrics: Sequence[Metric], measured: Distributions, traffic: Traffic
-) -> Iterator[Row]:
-    for metric, errors in zip(metrics, measured.error_in_bounds, strict=True):
-        quantiles = map(finite_or_none, errors.quantiles(0.5, 0.99, 1.0))
-        yield (seconds, metric.name, *traffic.samples[metric.name], *quantiles)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from priomon_results.measure.detection import DetectionTracker
-from priomon_results.measure.intervals import ClusterSnapshot
-from priomon_results.measure.staleness import Distributions
+import numpy as np
+
+from priomon_results.measure.probe_batch import ProbeBatch
 
 
 class _Probe(NamedTuple):
@@ -25,21 +25,19 @@ class RecoveryTracker:
     def __init__(self) -> None:
         self._probes: list[_Probe] = []
 
-    def add_probe(
-        self, snapshot: ClusterSnapshot, measured: Distributions, verdicts: DetectionTracker | None
-    ) -> None:
+    def add_probes(self, batch: ProbeBatch) -> None:
         """Record whether the live nodes' views are right."""
-        live = int(snapshot.live.sum())
-        sees_enough, sees_exactly = True, live == 1 or measured.coverage == 1
-        if snapshot.believed_alive is not None:
-            counts = snapshot.believed_alive[snapshot.live]
-            sees_enough = bool((counts >= live).all())
-            sees_exactly = sees_exactly and bool((counts == live).all())
+        live, measured = len(batch.live), batch.staleness
+        sees_enough = np.ones(len(batch.times), np.bool_)
+        sees_exactly = (measured.coverage == 1) | (live == 1)
+        if batch.believed_alive is not None:
+            sees_enough = (batch.believed_alive >= live).all(axis=1)
+            sees_exactly &= (batch.believed_alive == live).all(axis=1)
             # In a count, an unnoticed crash and a false death would cancel out.
-            if sees_exactly and verdicts is not None:
-                sees_exactly = not verdicts.has_unaware_observers()
-        lag = 0.0 if live == 1 else measured.lag.maximum
-        self._probes.append(_Probe(snapshot.now, lag, sees_enough, sees_exactly))
+            sees_exactly &= [not probe.has_unaware_observers for probe in batch.probes]
+        lags = np.where(live == 1, 0.0, measured.longest_lag)
+        columns = batch.times, lags, sees_enough, sees_exactly
+        self._probes += map(_Probe, *(column.tolist() for column in columns))
 
     def seconds_to_recover(self, since: int) -> float | None:
         """Return the time until no node lacked an earlier update or a live node, or None."""

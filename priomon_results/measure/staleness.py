@@ -1,26 +1,29 @@
-"""Computes coverage, lag, age and error from one snapshot of all nodes.
+"""Computes coverage, lag, age and error from snapshots of all nodes.
 
 See docs/reference/measures.md.
 
 All four follow from one count: how many observers have each version of each origin. The lag, age
 and error of an (observer, origin) pair depend only on the origin and the version, so they are
 computed once per version and weighted by the count. A million pairs cost one counting pass.
+A small cluster's probes are measured many at a time, because numpy is slow on small arrays.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.metrics import ABSENT, STEPS_PER_BOUND, Metric, Priority
-from priomon_results.measure.arrays import Integers, SelectedRows
-from priomon_results.stats.histogram import Histogram
+from priomon_results.measure.arrays import Floats, Integers, SelectedRows
+from priomon_results.stats.histogram import Histogram, histogram_quantiles
 
 Versions = NDArray[np.unsignedinteger | np.int64]
 CHUNK_PAIRS = 1 << 17  # pairs per counting step, sized to fit the processor's caches
+CHUNK_OBSERVERS = 128  # rows of versions that are copied at a time
 SAMPLED_OBSERVERS = 9  # observers sampled to guess the most common version of an origin
 
 
@@ -54,6 +57,24 @@ class Publications:
         """Return for how long (ns) some versions have been out of date at `now`, or 0."""
         is_old = versions < self.newest[origins]
         return np.where(is_old, np.maximum(now - self.times[origins, versions + is_old], 0), 0)
+
+    def find_next_changes(self, origins: Integers, versions: Integers, until: Integers) -> Integers:
+        """Return the first later version that changes each metric, as [metrics, versions].
+
+        The result is 0 if there is none up to the version `until`. This is a binary search, because
+        a node beyond a partition can be hours behind.
+        """
+        found: Integers = self.last_change[origins, until].T.astype(np.int64)
+        found[found <= versions] = 0
+        metrics, rows = np.nonzero(found > versions + 1)
+        origins, versions = origins[rows], versions[rows]
+        low, high = versions, found[metrics, rows]
+        while (high - low > 1).any():
+            middle = (low + high) // 2
+            has_changed = self.last_change[origins, middle, metrics] > versions
+            low, high = np.where(has_changed, low, middle), np.where(has_changed, middle, high)
+        found[metrics, rows] = high
+        return found
 
 
 @dataclass(slots=True)
@@ -129,10 +150,10 @@ def count_known(versions: Versions) -> NDArray[np.int64]:
     """Return, for each node (row of `versions`), how many nodes it has data from."""
     # Most observers know every origin, and checking that is faster than counting.
     known = np.full(len(versions), versions.shape[1])
-    incomplete = versions.min(axis=1, initial=1) == 0
-    known[incomplete] = [
-        np.count_nonzero(versions[observer]) for observer in np.flatnonzero(incomplete).tolist()
-    ]
+    incomplete = np.flatnonzero(versions.min(axis=1, initial=1) == 0)
+    for first in range(0, len(incomplete), CHUNK_OBSERVERS):
+        observers = incomplete[first : first + CHUNK_OBSERVERS]
+        known[observers] = (versions[observers] > 0).sum(axis=1, dtype=np.int32)
     return known
 
 
@@ -179,6 +200,142 @@ def count_holders(
     return counts.reshape(nodes, width), lag_sums / 1e9 / max(nodes - 1, 1)
 
 
+class Views(NamedTuple):
+    """The state of the same nodes at several probes."""
+
+    times: Integers  # [probes], in ns
+    versions: Versions  # [probes, observers, origins]
+    newest: Integers  # [probes, origins]
+    samples: Floats  # [probes, origins, metrics]: the latest ones, or NaN
+
+
+class _Groups(NamedTuple):
+    """At `probes[i]`, `pairs[i]` observers have `versions[i]` of `origins[i]`. Sorted by probe."""
+
+    probes: Integers
+    origins: Integers
+    versions: Integers
+    pairs: Integers
+
+
+def _group_pairs(views: Views, publications: Publications) -> tuple[_Groups, Floats]:
+    """Group the pairs by version, and return each observer's mean lag (s) at each probe too."""
+    count, nodes = views.newest.shape
+    # Counting is faster than sorting for a large cluster, but needs a cell per missing version.
+    if count == 1 and nodes and (views.newest - views.versions.min(axis=1)).max() < nodes:
+        holders, mean_lags = count_holders(views.versions[0], publications, views.times[0])
+        origins, behind = np.nonzero(holders)
+        versions, pairs = views.newest[0, origins] - behind, holders[origins, behind]
+        return _Groups(np.zeros_like(origins), origins, versions, pairs), mean_lags[None]
+
+    others = max(nodes - 1, 0)
+    by_origin = views.versions.transpose(0, 2, 1)[:, ~np.eye(nodes, dtype=np.bool_)]
+    held = np.sort(by_origin.reshape(count, nodes, others)).astype(np.int64)
+    starts = np.flatnonzero(np.diff(held, prepend=-1) != 0)
+    probes, origins = np.divmod(starts // others, nodes)
+    groups = _Groups(probes, origins, held.take(starts), np.diff(starts, append=held.size))
+    lags = publications.lags(np.arange(nodes), views.versions, views.times[:, None, None])
+    return groups, lags.sum(axis=2) / 1e9 / max(others, 1)
+
+
+class _Weighted(NamedTuple):
+    """Values, and the number of pairs that have each. The last axis is that of `_Groups`."""
+
+    values: Floats
+    weights: Integers
+
+
+class Staleness:
+    """Measures how complete, stale and inaccurate `views` are, given the last probe's history.
+
+    If a node has no data from a peer, the lag counts from the peer's first update, and there is no
+    age or error. A metric that the peer does not measure has no age or error either.
+
+    Attributes:
+        coverage: By probe, the share of the pairs that know each other.
+        longest_lag: By probe, in seconds, or NaN if there are no pairs.
+        lag_by_observer: [probes, observers], the mean lag in seconds.
+    """
+
+    def __init__(self, views: Views, publications: Publications, metrics: Sequence[Metric]) -> None:
+        self._count, self._nodes = views.newest.shape
+        self._metrics = metrics
+        groups, self.lag_by_observer = _group_pairs(views, publications)
+        probes, origins, versions, pairs = groups
+        self._probes = probes
+        now, newest = views.times[probes], views.newest[probes, origins]
+        pairs = pairs * (newest > 0)  # an origin that has published nothing has no pairs
+        known = np.bincount(probes, pairs * (versions > 0), self._count)
+        self.coverage = known / max(self._nodes * (self._nodes - 1), 1)
+        self._lag = _Weighted(publications.lags(origins, versions, now) / 1e9, pairs)
+        self.longest_lag = np.full(self._count, np.nan)
+        np.fmax.at(self.longest_lag, probes[pairs > 0], self._lag.values[pairs > 0])
+
+        # From here on, the arrays have a row per metric. Pairs without a value get the weight 0.
+        missing = publications.find_next_changes(origins, versions, newest)
+        lags = np.where(missing, now - publications.times[origins, missing], 0) / 1e9
+        self._lag_by_priority = {
+            priority: _Weighted(lags[[each.priority == priority for each in metrics]].max(0), pairs)
+            for priority in sorted({metric.priority for metric in metrics})
+        }
+        changed_in = publications.last_change[origins, versions].T
+        levels = publications.levels[origins, versions].T
+        is_known = (changed_in > 0) & (levels < ABSENT)
+        ages = (now - publications.times[origins, changed_in]) / 1e9
+        self._age = _Weighted(ages, pairs * is_known)
+
+        samples = views.samples[probes, origins].T
+        weights = pairs * (is_known & np.isfinite(samples))
+        sampled = np.array([*map(to_positions, metrics, samples)])
+        published = publications.levels[origins, newest].T / STEPS_PER_BOUND
+        seen = levels * is_known / STEPS_PER_BOUND
+        errors = np.abs(sampled - seen)
+        self._in_bounds = _Weighted(errors, weights)
+        self._settled = _Weighted(errors, weights * (versions == newest))
+        self._in_units = _Weighted(np.abs(samples - [*map(to_values, metrics, seen)]), weights)
+        self._within_bound = weights * (errors <= 1)
+        self._beyond_by_filter = weights * ((errors > 1) & (np.abs(sampled - published) > 1))
+
+    def lag_quantiles(self, *shares: float) -> Floats:
+        """Return quantiles of the lag (s), as [probes, shares]."""
+        return histogram_quantiles(*self._lag, self._probes, self._count, shares)
+
+    def age_quantiles(self, *shares: float) -> Floats:
+        """Return quantiles of the age (s), as [probes, shares]."""
+        return histogram_quantiles(*self._age, self._probes, self._count, shares)
+
+    def error_quantiles(self, *shares: float) -> Floats:
+        """Return quantiles of the error in bounds, as [probes, metrics, shares]."""
+        metrics = len(self._metrics)
+        groups = self._probes * metrics + np.arange(metrics)[:, None]
+        results = histogram_quantiles(*self._in_bounds, groups, self._count * metrics, shares)
+        return results.reshape(self._count, metrics, len(shares))
+
+    def combine(self, first: int, end: int) -> Distributions:
+        """Return the distributions of the probes from `first` to before `end` together."""
+        if self._nodes < 2:
+            return Distributions.empty(len(self._metrics))
+        part = np.s_[..., slice(*self._probes.searchsorted([first, end]))]
+        measures = [self._in_bounds, self._settled, self._in_units, self._lag]
+        measures += self._lag_by_priority.values()
+        values = np.vstack([measure.values[part] for measure in measures])
+        weights = np.vstack([measure.weights[part] for measure in measures])
+        histograms = iter(Histogram.of_rows(values, weights))
+        result = Distributions(
+            coverage=float(self.coverage[end - 1]),
+            error_in_bounds=[next(histograms) for _ in self._metrics],
+            settled_error=[next(histograms) for _ in self._metrics],
+            error_in_units=[next(histograms) for _ in self._metrics],
+            lag=next(histograms),
+            lag_by_priority=dict(zip(self._lag_by_priority, histograms, strict=True)),
+            lag_by_observer=self.lag_by_observer[end - 1],
+            within_bound=self._within_bound[part].sum(axis=1).tolist(),
+            beyond_by_filter=int(self._beyond_by_filter[part].sum()),
+        )
+        result.age.add(self._age.values[part], self._age.weights[part])
+        return result
+
+
 def measure_staleness(
     versions: Versions,
     publications: Publications,
@@ -186,69 +343,9 @@ def measure_staleness(
     metrics: Sequence[Metric],
     now: int,
 ) -> Distributions:
-    """Measure how complete, stale and inaccurate the nodes' views of each other are at `now` (ns).
-
-    `truth` has the latest samples, with a row per node, a column per metric, and NaN for a missing
-    sample. If a node has no data from a peer, the lag counts from the peer's first update, and
-    there is no age or error. A metric that the peer does not measure has no age or error either.
-    With fewer than two nodes, the distributions are empty.
-    """
-    nodes = len(versions)
-    if nodes < 2:
-        return Distributions.empty(len(metrics))
-    result = Distributions()
-    holders, result.lag_by_observer = count_holders(versions, publications, now)
-    holders[publications.newest == 0] = 0  # an origin that has published nothing has no pairs
-    # From here on, each array element stands for all pairs with the same origin and version.
-    origins, behind = np.nonzero(holders)
-    pairs = holders[origins, behind]
-    their_versions = publications.newest[origins] - behind
-    result.coverage = float(pairs[their_versions > 0].sum() / (nodes * (nodes - 1)))
-
-    # recent[o, n] is the version that is n behind the newest of origin o.
-    recent = np.maximum(publications.newest[:, None] - np.arange(holders.shape[1]), 0)
-    times = publications.times[np.arange(nodes)[:, None], recent]
-    last_change = publications.last_change[np.arange(nodes)[:, None], recent]
-    changed = (last_change == recent[:, :, None]) & (recent > 0)[:, :, None]
-
-    def lag_of(relevant: NDArray[np.bool_]) -> NDArray[np.float64]:
-        """Return the seconds since the oldest missing update that is `relevant`, or 0."""
-        oldest = np.full(recent.shape, now)
-        oldest[:, 1:] = np.minimum.accumulate(np.where(relevant, times, now), axis=1)[:, :-1]
-        return np.asarray((now - oldest[origins, behind]) / 1e9)
-
-    lags = [lag_of(recent > 0)]
-    priorities = sorted({metric.priority for metric in metrics})
-    for priority in priorities:
-        columns = [index for index, metric in enumerate(metrics) if metric.priority == priority]
-        lags.append(lag_of(changed[:, :, columns].any(axis=2)))
-
-    # From here on, the arrays have a row for each metric. Pairs without a value get the weight 0.
-    changed_in = last_change[origins, behind].T
-    levels = publications.levels[origins, their_versions].T
-    is_known = (changed_in > 0) & (levels < ABSENT)
-    result.age.add((now - publications.times[origins, changed_in]) / 1e9, pairs * is_known)
-    samples = truth[origins].T
-    weights = pairs * (is_known & np.isfinite(samples))
-    positions = np.array([*map(to_positions, metrics, samples)])
-    views = levels * is_known / STEPS_PER_BOUND
-    newest = publications.levels[origins, publications.newest[origins]].T / STEPS_PER_BOUND
-    errors = np.abs(positions - views)
-    result.beyond_by_filter = int(weights[(errors > 1) & (np.abs(positions - newest) > 1)].sum())
-    result.within_bound = (weights * (errors <= 1)).sum(axis=1).tolist()
-    in_units = np.abs(samples - np.array([*map(to_values, metrics, views)]))
-    histograms = iter(
-        Histogram.of_rows(
-            np.vstack([errors, errors, in_units, *lags]),
-            np.vstack([weights, weights * (behind == 0), weights, *[pairs] * len(lags)]),
-        )
-    )
-    result.error_in_bounds = [next(histograms) for _ in metrics]
-    result.settled_error = [next(histograms) for _ in metrics]
-    result.error_in_units = [next(histograms) for _ in metrics]
-    result.lag = next(histograms)
-    result.lag_by_priority = dict(zip(priorities, histograms, strict=True))
-    return result
+    """Return the `Staleness` of a single snapshot at `now` (ns). `truth` has the latest samples."""
+    views = Views(np.array([now]), versions[None], publications.newest[None], truth[None])
+    return Staleness(views, publications, metrics).combine(0, 1)
 
 
 def to_positions(metric: Metric, values: NDArray[np.float64]) -> NDArray[np.float64]:

@@ -32,7 +32,7 @@ from priomon_results.measure.windowed import WindowedHistogram
 
 
 @contextmanager
-def _uninterrupted() -> Iterator[None]:
+def uninterrupted() -> Iterator[None]:
     """Put off Ctrl-C, so that an interrupted run can still be summarised."""
     is_main = threading.current_thread() is threading.main_thread()
     if not is_main or signal.getsignal(signal.SIGINT) is not signal.default_int_handler:
@@ -78,7 +78,7 @@ class Tracking:
         self._windows = windows
         self._receivers = 0
 
-    @_uninterrupted()
+    @uninterrupted()
     def add(
         self, snapshot: ClusterSnapshot, arrivals: Arrivals | None, samples: Sequence[Sample]
     ) -> None:
@@ -86,7 +86,7 @@ class Tracking:
         if self._buffer.add(snapshot, arrivals, samples):
             self.flush()
 
-    @_uninterrupted()
+    @uninterrupted()
     def flush(self) -> None:
         """Bring the measures up to the latest snapshot."""
         interval = self._buffer.take()

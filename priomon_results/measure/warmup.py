@@ -23,7 +23,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.config import NEVER
-from priomon_results.measure.staleness import Distributions
+from priomon_results.measure.staleness import Distributions, Staleness
 from priomon_results.stats.quantiles import median, quantiles
 
 MIN_HALF_RUN_ROUNDS = 4  # a run needs twice this many rounds for its warm-up to be detected
@@ -167,6 +167,16 @@ class Windows:
                 latest = NEVER if self._first_fault is None else self._first_fault // 2
             cut = 1 + sum(each.end < latest for each in windows)
             self._windows = _merge_pairs(windows[:cut]) + _merge_pairs(windows[cut:])
+
+    def fill(self, times: NDArray[np.int64], measured: Staleness) -> None:
+        """Add the measurements of the probes at `times` (ns) to the windows that cover them."""
+        first = 0
+        ends = times.searchsorted([window.end for window in self._windows], "right").tolist()
+        for window, end in zip(self._windows, ends, strict=True):
+            if first < end:
+                window.distributions.add(measured.combine(first, end))
+                window.distributions.compact()
+            first = end
 
     def edges(self) -> list[int]:
         """Return the times (ns) at which the windows start, including the one under way."""

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_results.stats.quantiles import quantiles
+from priomon_results.stats.quantiles import quantiles, quantiles_of_groups
 
 BIN_RATIO = 1.02  # a bin's upper edge divided by its lower edge, so quantiles are within 2%
 MIN_VALUE = 1e-6  # smaller values count as 0
@@ -17,6 +17,7 @@ BIN_COUNT = 2400  # covers values up to 4e14
 _LOG_RATIO = math.log(BIN_RATIO)
 _EDGES = np.array([MIN_VALUE * math.exp(index * _LOG_RATIO) for index in range(BIN_COUNT + 1)])
 _UPPER_EDGES = np.concatenate([[0.0], _EDGES[1:-1], [math.inf]])
+_NO_COUNTS, _NO_BINS = np.zeros(0, np.int64), np.zeros(0, np.int16)
 
 
 class Histogram:
@@ -26,9 +27,9 @@ class Histogram:
     """
 
     def __init__(self) -> None:
-        self._counts: NDArray[np.int64] = np.zeros(BIN_COUNT + 1, np.int64)
+        self._counts: NDArray[np.int64] = _NO_COUNTS
         # While compacted, `_counts` covers only the bins with these indexes.
-        self._bins: NDArray[np.int16] | None = None
+        self._bins: NDArray[np.int16] | None = _NO_BINS
         self.maximum = math.nan
 
     @classmethod
@@ -44,7 +45,7 @@ class Histogram:
         maxima = values.max(axis=1, where=present, initial=-math.inf).tolist()
         histograms = []
         for row, (first, end) in enumerate(pairwise(filled.searchsorted(starts).tolist())):
-            histogram = cls.__new__(cls)  # without allocating all bins
+            histogram = cls()
             histogram._counts, histogram._bins = counts[first:end], bins[first:end]
             histogram.maximum = maxima[row] if first < end else math.nan
             histograms.append(histogram)
@@ -123,6 +124,9 @@ class Histogram:
         if math.isnan(other.maximum):
             # `other` is empty. Adding its zeros would make the OS allocate pages for our counts.
             return
+        if self._bins is _NO_BINS and other._bins is not None:  # compacted arrays never change
+            self._counts, self._bins, self.maximum = other._counts, other._bins, other.maximum
+            return
         bins = slice(None) if other._bins is None else other._bins.astype(np.intp)
         self.counts[bins] += other._counts
         self._raise_maximum(other.maximum)
@@ -158,6 +162,26 @@ class Histogram:
         filled, counts = self._filled()
         lows, highs = _EDGES[filled - 1] * (filled > 0), _EDGES[filled] * (filled > 0)
         yield from zip(lows.tolist(), highs.tolist(), counts.tolist(), strict=True)
+
+
+def histogram_quantiles(
+    values: NDArray[np.float64],
+    weights: NDArray[np.int64],
+    groups: NDArray[np.int64],
+    group_count: int,
+    shares: Sequence[float],
+) -> NDArray[np.float64]:
+    """Return the quantiles that a `Histogram` of each group would give, as [groups, shares]."""
+    present = weights > 0
+    groups = np.broadcast_to(groups, values.shape)[present]
+    values, weights = values[present], weights[present]
+    maxima = np.full(group_count, -math.inf)
+    np.maximum.at(maxima, groups, values)
+    bins = bin_indexes(values)
+    order = np.argsort(groups * (BIN_COUNT + 1) + bins)
+    rounded = np.minimum(_UPPER_EDGES[bins], maxima[groups])
+    edges = groups[order].searchsorted(np.arange(group_count + 1))
+    return quantiles_of_groups(rounded[order], shares, weights[order], edges)
 
 
 def bin_indexes(values: NDArray[np.float64]) -> NDArray[np.int64]:

@@ -54,6 +54,28 @@ def quantiles(
         return np.where(np.isfinite(high), low + fraction * (high - low), math.inf)
 
 
+def quantiles_of_groups(
+    ordered: NDArray[np.float64],
+    shares: Sequence[float],
+    counts: NDArray[np.int64],
+    edges: NDArray[np.int64],
+) -> NDArray[np.float64]:
+    """Return the `quantiles` of many groups of finite values at once, as [groups, shares].
+
+    Group i is `ordered[edges[i]:edges[i + 1]]`, which must be sorted.
+    """
+    cumulative = counts.cumsum()
+    before = np.append(0, cumulative)[edges]
+    totals = np.diff(before)
+    filled = np.flatnonzero(totals)
+    ranks = _snap_to_integers(np.multiply(shares, totals[filled, None] - 1.0))
+    low = ordered[cumulative.searchsorted(before[filled, None] + np.floor(ranks), "right")]
+    high = ordered[cumulative.searchsorted(before[filled, None] + np.ceil(ranks), "right")]
+    results = np.full((len(totals), len(shares)), math.nan)
+    results[filled] = low + ranks % 1 * (high - low)
+    return results
+
+
 def _snap_to_integers(numbers: NDArray[np.float64]) -> NDArray[np.float64]:
     """Round numbers that miss an integer only by floating-point error, such as 0.07 * 100."""
     nearest = np.rint(numbers)

@@ -13,7 +13,7 @@ import shlex
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, nullcontext
 from dataclasses import replace
 from functools import cache, partial
 from hashlib import blake2b
@@ -200,9 +200,9 @@ def execute(
     if processes is not None or scenario.classes:
         progress = watch_for_garbage(progress)
 
-    with store.begin(header) as writer:
+    with store.begin(header) as writer, ExitStack() as on_exit:
         begun()
-        conclude = _start_measuring(simulation, writer, progress, recorder, processes)
+        conclude = _start_measuring(simulation, writer, progress, recorder, processes, on_exit)
         try:
             run_to(simulation, scenario.duration)
         except KeyboardInterrupt:
@@ -242,6 +242,7 @@ def _start_measuring(
     progress: Progress,
     recorder: ReplayRecorder | None,
     processes: Processes | None,
+    on_exit: ExitStack,
 ) -> Callable[[], Summary]:
     """Start the probes and the user's processes.
 
@@ -254,6 +255,7 @@ def _start_measuring(
         return lambda: lean_prober.finish() | simulation.samples.summary
 
     prober = probes.Prober(simulation, writer, lambda: progress(simulation.driver.now))
+    on_exit.callback(prober.observer.flush_probes)  # a run that fails keeps its rows
     if processes is not None:
         processes.start(Cluster(simulation, prober, processes.restarts))
 

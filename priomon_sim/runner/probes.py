@@ -19,6 +19,7 @@ from numpy.typing import NDArray
 from priomon_results.measure.bottleneck import Bandwidth, Line
 from priomon_results.measure.intervals import Sample
 from priomon_results.measure.observer import ClusterSnapshot, Observer
+from priomon_results.measure.probe_batch import choose_batch_size
 from priomon_results.measure.staleness import Publications
 from priomon_results.measure.summary import RunFacts, Summary, summarise
 from priomon_results.measure.warmup import Traffic, Windows
@@ -76,6 +77,7 @@ class Prober:
         self.observer = create_observer(
             Observer, scenario, plan, simulation.dispatcher, writer, driver.workload
         )
+        self.observer.batch_size = choose_batch_size(scenario.nodes)
         self._simulation = simulation
         self._writer = writer
         self._progress = progress
@@ -123,6 +125,7 @@ class Prober:
         driver = self._simulation.driver
         if driver.clock.is_stopped and self._probed_at != driver.now:
             self._probe()
+        self.observer.flush_probes()
         self._hooks.end()
 
     def _probe(self) -> None:

@@ -10,7 +10,6 @@ import pytest
 import priomon_sim as sim
 from priomon_core.failure.liveness import State
 from priomon_results.measure.detection import DetectionTracker
-from priomon_results.measure.intervals import ClusterSnapshot
 from priomon_results.measure.recovery import RecoveryTracker
 from priomon_sim.runner import probes
 
@@ -40,10 +39,15 @@ def test_run_that_ends_first_has_no_recovery_time():
 
 def add_probe(views, second, counts, verdicts=None, coverage=1):
     """Add a probe of three nodes, of which the last is down."""
-    live = np.array([True, True, False])
-    snapshot = ClusterSnapshot(second * 10**9, None, None, live, believed_alive=np.array(counts))
-    measured = SimpleNamespace(coverage=coverage, lag=SimpleNamespace(maximum=0))
-    views.add_probe(snapshot, measured, verdicts)
+    is_unaware = verdicts is not None and verdicts.has_unaware_observers()
+    batch = SimpleNamespace(
+        live=[0, 1],
+        times=np.array([second * 10**9]),
+        believed_alive=np.array([counts[:2]]),
+        staleness=SimpleNamespace(coverage=np.array([coverage]), longest_lag=np.zeros(1)),
+        probes=[SimpleNamespace(has_unaware_observers=is_unaware)],
+    )
+    views.add_probes(batch)
 
 
 @pytest.mark.parametrize(("counts", "coverage"), [([2, 1, 0], 1), ([2, 3, 0], 1), ([2, 2, 0], 0.5)])
