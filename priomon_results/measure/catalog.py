@@ -8,6 +8,7 @@ from typing import Any
 
 from priomon_core.errors import SettingError
 from priomon_results.formatting import (
+    format_count,
     format_seconds,
 )
 from priomon_results.measure.built_in import (
@@ -288,16 +289,19 @@ def priority_entries(priority: str) -> list[CatalogEntry]:
 def describe_warmup(summary: Summary) -> str:
     """Return text that says whether a run's figures include the warm-up, or "" if unknown."""
     warmup = summary.get("start_up")
+    reason = "A fault came too soon" if summary.get("faults") else "The run is too short"
     if warmup:
+        alarms = ((summary.get("truth") or {}).get("alarms") or {}).get("in_warmup")
+        with_alarms = f", and its {format_count(alarms, 'alarm')}" if alarms else ""
         text = (
             "Rates and percentiles leave out the warm-up, the first "
-            f"{format_seconds(warmup['seconds'])}."
+            f"{format_seconds(warmup['seconds'])}{with_alarms}."
         )
         if summary["settled"] is False:
-            text += " The run is too short to be sure that the warm-up was over by then."
+            text += f" {reason} to be sure that the warm-up was over by then."
         return text
     if summary.get("settled") is False:
-        return "The run is too short to reach a steady state, so all figures include the warm-up."
+        return f"{reason} to reach a steady state, so all figures include the warm-up."
     return ""
 
 

@@ -14,6 +14,7 @@ from priomon_results.measure.entry import Summary
 from priomon_results.measure.overload import is_overloaded
 
 MIN_COVERAGE = 0.5  # below this, most nodes have not even received each other's first update
+ROUNDING_SECONDS = 2  # a warm-up of half a run is rounded up to a probe
 VERDICT_KEY = "against_simulation"  # of a live run in a sweep; None until that is simulated
 
 
@@ -74,6 +75,13 @@ def _lacks_recovery(summary: Summary) -> bool:
     return summary.get("spreads_metrics", True) and any(each["seconds"] is None for each in times)
 
 
+def _is_mostly_warmup(summary: Summary) -> bool:
+    """Return whether a warm-up that the scenario did not set took more than half of the run."""
+    if not summary.get("start_up") or summary.get("settled") is None:
+        return False
+    return bool(summary["start_up"]["seconds"] > summary["virtual_seconds"] / 2 + ROUNDING_SECONDS)
+
+
 NOT_CONVERGED = Caveat("not converged", "the cluster did not converge", _lacks_convergence)
 UNDELIVERED = Caveat(
     "undelivered", "most updates never arrived, so there is no saving", _loses_most_updates
@@ -102,8 +110,15 @@ SATURATED = Caveat(
 )
 TOO_SHORT = Caveat(
     "too short",
-    "the duration was too short to reach a steady state, so the warm-up may distort the figures",
+    "the time without faults was too short to reach a steady state, "
+    "so the warm-up may distort the figures",
     lambda summary: summary.get("settled") is False,
+)
+MOSTLY_WARMUP = Caveat(
+    "mostly warm-up",
+    "more than half of the time was left out as warm-up "
+    "(repeat a run from before 0.10.0, or else lower `measure.every`)",
+    _is_mostly_warmup,
 )
 OVERLOADED = Caveat(
     "inconclusive",
@@ -130,6 +145,7 @@ CAVEATS = (
     *FAULT_CAVEATS,
     SATURATED,
     TOO_SHORT,
+    MOSTLY_WARMUP,
     AGENT_LOST,
     *LIVE_CAVEATS,
 )

@@ -147,7 +147,7 @@ class Observer:
             downtime = self.detection.downtime(snapshot.now)
             has_unaware_observers = self.detection.has_unaware_observers()
         unmeasured = Distributions.empty(len(self.metrics))
-        self.windows.add(Window(snapshot.now, unmeasured, traffic, downtime))
+        self.windows.add(Window(snapshot.now, unmeasured, traffic, downtime), self.converged_at)
         self._probes.append(Probe(snapshot, truth, traffic, has_unaware_observers))
         if len(self._probes) >= self.batch_size:
             self.flush_probes()

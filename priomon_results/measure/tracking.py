@@ -143,7 +143,6 @@ class Tracking:
                 result[Priority.CRITICAL].merge(latencies)
         return result
 
-    def list_alarms(self, since: int = 0) -> list[Alarm]:
-        """Return the alarms from `since` (ns) on, in time order."""
-        alarms = self.alarms.list_alarms(self.dissemination.updates(flag="is_alarm"))
-        return [alarm for alarm in alarms if alarm.at >= since]
+    def list_alarms(self) -> list[Alarm]:
+        """Return all alarms, in time order."""
+        return self.alarms.list_alarms(self.dissemination.updates(flag="is_alarm"))

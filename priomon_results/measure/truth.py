@@ -74,7 +74,8 @@ def summarise_reactions(parts: Iterable[Latencies]) -> dict[str, Any]:
 
 
 def _summarise_alarms(tracking: Tracking, since: int, within: float) -> dict[str, Any]:
-    alarms = tracking.list_alarms(since)
+    all_alarms = tracking.list_alarms()
+    alarms = [alarm for alarm in all_alarms if alarm.at >= since]
     outcomes = Counter(alarm.outcome for alarm in alarms)
     followed = [alarm for alarm in alarms if alarm.outcome in ("delivered", "pending")]
     delays = np.array([alarm.seconds for alarm in followed])
@@ -83,6 +84,7 @@ def _summarise_alarms(tracking: Tracking, since: int, within: float) -> dict[str
     in_time = alarm_delays(delays, waited, within)["in_time"] or 0.0
     return {
         "count": len(alarms),
+        "in_warmup": len(all_alarms) - len(alarms),
         "missed": outcomes["missed"],
         "untracked": outcomes["untracked"],
         "within": within,

@@ -9,7 +9,10 @@ standard error (White, An Effective Truncation Heuristic for Bias Reduction in S
 Simulation 69(6), 1997). It is applied to a running median, because some rounds always cost more
 than others.
 
-Only the time before the first fault is examined, and at most half of that counts as warm-up.
+MSER cannot tell the protocol's start from a busy period of the workload, so the warm-up has a
+*limit*: `MAX_WARMUP_ROUNDS` after convergence, or after the start of a run that does not converge.
+Traffic is examined up to twice that limit, and only before the first fault. At most half of the
+examined time counts as warm-up. What happens later, and for how long, does not move its end.
 """
 
 from __future__ import annotations
@@ -17,19 +20,22 @@ from __future__ import annotations
 from array import array
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_core.config import NEVER
+from priomon_core.config import NEVER, SECOND
 from priomon_results.measure.staleness import Distributions, Staleness
 from priomon_results.stats.quantiles import median, quantiles
 
 MIN_HALF_RUN_ROUNDS = 4  # a run needs twice this many rounds for its warm-up to be detected
+MAX_WARMUP_ROUNDS = 20  # after convergence
+LONG_RUN_LIMITS = 5  # a run of this many times the limit is long enough, whatever its traffic does
 MAX_DRIFT = 0.2  # the share by which traffic may still change in the steady state
 EPSILON = 1e-12
-MAX_WINDOWS = 64  # beyond this, neighbouring windows are merged
+MAX_WINDOWS = 64  # not counting those with which the warm-up can end
 
 SampleCounts = tuple[int, int]  # published and filtered samples
 
@@ -120,17 +126,24 @@ class Windows:
     """A run's measurements as a bounded list of time windows, so the warm-up can be excluded later.
 
     `start` is the length of the warm-up (ns), or None to detect it. `disturbed` is the time of the
-    first fault (ns), if there is one.
+    first fault (ns), if there is one. `period` is the length of a gossip round (ns).
     """
 
     def __init__(
-        self, metrics: int, start: int | None = None, disturbed: int | None = None
+        self,
+        metrics: int,
+        start: int | None = None,
+        disturbed: int | None = None,
+        period: int = SECOND,
     ) -> None:
         self._metrics = metrics
         self._fixed_warmup = start
         self._first_fault = disturbed
+        self._period = period
         self._windows: list[Window] = []
+        self._warmup_edges: set[int] = set()  # the warm-up can end here, so merging keeps them
         self._bytes_sent = array("q")  # alternating times and cumulative bytes of all nodes
+        self._bytes_probed = array("q")  # the same, at the first probe after each round
 
     def note_fault(self, now: int) -> None:
         """Record an unscheduled fault at `now` (ns).
@@ -143,30 +156,54 @@ class Windows:
     def record_bytes_sent(self, now: int, sent: int) -> None:
         """Record the total bytes sent so far by all nodes. Call this once per gossip round.
 
-        If this is never called, the end of the warm-up is detected from the coarser windows.
+        If this is never called, the end of the warm-up is detected from the windows.
         """
         self._bytes_sent.extend((now, sent))
 
-    def add(self, window: Window) -> None:
-        """Append the next time window. Above `MAX_WINDOWS`, merge adjacent windows in pairs."""
+    def add(self, window: Window, converged: int | None = 0) -> None:
+        """Append the next time window. `converged` is the convergence time (ns), once known."""
         windows = self._windows
-        if (
-            self._fixed_warmup is not None
-            and len(windows) == 1
-            and windows[0].end < self._fixed_warmup
-        ):
-            windows[0].extend(window)
+        start = windows[-1].end if windows else 0
+        if self._can_end_warmup(start, window.end, converged):
+            self._warmup_edges.add(window.end)
+        if _passes_multiple(start, window.end, self._period):
+            self._bytes_probed.extend((window.end, sum(window.traffic.bytes_sent)))
+        if windows and start < (self._fixed_warmup or 0):
+            windows[-1].extend(window)
             return
         if windows:
             windows[-1].distributions.compact()
         windows.append(window)
-        if len(windows) > MAX_WINDOWS:
-            # Keep the latest edge at which the warm-up can end.
-            latest = self._fixed_warmup
-            if latest is None:
-                latest = NEVER if self._first_fault is None else self._first_fault // 2
-            cut = 1 + sum(each.end < latest for each in windows)
-            self._windows = _merge_pairs(windows[:cut]) + _merge_pairs(windows[cut:])
+        if len(windows) > MAX_WINDOWS + len(self._warmup_edges):
+            self._merge_windows()
+
+    def _can_end_warmup(self, start: int, end: int, converged: int | None) -> bool:
+        """Return whether the warm-up can end in a window: at convergence, or with a round."""
+        if self._fixed_warmup is not None:
+            return start < self._fixed_warmup <= end
+        if converged is not None and start < converged <= end:
+            return True
+        return start < self._find_limit(converged) and _passes_multiple(start, end, self._period)
+
+    def _find_limit(self, converged: int | None) -> int:
+        """Return the latest end of the warm-up (ns), which is the end of a round."""
+        return ((converged or 0) // self._period + MAX_WARMUP_ROUNDS) * self._period
+
+    def _merge_windows(self) -> None:
+        """Merge the windows into at most half of `MAX_WINDOWS`, of about equal length."""
+        # The length only ever doubles, so an earlier merge has kept the edges that this one needs.
+        length = 1 << (2 * self._windows[-1].end // MAX_WINDOWS).bit_length()
+        kept = self._warmup_edges | {
+            end for start, end in pairwise(self.edges()) if _passes_multiple(start, end, length)
+        }
+        merged = self._windows[:1]
+        for window in self._windows[1:]:
+            if merged[-1].end in kept:
+                merged[-1].distributions.compact()
+                merged.append(window)
+            else:
+                merged[-1].extend(window)
+        self._windows = merged
 
     def fill(self, times: NDArray[np.int64], measured: Staleness) -> None:
         """Add the measurements of the probes at `times` (ns) to the windows that cover them."""
@@ -217,13 +254,7 @@ class Windows:
 
     def _find_warmup_end(self, converged: int | None) -> tuple[int, bool | None]:
         """Return the end of the warm-up (ns), and whether the run has reached a steady state."""
-        if self._bytes_sent:
-            points = np.array(self._bytes_sent, np.int64)
-        else:
-            points = np.array(
-                [(window.end, sum(window.traffic.bytes_sent)) for window in self._windows]
-            )
-        points = np.concatenate([[[0, 0]], points.reshape(-1, 2)]).astype(np.int64)
+        points = np.array([0, 0, *(self._bytes_sent or self._bytes_probed)]).reshape(-1, 2)
         if self._first_fault is not None:
             points = points[points[:, 0] <= self._first_fault]
         times, total_bytes = points.T
@@ -232,22 +263,22 @@ class Windows:
         if half < MIN_HALF_RUN_ROUNDS:
             return 0, False
 
-        latest_end = int(times[half])
-        if converged is None or converged > latest_end:
-            return latest_end, False
+        if converged is None or converged > times[half]:
+            return min(int(times[half]), self._find_limit(None)), False
+        limit = self._find_limit(converged)
+        rates = rates[: 2 * max(MIN_HALF_RUN_ROUNDS, int(times.searchsorted(limit)))]
         cut = mser_truncation(rates)
         middle = (cut + len(rates)) // 2
         early = median(rates[cut:middle])
         late = median(rates[middle:])
-        settled = abs(early - late) <= MAX_DRIFT * max(early, late)
-        return min(latest_end, max(int(times[cut]), converged)), settled
+        is_stable = abs(early - late) <= MAX_DRIFT * max(early, late)
+        is_long = int(times[-1]) >= LONG_RUN_LIMITS * limit
+        return min(limit, max(int(times[cut]), converged)), is_stable or is_long
 
 
-def _merge_pairs(windows: list[Window]) -> list[Window]:
-    for earlier, later in zip(windows[::2], windows[1::2], strict=False):
-        earlier.extend(later)
-        earlier.distributions.compact()
-    return windows[::2]
+def _passes_multiple(start: int, end: int, step: int) -> bool:
+    """Return whether a multiple of `step` lies after `start`, and not after `end`."""
+    return start // step < end // step
 
 
 def mser_truncation(values: NDArray[np.float64]) -> int:

@@ -58,7 +58,8 @@ def create_observer(
     """
     faults = [at for at, _ in plan.timeline.actions[:1]]
     faults += [fault.at for fault, _, _ in plan.timeline.spikes]
-    windows = Windows(len(plan.metrics), scenario.measure.after, min(faults, default=None))
+    first_fault = min(faults, default=None)
+    windows = Windows(len(plan.metrics), scenario.measure.after, first_fault, plan.gossip.period)
     if workload is not None and workload.is_sampled:
         workload = None
     tracked = scenario.measure.spread_origins

@@ -8,8 +8,16 @@ import numpy as np
 import pytest
 
 from priomon_results.measure.catalog import describe_warmup, warmup_mismatch_warning
+from priomon_results.measure.caveats import MOSTLY_WARMUP, find_caveats
 from priomon_results.measure.staleness import Distributions
-from priomon_results.measure.warmup import MAX_WINDOWS, Traffic, Window, Windows, mser_truncation
+from priomon_results.measure.warmup import (
+    MAX_WARMUP_ROUNDS,
+    MAX_WINDOWS,
+    Traffic,
+    Window,
+    Windows,
+    mser_truncation,
+)
 
 SECOND = 1_000_000_000
 
@@ -24,18 +32,25 @@ def rounds(
     )
 
 
-def run(rates: np.ndarray[Any, Any], probe_every: float = 0.9, **settings: Any) -> Windows:
+def run(
+    rates: np.ndarray[Any, Any],
+    probe_every: float = 0.9,
+    converged=0,
+    is_live=False,
+    **settings: Any,
+) -> Windows:
     """Return the windows of one node that sends `rates`. The lag at each probe equals its time."""
     windows = Windows(1, **settings)
     sent = np.append(0, np.cumsum(rates)).astype(int).tolist()
-    for second in range(1, len(sent)):
+    for second in () if is_live else range(1, len(sent)):
         windows.record_bytes_sent(second * SECOND, sent[second])
     for number in range(1, int(len(rates) / probe_every) + 1):
         now = number * probe_every
         seen = Distributions.empty(1)
         seen.lag.add(np.array([now]), np.array([1]))
         windows.add(
-            Window(round(now * SECOND), seen, Traffic([sent[int(now)]], [0], [0], 0, 0, 0, {}), 0)
+            Window(round(now * SECOND), seen, Traffic([sent[int(now)]], [0], [0], 0, 0, 0, {}), 0),
+            converged if converged is not None and converged <= now * SECOND else None,
         )
     return windows
 
@@ -91,7 +106,7 @@ def test_traffic_after_a_fault_does_not_extend_the_warmup() -> None:
 
 def test_long_run_keeps_a_bounded_number_of_windows() -> None:
     windows = run(rounds([6000, 900, 400], 220, 5_000))
-    assert len(windows._windows) <= MAX_WINDOWS
+    assert len(windows._windows) <= MAX_WINDOWS + MAX_WARMUP_ROUNDS
     # Only the newest window keeps its empty bins in memory.
     assert all(window.distributions.lag._bins is not None for window in windows._windows[:-1])
     start, after, settled = windows.split()
@@ -102,7 +117,33 @@ def test_long_run_keeps_a_bounded_number_of_windows() -> None:
 
 def test_merged_windows_do_not_extend_the_warmup_over_an_early_fault() -> None:
     warmup = run(rounds([6000, 900, 400], 220, 1_000), disturbed=10 * SECOND).split().warmup
-    assert warmup.end == 5.4 * SECOND
+    assert warmup.end == 3.6 * SECOND  # the first probe after the three expensive rounds
+
+
+@pytest.mark.parametrize("is_live", [False, True])
+@pytest.mark.parametrize(("converged", "end"), [(0, 3), (100_100_000_000, 100.5), (None, 20)])
+def test_later_load_and_merged_windows_do_not_move_the_end_of_the_warmup(converged, end, is_live):
+    series = rounds([6000, 900, 400], 220, 620)
+    series[250:300] += 3000
+    windows = run(series, 0.5, converged, is_live)
+    start, _, settled = windows.split(converged)
+    assert start.end / SECOND == pytest.approx(end)
+    assert start.distributions.lag.maximum == pytest.approx(start.end / SECOND)
+    assert settled is (converged is not None)
+    assert np.diff(windows.edges()).max() < 620 * SECOND / 15
+
+
+def test_load_that_falls_for_a_long_time_is_no_warmup():
+    start, _, settled = run(np.geomspace(1e6, 100, 200), 1, 5 * SECOND).split(5 * SECOND)
+    assert (start.end, settled) == (25 * SECOND, True)
+
+
+@pytest.mark.parametrize(
+    ("seconds", "settled", "warns"), [(1640, True, True), (900.9, True, False), (1640, None, False)]
+)
+def test_stored_run_that_was_mostly_discarded_gets_a_warning(seconds, settled, warns):
+    summary = {"start_up": {"seconds": seconds}, "settled": settled, "virtual_seconds": 1800}
+    assert find_caveats(summary) == [MOSTLY_WARMUP] * warns
 
 
 def test_warmup_notes_describe_what_was_excluded() -> None:
