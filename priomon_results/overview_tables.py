@@ -39,7 +39,7 @@ from priomon_results.measure.headlines import (
     read_figures,
 )
 from priomon_results.measure.saving import find_saving, variants_of
-from priomon_results.priority_report import format_latency
+from priomon_results.priority_report import explain_reaction_order, format_latency
 from priomon_results.schema import Run
 
 CAUSES = ("sampling", "filter", "network")
@@ -50,7 +50,7 @@ MEANINGS = {
     REACTION: "from a sample until another node knows",
     ACCURACY: "of the values are within their error bound",
     RECOVERY: "from the partition's end until all catch up",
-    SAVING: "compared with sending all state as JSON",
+    SAVING: "from encoding, protocol and filter, versus JSON",
     BUDGET: "by the node that spent the largest share",
 }
 
@@ -99,7 +99,11 @@ def metric_section(run: Run, limit: int | None = None) -> Section:
         for name, each in metrics.items()
         if name in shown
     ]
-    notes = ["Reaction time is the median until another node knows.", _describe_accuracy(truth)]
+    notes = [
+        "Reaction time is the median until another node knows.",
+        *explain_reaction_order(run, shown),
+        _describe_accuracy(truth),
+    ]
     if (alarms := truth["alarms"]) and alarms["count"]:
         cells = _format_results(alarms, alarms["count"], alarms["in_time"])
         rows.append(["alarms", "critical", *cells])

@@ -1,10 +1,12 @@
-"""Describes what each priority gets and costs, for the report and `--details`."""
+"""Describes what each priority gets and costs."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from itertools import product
 from typing import Any
 
+from priomon_core.config import STRATEGIES
 from priomon_results.formatting import (
     PLACEHOLDER,
     Section,
@@ -18,6 +20,8 @@ from priomon_results.measure.delivery import (
 )
 from priomon_results.schema import Run
 
+# Pairs of a lower and a higher priority that wait for the same round, the most surprising first.
+ROUTINE_PAIRS = (("low", "high"), ("medium", "high"), ("low", "medium"))
 HEADINGS = (
     "Priority",
     "Metrics",
@@ -56,6 +60,26 @@ def describe_sharing(run: Run) -> str:
     if shares:
         reasons.append(f"{', '.join(shares)} updates also carried a more urgent change")
     return f"Priorities shared datagrams: {'; '.join(reasons)}." if reasons else ""
+
+
+def explain_reaction_order(run: Run, names: Sequence[str]) -> list[str]:
+    """Return a sentence if one of these metrics reacted sooner than one with a higher priority."""
+    if run.strategy not in STRATEGIES.built_in or is_congested(run.summary):
+        return []
+    metrics = run.summary["truth"]["metrics"]
+    medians = {name: p50 for name in names if (p50 := metrics[name]["reaction_seconds"]["p50"])}
+    averaged = run.summary.get("averaged_metrics", ())
+    for (lower, higher), quick, slow in product(ROUTINE_PAIRS, medians, medians):
+        if (
+            (metrics[quick]["priority"], metrics[slow]["priority"]) == (lower, higher)
+            and medians[quick] < medians[slow]
+            and format_seconds(medians[quick]) != format_seconds(medians[slow])
+        ):
+            claim = f"{lower.capitalize()} can beat {higher}"
+            if slow in averaged and quick not in averaged:
+                return [f"{claim}: they share rounds, and {slow} is averaged."]
+            return [f"{claim} by chance, because they share rounds."]
+    return []
 
 
 def priority_section(run: Run) -> Section:

@@ -57,7 +57,8 @@ def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
 def _render_metrics(run: Run, room: int) -> list[str]:
     """Return the table of metrics with its footnote.
 
-    A run's faults matter more: to fit into `room` lines, the table's note and then the table go.
+    To fit into `room` lines, the empty line between them goes. A run's faults matter more than its
+    metrics, so with faults, the note and then the table go too.
     """
     metrics, table = metric_section(run, MAX_SUMMARY_METRICS), []
     if metrics.rows:
@@ -65,6 +66,8 @@ def _render_metrics(run: Run, room: int) -> list[str]:
         table = _render_grid([metrics.headings, *metrics.rows], numbers)
     scope = [*overview.describe_scope(run), "--details has all measures."]
     full, short = table + _wrap([metrics.note, *scope]), table + _wrap(scope)
+    if len(full) > room:
+        full = [line for line in full if line]
     if len(full) <= room or not run.summary.get("faults"):
         return full
     if len(short) <= room:

@@ -1,8 +1,9 @@
-"""Notes that a scenario differs from installed agents, if its author may not know that."""
+"""Notes that a default has an effect which the scenario's author may not expect."""
 
 from __future__ import annotations
 
 from priomon_core.config import STRATEGIES
+from priomon_sim.scenario.agent_defaults import find_undelayed_metrics
 from priomon_sim.scenario.model import Scenario
 
 
@@ -16,3 +17,15 @@ def note_simulator_defaults(scenario: Scenario) -> list[str]:
     if has_chosen or scenario.gossip.strategy not in STRATEGIES.built_in:
         return []
     return ["no encryption or failure detection, unlike agents; set `defaults: agent`"]
+
+
+def note_undelayed_metrics(scenario: Scenario) -> list[str]:
+    """Return a note for each low priority that the user set, and `defaults: agent` weakens."""
+    if scenario.defaults != "agent":
+        return []
+    return [
+        f"`priority: low` does not delay {name}, because agents keep what an alert rule watches "
+        f"within its bound; to delay it, set `metrics.{name}.filter: weighted`"
+        for name in find_undelayed_metrics(scenario.source().data)
+        if scenario.metrics[name].enabled
+    ]

@@ -32,6 +32,7 @@ from priomon_sim.faults.actions import (
 from priomon_sim.faults.spikes import Spike
 from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.network import links
+from priomon_sim.planning.default_notes import note_undelayed_metrics
 from priomon_sim.planning.plan import Plan, create_plan
 from priomon_sim.planning.sampling import note_instant_samples, plan_averaging
 from priomon_sim.planning.spikes import expand_spikes, note_inexact_spikes
@@ -157,6 +158,10 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
         plan.notes.extend(note_implied_speed(scenario))
         plan.notes.extend(note_instant_samples(scenario, step))
     plan.notes.extend(note_inexact_spikes(scenario, plan.timeline, step))
+    plan.notes.extend(note_undelayed_metrics(scenario))
+
+    if averaging := plan_averaging(scenario, step):
+        workload_summary["averaged_metrics"] = [metrics[index].name for index in averaging.metrics]
 
     gossip = scenario.gossip.settings()
     seal = plan.overhead - UDP_IPV4_HEADERS
@@ -170,7 +175,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
         gossip=replace(gossip, datagram_limit=gossip.datagram_limit - seal),
         sample_every=sample_every,
         alarm_every=scenario.alarm_interval,
-        averaging=plan_averaging(scenario, step),
+        averaging=averaging,
         series=series,
         step=step,
         spikes=expand_spikes(scenario, plan.timeline, step),

@@ -27,6 +27,17 @@ def add_agent_defaults(given: dict[str, Any]) -> dict[str, Any]:
     return _merge(defaults, given)
 
 
+def find_undelayed_metrics(given: dict[str, Any]) -> list[str]:
+    """Return the metrics that are given a low priority, and get the filter that never delays."""
+    return [
+        name
+        for name, defaults in _choose_metric_defaults(given).items()
+        if "filter" in defaults
+        and _look_up(given, "metrics", name, "priority") == "low"
+        and _look_up(given, "metrics", name, "filter") is None
+    ]
+
+
 def _choose_metric_defaults(given: dict[str, Any]) -> dict[str, Any]:
     metrics: dict[str, Any] = {name: {"average": True} for name in MEAN_METRICS}
     if _look_up(given, "metrics", NETWORK.name, "scale") != "linear":

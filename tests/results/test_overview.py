@@ -156,3 +156,23 @@ def test_limit_of_the_measures_is_stated_only_where_it_applies(run, limit, text)
     run = changed(run, truth=TRUTH, within_bound={"share": 1})
     assert text not in " ".join(describe_scope(run))
     assert text in " ".join(describe_scope(changed(run, truth=TRUTH | limit)))
+
+
+@pytest.mark.parametrize(
+    ("seconds", "summary", "text"),
+    [
+        (1.1, {}, "Low can beat high by chance, because they share rounds."),
+        (1.1, {"averaged_metrics": ["cpu"]}, "they share rounds, and cpu is averaged."),
+        (1.1, {"bottleneck": link()}, None),
+        (1.2499, {}, None),
+        (7, {}, None),
+    ],
+)
+def test_note_explains_a_low_priority_that_reacts_sooner(run, seconds, summary, text):
+    def metric(priority, median):
+        times = {"count": 9, "p50": median}
+        return TRUTH["metrics"]["cpu"] | {"priority": priority, "reaction_seconds": times}
+
+    metrics = {"cpu": metric("high", 1.25), "storage": metric("low", seconds)}
+    note = metric_section(changed(run, truth=TRUTH | {"metrics": metrics}, **summary)).note
+    assert text in note if text else "can beat" not in note

@@ -215,3 +215,11 @@ def test_compare_and_sweep_show_the_cost_of_a_low_priority(tmp_path):
     screen = run(tmp_path, scenario, "--on", "serial", command="sweep")
     assert "cpu: reaction time" in screen and "cpu: accuracy" in screen
     assert "cpu: missed changes" in screen
+
+
+@pytest.mark.usefixtures("empty_pictures")
+def test_summary_names_a_spike_and_the_causes_of_the_saving(tmp_path):
+    spike = "{kind: spike, at: 3 s, nodes: node3, metric: memory, value: 98}"
+    screen = run(tmp_path, f"nodes: 5\nduration: 8 s\nfaults: [{spike}]")
+    assert "At 3 s, node3's memory rose to 98%; all knew within" in screen
+    assert re.search(r"Bandwidth saving +\S+x +from encoding, protocol and filter", screen)

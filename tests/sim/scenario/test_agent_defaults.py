@@ -87,3 +87,26 @@ def test_error_names_only_what_the_user_wrote(settings, blamed):
 def test_run_that_chose_neither_encryption_nor_a_detector_says_so(capsys, settings, is_noted):
     sim.run(nodes=4, duration="1 s", **settings)
     assert capsys.readouterr().err.count("no encryption or failure detection") == is_noted
+
+
+@pytest.mark.parametrize(
+    ("settings", "is_noted"),
+    [
+        ({"metrics": {"storage": {"priority": "low"}}}, True),
+        ({"metrics": {"memory": {"priority": "low"}}}, True),
+        ({"metrics": {"cpu": {"priority": "low"}, "memory": {"priority": "high"}}}, False),
+        ({"metrics": {"memory": {"priority": "low", "filter": "weighted"}}}, False),
+        ({"metrics": {"memory": {"priority": "low"}}, "filter": "weighted"}, False),
+    ],
+)
+def test_note_says_if_a_low_priority_does_not_delay(settings, is_noted):
+    plan, name = plan_cluster(load(**settings)), next(iter(settings["metrics"]))
+    (metric,) = (metric for metric in plan.metrics if metric.name == name)
+    assert (f"does not delay {name}" in " ".join(plan.notes)) == is_noted == metric.keeps_bound
+    assert "does not delay" not in " ".join(plan_cluster(sim.load(**SMALL, **settings)).notes)
+
+
+@pytest.mark.parametrize(("period", "averaged"), [(1, None), (5, ["cpu", "network"])])
+def test_summary_names_the_metrics_that_were_really_averaged(period, averaged):
+    run = sim.run(nodes=2, duration=5, defaults="agent", gossip={"period": period})
+    assert run.summary.get("averaged_metrics") == averaged
