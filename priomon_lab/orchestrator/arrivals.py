@@ -46,7 +46,7 @@ class ArrivalLog:
                 continue
             source = node_of[origin]
             if version <= published.newest[source]:
-                earliest = published.times.item(source, version)
+                earliest = int(published.times[source, version])
                 due.append((max(at, earliest), node_of[observer], source, version))
             elif at > self._taken_at + 1:  # it gets one more interval to be published
                 self.add(now + 1, observer, origin, version)

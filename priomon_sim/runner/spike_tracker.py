@@ -101,8 +101,8 @@ class SpikeWatch:
 
     def _version_shows(self, history: Publications, slot: int, version: int) -> bool:
         cell = slot, version, self.spike.metric
-        changed_in, level = history.last_change.item(cell), history.levels.item(cell)
-        is_late = history.times.item(slot, changed_in) > self._end + PUBLICATION_DELAY_NS
+        changed_in, level = int(history.last_change[cell]), int(history.levels[cell])
+        is_late = int(history.times[slot, changed_in]) > self._end + PUBLICATION_DELAY_NS
         has_value = changed_in > 0 and level < ABSENT
         return has_value and not is_late and self._shows(self._metric.value(level))
 
