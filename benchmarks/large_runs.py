@@ -17,6 +17,9 @@ from benchmarks.tables import format_table
 
 ROOT = Path(__file__).parent.parent
 MILLION = "scenarios/million.yaml"
+OWN_SCENARIOS = ROOT / "benchmarks/scenarios"  # the other checkout may not have them
+HOURS = str(OWN_SCENARIOS / "hours.yaml")
+EARLY_CRASH = "--set=faults=[{kind: crash, at: 60 s, nodes: 1}]"
 CASES = {
     "million": [MILLION],
     "churn": [MILLION, "--set=faults=[{kind: churn, at: 0, per_minute: 600000, down: 5 s}]"],
@@ -34,6 +37,16 @@ CASES = {
         "--set=duration=10s",
         "--set=detection.detector=swim",
     ],
+    "failures": ["scenarios/failures.yaml"],
+    "stalls": [
+        "scenarios/failures.yaml",
+        "--set=faults=[{kind: starve, at: 15 s, nodes: 10%, blocked: 3 s, running: 1 s}]",
+    ],
+    "hours": [HOURS],
+    "hours-crash": [HOURS, EARLY_CRASH],
+    "thirty-hours": [HOURS, EARLY_CRASH, "--set=duration=30h"],
+    "day": [str(OWN_SCENARIOS / "day.yaml")],
+    "calm-sweep": ["sweep", str(OWN_SCENARIOS / "calm-sweep.yaml"), "--on=serial"],
 }
 
 Cost = tuple[float, float]  # the processor time (s) and the peak memory (MB)
