@@ -207,7 +207,7 @@ class DisseminationTracker:
     def rows(self) -> Iterator[TrackedUpdate]:
         """Yield the updates of the tracked origins."""
         updates = self.updates()
-        for node in sorted(set(updates["node"].tolist())):
+        for node in np.flatnonzero(np.bincount(updates["node"])).tolist():
             own = updates[updates["node"] == node]
             columns = own["published_at"] / 1e9, own["reached"], own["is_alarm"]
             rows = zip(*(column.tolist() for column in columns), strict=True)

@@ -111,6 +111,7 @@ class IntervalBuffer:
         self._origins: Integers = np.array(origins, np.int64)
         self._tracks: Integers = np.full(nodes, -1)
         self._tracks[self._origins] = np.arange(len(origins))
+        self._is_pair = np.arange(nodes)[:, None] != self._origins
         self._step = step
         self._start = 0
         self._live: Booleans = np.ones(nodes, np.bool_)
@@ -133,14 +134,15 @@ class IntervalBuffer:
             self._live[:] = snapshot.now > 0  # what nodes know at time 0 needed no delivery
         self._latest = snapshot
         self._samples += [sample for sample in samples if self._tracks[sample[1]] >= 0]
-        if arrivals is not None:
+        if arrivals is not None and len(arrivals):
             self._add_arrivals(arrivals)
 
         restarts = snapshot.slots != self._slots
+        has_restarts = restarts.any()
         versions = snapshot.versions.take(self._origins, axis=1)
-        differs = versions != self._held
-        differs[self._origins, np.arange(len(self._origins))] = False
-        differs[restarts] = differs[:, restarts[self._origins]] = False
+        differs = (versions != self._held) & self._is_pair
+        if has_restarts:
+            differs[restarts] = differs[:, restarts[self._origins]] = False
         if differs.any():
             nodes, tracks = np.nonzero(differs)
             times = np.full(len(nodes), snapshot.now)
@@ -149,15 +151,16 @@ class IntervalBuffer:
 
         rows = len(self._samples) + len(self._origins) * (snapshot.now - self._start) // self._step
         is_large = rows > MAX_VALUE_ROWS or sum(map(len, self._arrivals)) > MAX_ARRIVALS
-        return bool(is_large or restarts.any() or (snapshot.live != self._live).any())
+        return bool(is_large or has_restarts or (snapshot.live != self._live).any())
 
     def _add_arrivals(self, arrivals: Arrivals) -> None:
         arrivals = arrivals.compress(arrivals[:, 1] != arrivals[:, 2], axis=0)
         self._arrivals.append(arrivals)
         _, observers, origins, _, versions = arrivals.T
         tracks = self._tracks[origins]
+        is_tracked = tracks >= 0
         cells = observers * len(self._origins) + tracks
-        self._held.put(cells[tracks >= 0], versions[tracks >= 0])
+        self._held.put(cells[is_tracked], versions[is_tracked])
 
     def take(self) -> Interval | None:
         """End the interval at the latest snapshot, and return it, or None if it has no snapshot."""

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from itertools import count, pairwise
+from itertools import count, groupby, pairwise
+from operator import attrgetter
 from random import Random
 from typing import Any
 
@@ -217,7 +218,8 @@ class Observer:
         self._writer.add("metric_count", counts)
         self._write_distributions()
         dissemination = self.tracking.dissemination
-        self._writer.add("update_spread", dissemination.rows())
+        for _, rows in groupby(dissemination.rows(), key=attrgetter("origin")):
+            self._writer.add("update_spread", rows)  # all at once could take hundreds of MB
         alarms = [
             (number, at / 1e9, node, self.metrics[metric].name, outcome, finite_or_none(seconds))
             for number, (at, node, metric, outcome, seconds) in enumerate(

@@ -15,8 +15,8 @@ from priomon_results.measure.staleness import Staleness, Views, count_known
 from priomon_results.measure.warmup import Traffic
 from priomon_results.stats.quantiles import quantiles
 
-MAX_BATCH_PROBES = 128
-MAX_BATCH_PAIRS = 1 << 16
+MAX_BATCH_PROBES = 512
+MAX_BATCH_PAIRS = 1 << 17
 
 Row = tuple[Any, ...]
 

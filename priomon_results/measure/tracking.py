@@ -78,7 +78,6 @@ class Tracking:
         self._windows = windows
         self._receivers = 0
 
-    @uninterrupted()
     def add(
         self, snapshot: ClusterSnapshot, arrivals: Arrivals | None, samples: Sequence[Sample]
     ) -> None:

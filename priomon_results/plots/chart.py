@@ -33,6 +33,7 @@ MARKERS = dict(
 TEXT = "#222222"
 MUTED = "#666666"
 GRID = "#DDDDDD"
+MAX_POINTS = 4000  # a longer line is thinned out
 HEADROOM = 1.03  # keeps the highest point of a line inside the plot area
 WIDTH_PX = 900
 MARGIN_PX = 8
@@ -72,6 +73,8 @@ class Shape(NamedTuple):
     def place(self, x: Floats, y: Floats) -> Shape:
         """Return the shape at the given pixel coordinates, with its markers as polygons."""
         if self.marker is None:
+            if x.ndim == 1 and len(x) > MAX_POINTS:
+                x, y = _thin_out(x, y)
             return self._replace(x=x, y=y)
         corners, rotation = self.marker
         sector = math.tau / corners
@@ -80,6 +83,18 @@ class Shape(NamedTuple):
         x_corners = x.reshape(-1, 1) + radius * np.sin(angles)
         y_corners = y.reshape(-1, 1) - radius * np.cos(angles)
         return Shape(x_corners, y_corners, self.colour, self.label, self.outline)
+
+
+def _thin_out(x: Floats, y: Floats) -> tuple[Floats, Floats]:
+    """Keep a line's first, lowest, highest and last point in each column of pixels that it crosses.
+
+    The line looks the same, peaks included, but its size no longer grows with the run's duration.
+    """
+    is_first = np.diff(np.floor(x), prepend=math.nan) != 0
+    ends = np.flatnonzero(is_first | np.roll(is_first, -1))
+    by_height = np.lexsort([y, is_first.cumsum()])
+    kept = np.union1d(ends, by_height[ends])
+    return x[kept], y[kept]
 
 
 class Text(NamedTuple):

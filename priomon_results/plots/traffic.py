@@ -39,7 +39,7 @@ from priomon_results.stats.quantiles import (
     interval_name,
     median,
     median_interval,
-    quantiles,
+    quantiles_of_groups,
 )
 
 PUBLISHED_COLOUR = PALETTE[1]
@@ -48,6 +48,7 @@ LOG_AXIS_FACTOR = 20  # use a log axis if the traffic differs by more than this 
 BAR_HALF_HEIGHT = 0.3  # in rows
 TIME_LABEL = "time since the start (s)"
 MAX_PANELS = 8  # more panels would be too small to read
+MAX_SHARE_STEPS = 300  # in a longer run, a step covers several probes
 
 
 def bar_panel(names: Sequence[str], x: Axis) -> Panel:
@@ -186,6 +187,7 @@ def plot_published_over_time(run: RunRows) -> Chart:
         )
         indexes = np.flatnonzero(rows["metric"] == name)
         indexes = indexes[_step_ends(rows["t"][indexes])]
+        indexes = indexes[:: -1 - len(indexes) // MAX_SHARE_STEPS][::-1]  # keeps the last
         published, filtered = (
             np.diff(rows[column][indexes], prepend=0) for column in ("published", "filtered")
         )
@@ -263,9 +265,12 @@ def _draw_node_range(panel: Panel, run: RunRows) -> None:
         return
     ends = _step_ends(times)
     sent, lags = (rows[column].reshape(len(times), -1)[ends] for column in ("bytes_sent", "lag"))
-    # Only running nodes have a lag.
-    pairs = zip(np.diff(sent, axis=0, prepend=0), np.isfinite(lags), strict=True)
-    ranges = np.nan_to_num([quantiles(amounts[live], [0.5, 1.0]) for amounts, live in pairs])
+    is_running = np.isfinite(lags)  # only running nodes have a lag
+    amounts = np.sort(np.where(is_running, np.diff(sent, axis=0, prepend=0), np.inf))
+    amounts = amounts[np.isfinite(amounts)]
+    edges = np.append(0, is_running.sum(axis=1).cumsum())
+    ones = np.ones(len(amounts), np.int64)
+    ranges = np.nan_to_num(quantiles_of_groups(amounts, [0.5, 1.0], ones, edges))
     steps, low = _rate_curve(times[ends], ranges[:, 0])
     _, high = _rate_curve(times[ends], ranges[:, 1])
     panel.area(steps, low, high, MUTED, "from the median node to the busiest")

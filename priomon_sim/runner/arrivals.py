@@ -11,6 +11,7 @@ from priomon_results.measure.intervals import Arrivals, ClusterSnapshot
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.traffic import DeliveryLog
 
+ARRIVAL_COLUMNS = (0, 1, 4, 5, 3)  # of a `DeliveryLog`: time, observer, track, old and new version
 MAX_ALARM_ORIGINS = 1000  # at a time; each makes the delivery of every message slower
 
 
@@ -28,9 +29,9 @@ class OriginLog:
         self.flush()
 
     def _convert(self, rows: NDArray[np.int64]) -> None:
-        at, observer, _, version, track, previous = rows.T
-        origin = self._origins[track]
-        self._output.append(np.column_stack((at, observer, origin, previous, version)))
+        arrivals = rows.take(ARRIVAL_COLUMNS, axis=1)
+        arrivals[:, 2] = self._origins[arrivals[:, 2]]  # from the track to its node
+        self._output.append(arrivals)
 
     def flush(self) -> None:
         """Pass on the arrivals so far."""
