@@ -57,6 +57,7 @@ from priomon_results.sweep.table import (
 )
 from priomon_sim.array_protocol import ArrayProtocol as ArrayProtocol
 from priomon_sim.hooks import hook as hook
+from priomon_sim.planning.probe_notes import note_frequent_probes
 from priomon_sim.protocol import Protocol as Protocol
 from priomon_sim.runner.experiment import execute
 from priomon_sim.runner.global_state import apply_shared_state
@@ -322,6 +323,7 @@ def run(
             "and restarts as an integer of at least 0"
         )
     scenario = file if isinstance(file, Scenario) and not settings else load(file, **settings)
+    print_notes(note_frequent_probes([scenario]), quiet)
     with (
         _open_store(folder, f"{scenario.name}.db") as store,
         run_progress(scenario, quiet) as progress,

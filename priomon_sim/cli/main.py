@@ -221,11 +221,14 @@ def run(
         overrides = (*overrides, f"seed={seed}")
     scenarios = load_scenarios(scenario, overrides, seeds)
 
+    from priomon_sim.planning.probe_notes import note_frequent_probes
     from priomon_sim.runner.lean_build import check_any_level_fits
+    from priomon_sim.runner.progress import print_notes
     from priomon_sim.scenario.document import load
 
     check_any_level_fits(scenarios[0])
     compile_if_quicker(scenarios[0], len(scenarios), quiet)
+    print_notes(note_frequent_probes(scenarios), quiet)
     baselines = []
     if baseline is not None:
         baselines = [load(baseline, [("seed", str(each.seed))]) for each in scenarios]

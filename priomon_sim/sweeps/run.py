@@ -29,6 +29,7 @@ from priomon_results.sweep.store import (
     record_outcomes,
     retire_sweep,
 )
+from priomon_sim.planning.probe_notes import PROBE_SETTINGS, note_frequent_probes
 from priomon_sim.runner.dask_pool import DaskPool
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.runner.pools import (
@@ -38,7 +39,7 @@ from priomon_sim.runner.pools import (
     RunTimeoutError,
     WorkerDiedError,
 )
-from priomon_sim.runner.progress import RunCounts, sweep_progress
+from priomon_sim.runner.progress import RunCounts, print_notes, sweep_progress
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.units import to_plain_value
 from priomon_sim.sweeps.inputs import InputHashes
@@ -84,6 +85,10 @@ def run_plan(
     """
     if not quiet:
         print_restart_note(plan, store)
+        varies_probes = any(path.startswith(PROBE_SETTINGS) for path in plan.paths)
+        print_notes(
+            note_frequent_probes(plan.sample_variants() if varies_probes else [plan.scenario])
+        )
     statuses: list[PointStatus] = ["failed"] if only_failed else ["pending", "failed"]
     with (
         closing(make_pool(plan.base, on, jobs)) as pool,

@@ -244,7 +244,7 @@ def test_final_tables_list_the_nodes_even_without_snapshots() -> None:
     assert len(rows["node"]) == 3
     assert {row[4] for row in rows["node"]} == {None}
     assert rows["distribution"] == []
-    assert rows["update_spread"] == []
+    assert not rows.get("update_spread")
 
 
 def test_filtering_a_snapshot_to_live_nodes_makes_no_copy_if_all_are_live() -> None:

@@ -1,0 +1,99 @@
+"""Measuring a long run takes work in proportion to what happened, and changes no result."""
+
+import tracemalloc
+from unittest.mock import Mock
+
+import numpy as np
+import pytest
+
+import priomon_sim as sim
+from priomon_core.config import SECOND
+from priomon_core.metrics import CPU, STORAGE
+from priomon_results.measure import observer, probe_batch
+from priomon_results.measure.holders import Holders
+from priomon_results.measure.intervals import ClusterSnapshot, IntervalBuffer
+from priomon_results.measure.staleness import Publications
+from priomon_results.plots.chart import Shape
+from priomon_results.store import Store
+from priomon_sim.planning.probe_notes import note_frequent_probes
+from priomon_sim.runner.experiment import execute
+
+FAULTS = """faults=[
+    {kind: crash, at: 3 s, nodes: 1, back_after: 4 s},
+    {kind: partition, at: 9 s, nodes: 3, lasts: 12 s}
+]"""
+
+
+def test_probes_are_measured_in_few_batches_with_the_same_results(scenario, tmp_path, monkeypatch):
+    chosen = scenario(FAULTS, "duration=26 s", "measure.every=200 ms", "detection.detector=swim")
+
+    def run():
+        batches = Mock(wraps=probe_batch.ProbeBatch)
+        monkeypatch.setattr(observer, "ProbeBatch", batches)
+        with Store(tmp_path / "run.db") as store:
+            number, summary = execute(chosen, store, lambda now: None)
+            tables = "sample", "node_sample", "metric_sample", "belief", "distribution"
+            rows = [store.rows(number, table) for table in tables]
+        return batches.call_count, [summary | {"wall_seconds": 0}, *rows]
+
+    few, together = run()
+    monkeypatch.setattr(probe_batch, "MAX_BATCH_PROBES", 1)
+    many, singly = run()
+    assert (few, many) == (3, 130)
+    np.testing.assert_equal(together, singly)
+
+
+def test_measuring_after_a_crash_and_a_long_partition_does_not_copy_the_history():
+    depth = 1_000_000
+    numbers = np.arange(depth)
+    times = np.broadcast_to(numbers * SECOND, (3, depth))
+    changes = np.broadcast_to(np.column_stack([numbers, numbers // 1000 * 1000]), (3, depth, 2))
+    history = Publications(np.full(3, depth - 1), times, changes, changes)
+    versions = np.where(np.eye(3), depth - 1, 5)
+    snapshot = ClusterSnapshot(depth * SECOND, versions, history, np.array([True, False, True]))
+    probe = probe_batch.Probe(snapshot, np.zeros((3, 2)), None, False)
+    buffer = IntervalBuffer(range(3), 3, SECOND)
+    buffer.add(snapshot, None, [])
+
+    tracemalloc.start()
+    measured = probe_batch.ProbeBatch([probe], [CPU, STORAGE]).staleness.combine(0, 1)
+    Holders(buffer.take())
+    _, peak_bytes = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+
+    assert peak_bytes < 2 * depth  # one node's times alone take 8 bytes per version
+    assert [lag.maximum for lag in measured.lag_by_priority.values()] == [depth - 6, depth - 1000]
+
+
+def test_long_line_is_drawn_with_few_points_and_keeps_the_extremes_of_each_pixel():
+    x, y = np.arange(100_000) / 1000, np.random.default_rng(1).normal(size=100_000)
+    drawn = Shape(x, y, "black", width=1).place(x, y)
+    assert len(drawn.x) <= 400 and (np.diff(drawn.x) > 0).all()
+    by_pixel = y.reshape(100, -1)
+    assert {y[0], y[-1], *by_pixel.min(axis=1), *by_pixel.max(axis=1)} <= {*drawn.y}
+
+
+@pytest.mark.parametrize(
+    ("change", "is_noted"),
+    [
+        ("seed=1", True),
+        ("measure.every=54 s", False),
+        ("gossip.period=1 s", False),
+        ("duration=10 min", False),
+    ],
+)
+def test_only_a_run_that_will_mostly_probe_gets_a_note(scenario, change, is_noted):
+    chosen = scenario("duration=48 h", "gossip.period=60 s", "measure.every=900 ms", change)
+    assert bool(note_frequent_probes([chosen])) == is_noted
+
+
+def test_run_that_fails_early_has_given_the_note_and_keeps_its_probes(capsys, tmp_path):
+    def fail(env, cluster):
+        yield env.timeout(2)
+        raise LookupError
+
+    with pytest.raises(LookupError):
+        sim.run(nodes=2, duration="1 h", gossip={"period": 60}, processes=[fail], folder=tmp_path)
+    assert "4,000 probes; `measure.every: 54 s`" in capsys.readouterr().err
+    with Store(next(tmp_path.glob("*.db"))) as store:
+        assert store.rows(1, "sample")["t"].tolist() == [0.9, 1.8]
