@@ -66,6 +66,7 @@ nav:
           - guides/writing-protocols.md
           - guides/protocol-library.md
           - guides/sweeps.md
+          - guides/values.md
           - guides/plots.md
           - guides/experiment.md
           - guides/filters.md

@@ -51,6 +51,7 @@ from priomon_results.overview import sentences as sentences
 from priomon_results.overview_faults import describe_recovery
 from priomon_results.overview_tables import error_section, metric_section, overview_rows
 from priomon_results.plots.groups import describe_runs, metric_unit
+from priomon_results.plots.render import read_svg_title
 from priomon_results.plots.run import OVERLAY_PLOTS, PLOTS
 from priomon_results.priority_report import priority_section
 from priomon_results.schema import Run
@@ -98,7 +99,8 @@ def write_report(
         main.append("priorities")  # what got through matters most
         plots.sort(key=lambda plot: plot["name"] not in ("reaction", "priorities"))
     timeline = [plot for plot in plots if plot["name"] == "timeline"]
-    plots = [plot for plot in plots if plot not in timeline]
+    values = [plot for plot in plots if plot["name"] == "values"]
+    plots = [plot for plot in plots if plot not in timeline + values]
     html = render_template(
         "report.html",
         run=run,
@@ -106,6 +108,7 @@ def write_report(
         sentences=[*introduce(run), *list_warnings(run), *warn_of_seeds(summaries)],
         faults=[*list_faults(run), *describe_recovery(run.summary)],
         timeline=timeline,
+        values=values,
         overview=overview_rows(run),
         by_metric=metric_section(run),
         errors=error_section(run),
@@ -246,8 +249,8 @@ def _load_plots(pictures: Sequence[Path], own_plots: Sequence[str]) -> list[dict
     drawn = {renamed.get(path.stem, path.stem): path for path in pictures if path.suffix == ".svg"}
     texts = dict.fromkeys(own_plots, "")
     texts |= {plot.name: plot.text for plot in PLOTS if plot.name not in texts}
+    svgs = {name: drawn[name].read_text("utf-8") for name in texts if name in drawn}
     return [
-        {"name": name, "svg": drawn[name].read_text("utf-8"), "text": text}
-        for name, text in texts.items()
-        if name in drawn
+        {"name": name, "svg": svg, "title": read_svg_title(svg) or name, "text": texts[name]}
+        for name, svg in svgs.items()
     ]

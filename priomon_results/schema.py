@@ -445,6 +445,31 @@ MIGRATIONS += (
         "INSERT OR IGNORE INTO measure SELECT measure, 's' FROM point_value WHERE measure = 'recovery' LIMIT 1",
     ),
 )
+# Schema 13 adds the values of the followed nodes.
+MIGRATIONS += (
+    (
+        """CREATE TABLE value_series (
+            run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
+            series INTEGER NOT NULL, node INTEGER NOT NULL, peer INTEGER NOT NULL,
+            metric TEXT NOT NULL, unit TEXT NOT NULL, bound REAL NOT NULL, floor REAL, alarm REAL,
+            PRIMARY KEY (run, series)) WITHOUT ROWID""",
+        """CREATE TABLE value_point (
+            run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
+            series INTEGER NOT NULL, number INTEGER NOT NULL,
+            stage TEXT NOT NULL, t REAL NOT NULL, value REAL, delay REAL, omitted INTEGER NOT NULL,
+            PRIMARY KEY (run, series, number)) WITHOUT ROWID""",
+        """CREATE TABLE value_span (
+            run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
+            series INTEGER NOT NULL, number INTEGER NOT NULL, kind TEXT NOT NULL, t REAL NOT NULL, until REAL,
+            PRIMARY KEY (run, series, number)) WITHOUT ROWID""",
+        """CREATE VIEW node_values AS
+            SELECT s.run, v.t, n.name, s.metric, v.stage, v.value, s.unit,
+                p.name AS peer, v.delay AS seconds_to_peer, v.omitted
+            FROM value_series AS s JOIN value_point AS v USING (run, series)
+            JOIN node AS n ON (n.run, n.node) = (s.run, s.node) JOIN node AS p ON (p.run, p.node) = (s.run, s.peer)
+            ORDER BY s.run, s.series, v.t, v.number""",
+    ),
+)
 
 TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",
@@ -481,6 +506,12 @@ TABLES = {
     "custom_distribution": (
         "a value of a custom distribution, rounded to three significant digits, and its count"
     ),
+    "value_series": (
+        "a metric of a followed node: the node's peer, the error bound, the floor of a log scale, "
+        "and the alarm threshold"
+    ),
+    "value_point": "a value of such a series; read it through the view `node_values`",
+    "value_span": "a period in such a series: spike, down, peer down, or considered dead by the peer",
 }
 """Maps each table that holds a run's data to a description of what one row represents."""
 
@@ -505,6 +536,10 @@ VIEWS = {
     ),
     "failures": (
         "a node that crashed or left: its name, and the seconds until it was suspected and detected"
+    ),
+    "node_values": (
+        "a value of a followed node, in the metric's unit, at one stage: true, skipped, published, "
+        "or believed by the node's peer"
     ),
 }
 """Maps each SQL view (which adds node names and units) to what one of its rows represents."""

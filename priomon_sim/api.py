@@ -14,6 +14,7 @@ class instead of its name: `gossip={"strategy": MyStrategy}`.
 
 from __future__ import annotations
 
+import math
 import sys
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -40,6 +41,7 @@ from priomon_results.plots.groups import group_by_scenario
 from priomon_results.plots.render import render_svg, save_chart, save_chart_as
 from priomon_results.plots.run import PLOTS, available_plots
 from priomon_results.plots.spec import PlotSpec, scenario_plots
+from priomon_results.plots.values import plot_values
 from priomon_results.recording import render_player, write_player
 from priomon_results.report import sentences
 from priomon_results.schema import TABLES, VIEWS, RunRows
@@ -187,11 +189,14 @@ class Run:
             )
         return to_data_frame(self._rows.rows(name))
 
-    def plot(self, name: str, *others: Run, **options: Any) -> Figure:
+    def plot(
+        self, name: str, *others: Run, node: str = "", metric: str = "", **options: Any
+    ) -> Figure:
         """Return one of the report's plots, such as "lag", or the plot of a custom measure.
 
         The runs in `others` are included for comparison. `options` are the keys of an entry in a
-        scenario's `plots`, such as `title` or `y_scale`. Raises `SettingError` for an unknown name.
+        scenario's `plots`, such as `title` or `y_scale`. The plot "values" also takes a followed
+        `node` and a `metric`. Raises `SettingError` for an unknown name.
         """
         runs = [self._rows, *(run._rows for run in others)]
         have_replicas = all(run.run.summary.get("published") for run in runs)
@@ -199,6 +204,13 @@ class Run:
         custom = {name: PlotSpec(y=name) for name in self.summary.get("custom_measures", {})}
         custom |= run_plots(self._rows)
         spec = replace(custom.get(name, PlotSpec(y=name)), **options)
+        if name == "values" and name in plots and name not in custom and not spec.x:
+            start = 0.0 if spec.x_min == "auto" else spec.x_min
+            end = math.inf if spec.x_max == "auto" else spec.x_max
+            chart = plot_values(group_by_scenario(runs), node, metric, start, end)
+            return Figure(spec.restyle(chart), spec.width)
+        if node or metric:
+            raise SettingError("only the built-in plot 'values' takes a node or a metric")
         if name in custom or spec.x:
             return Figure(plot_runs(group_by_scenario(runs), spec), spec.width)
         if name not in plots:

@@ -82,6 +82,7 @@ GROUPS: dict[str, dict[str, Part]] = {
     },
     "guides": {
         "examples": guides.examples,
+        "values": guides.values,
         "sweeps": guides.sweeps,
         "tuning": guides.tuning,
         "notebooks": guides.notebooks,

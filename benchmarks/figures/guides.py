@@ -37,6 +37,12 @@ def examples(folder: Path) -> None:
     publish_picture(folder / "lag.svg", "mine-lag")
 
 
+def values(folder: Path) -> None:
+    """Draw the values of one node of the demo."""
+    simulate("scenarios/demo.yaml", folder)
+    publish_picture(folder / "results/demo/plots/values.svg", "demo-values")
+
+
 def sweeps(folder: Path) -> None:
     """Draw the example sweeps."""
     for name in ("fanout-loss", "bounds-saving"):

@@ -41,6 +41,8 @@ from priomon_results.measure.warmup import Traffic
 from priomon_results.overview import stop_sentence
 from priomon_results.slowdown import SLOWDOWN
 from priomon_results.store import RunWriter
+from priomon_results.values.stages import Stages
+from priomon_results.values.tables import write_values
 from priomon_sim.engine.generations import Generations
 from priomon_sim.invariants.check import cluster_info
 from priomon_sim.network import topology
@@ -48,13 +50,14 @@ from priomon_sim.runner.build import ClusterPlan
 from priomon_sim.runner.events import fault_rows, max_suspicion_time
 from priomon_sim.runner.experiment import code_version
 from priomon_sim.runner.fault_summary import summarise_faults
+from priomon_sim.runner.following import choose_followed
 from priomon_sim.runner.probes import (
     collect_run_facts,
     create_observer,
     line_bandwidths,
     narrowest_line,
 )
-from priomon_sim.runner.replay import create_recorder, replay_header
+from priomon_sim.runner.replay import collect_values, create_recorder, replay_header
 from priomon_sim.runner.spike_summary import summarise_spikes
 from priomon_sim.runner.spike_tracker import SpikeTracker
 from priomon_sim.scenario.document import Scenario
@@ -151,7 +154,9 @@ class LiveRun:
             _LatestProbe, scenario, plan, self._dispatcher, writer, self.script.workload
         )
         self.observer.alarm_deadline = measure.alarm_within
-        self._recorder = create_recorder(plan, generations, self._dispatcher)
+        self._recorder = create_recorder(
+            scenario, plan, generations, self._dispatcher, logs_all=True
+        )
         history = History(
             cluster_info(plan, generations, detection), self.script.actions, measure.every
         )
@@ -364,11 +369,23 @@ class LiveRun:
         header["cost"] = (
             sum(self.traces.traffic().bytes_sent) / len(self._members) / max(1, self.now) * SECOND
         )
+        followed = self._write_values(header)
         self._writer.keep(
             self._recorder.finish(
-                header, self.traces.published(), layout["places"], layout["edges"]
+                header, self.traces.published(), layout["places"], layout["edges"], followed
             )
         )
+
+    def _write_values(self, header: Json) -> list[Stages]:
+        """Store the values of the followed nodes, which depend on the user's faults too."""
+        script, log = self.script, self.traces.publications
+        run = collect_values(
+            self._recorder, header, self._generations, log, script.workload, script.spikes
+        )
+        nodes = choose_followed(self._scenario, self._plan, run.faults, script.spikes)
+        followed = [Stages(run, node) for node in nodes]
+        write_values(self._writer, run, followed)
+        return followed
 
     def _read_clocks(self, threads: ThreadPoolExecutor) -> None:
         clocks = {

@@ -145,12 +145,14 @@ class TraceMerger:
         """Parse newly received entries of a node's trace, and queue its snapshots for merging."""
         slot, timers = self._trace_slots[node], self._timers[node]
         versions = self._traced_versions[node]
+        value_log = self._recorder.values
         for kind, *content in entries:
             match kind:
                 case "born":
                     generation, now = content
                     slot = self._trace_slots[node] = self._generations.slots[node][generation - 1]
                     versions[:] = 0
+                    value_log.record_restart(now, node)
                     self._skip_samples(node, now // self._sample_every)
                     if self._workload is not None:
                         self._workload.note_restart(node, now)
@@ -164,6 +166,7 @@ class TraceMerger:
                         if (origin := self._slot.get(key)) is not None:
                             versions[origin] = version
                             self._arrivals.add(content[0], slot, origin, version)
+                            value_log.record_arrival(content[0], node, origin, version)
                 case "noticed":
                     now, event, values = content
                     self._events.append((now, slot, from_json(event, values, EVENT_TYPES[event])))
@@ -177,6 +180,7 @@ class TraceMerger:
                         self._workload.note_sample(node, now)
                     sample = now, node, version, np.array(values, float).tolist()
                     self._offered[slot].append(sample)
+                    value_log.record_reading(slot, now, version, sample[3], kind == "offered")
                 case "over":
                     self._last_snapshots[slot] = content[0], content[1]
                 case "ending":
@@ -420,6 +424,11 @@ class TraceMerger:
             np.sum([by_slot[slot] for slot in slots], axis=0) for slots in self._generations.slots
         ]
         return [list(map(tuple, count.T.tolist())) for count in counts]
+
+    @property
+    def publications(self) -> PublicationLog:
+        """The updates that all agents have reported."""
+        return self._publications
 
     def published(self) -> list[tuple[Any, Any]]:
         """Return the updates that the tracked nodes published, as input for `Recorder.finish`."""

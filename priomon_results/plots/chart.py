@@ -128,6 +128,8 @@ class Axis:
     formatter: Callable[[float], str] = format_tick
     names: Mapping[float, str] | None = None
     min_characters: int = 0  # the room for the tick labels of a y axis
+    tick_spacing: float = 45.0  # on a y axis: the panel's height per tick, in px
+    tick_unit: float = 1.0  # ticks count in multiples of this, such as 60 for minutes
 
     @property
     def end(self) -> float:
@@ -169,7 +171,7 @@ class Axis:
         """Return up to about `max_count` tick marks at round values, as (value, label) pairs."""
         if self.names is not None:
             return [*self.names.items()]
-        low, high = self.low, self.end
+        low, high = self.low / self.tick_unit, self.end / self.tick_unit
         if self.log:
             powers = range(math.floor(math.log10(high)), math.floor(math.log10(low)) - 1, -1)
             factors = (1, 2, 5) if len(powers) < 4 else (1,)
@@ -186,7 +188,11 @@ class Axis:
                 step * number
                 for number in range(math.ceil(low / step), math.floor(high / step) + 1)
             ]
-        return [(value, self.formatter(value)) for value in values if low <= value <= high]
+        return [
+            (value * self.tick_unit, self.formatter(value))
+            for value in values
+            if low <= value <= high
+        ]
 
 
 @dataclass(slots=True)
@@ -208,6 +214,7 @@ class Panel:
     has_bars: bool = False
     headers: dict[str, list[tuple[float, str]]] = field(default_factory=dict)
     shares_axes: bool = False  # set by `share_axes`
+    subtitle: str = ""
 
     def line(
         self,
@@ -298,7 +305,7 @@ class Panel:
         y_characters = max(int(width / 2 / CHARACTER_WIDTH_PX), 1)
         y_labels = [
             (value, [line for part in text.splitlines() for line in wrap(part, y_characters)])
-            for value, text in self.y.ticks(height / 45)
+            for value, text in self.y.ticks(height / self.y.tick_spacing)
         ]
         x_ticks = self.x.ticks(width / 90)
         is_short = self.x.formatter in (format_tick, format_percent_tick)  # and needs less room
@@ -314,7 +321,9 @@ class Panel:
             for value, text in x_ticks
         ]
         label_lines = max((len(lines) for _, lines in x_labels), default=0) + bool(self.x.label)
-        top_margin = 4 + LINE_HEIGHT_PX * bool(self.title) + TICK_LINE_HEIGHT_PX * len(self.headers)
+        headings = self._wrap_headings(width - left_margin)
+        extra_lines = len(self.headers) + len(headings) - 1
+        top_margin = 4 + LINE_HEIGHT_PX * bool(self.title) + TICK_LINE_HEIGHT_PX * extra_lines
         area_left = left + left_margin
         area_top = top + top_margin
         area_width = width - left_margin
@@ -362,10 +371,19 @@ class Panel:
             baseline = area_top - 3 - TICK_LINE_HEIGHT_PX * row
             for value, text in header:
                 yield Text(float(to_pixels(value, 1)[0]), baseline, text, "middle", colour)
-        yield Text(area_left, top + 13, self.title)
+        for row, (text, colour) in enumerate(headings):
+            yield Text(area_left, top + 13 + (TICK_LINE_HEIGHT_PX + 1) * row, text, colour=colour)
         centre = min(area_left + area_width / 2, left + width - _text_width(self.x.label) / 2)
         yield Text(max(centre, left + width / 2), top + height - 3, self.x.label, "middle")
         yield Text(left + 11, area_top + area_height / 2, self.y.label, "middle", vertical=True)
+
+    def _wrap_headings(self, width: float) -> list[tuple[str, str]]:
+        """Return the lines of the title and the subtitle, with their colours."""
+        if not self.subtitle:
+            return [(self.title, TEXT)]
+        characters = max(int(width / _text_width("n")), 1)
+        parts = [*((line, TEXT) for line in self.title.splitlines()), (self.subtitle, MUTED)]
+        return [(line, colour) for text, colour in parts for line in wrap(text, characters)]
 
     def _with_notes_in_labels(self) -> Panel:
         """Return a copy in which each note ends its row's label, with one line per clause."""

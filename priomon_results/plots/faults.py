@@ -99,7 +99,7 @@ def mark_faults(panel: Panel, runs: Sequence[RunRows], *others: Sequence[RunRows
             for fault_kind, begin, end in common
             if fault_kind == kind and begin < last
         ]
-        for begin, end in _merge_overlaps(spans):
+        for begin, end in merge_overlaps(spans):
             panel.area([begin, end], -math.inf, math.inf, colour, kind, 0.18)
     for kind, (colour, dash) in STOP_STYLES.items():
         times = sorted({begin for fault_kind, begin, _ in common if fault_kind == kind})
@@ -123,7 +123,7 @@ def _fault_spans(run: RunRows) -> set[tuple[str, float, float]]:
     return {*zip(rows["kind"].tolist(), rows["t"].tolist(), ends.tolist(), strict=True)}
 
 
-def _merge_overlaps(spans: Iterable[tuple[float, float]]) -> list[tuple[float, float]]:
+def merge_overlaps(spans: Iterable[tuple[float, float]]) -> list[tuple[float, float]]:
     """Merge overlapping time spans, so that no shading is drawn twice."""
     merged: list[tuple[float, float]] = []
     for begin, end in sorted(spans):

@@ -6,7 +6,7 @@ import io
 import re
 import warnings
 from dataclasses import replace
-from html import escape
+from html import escape, unescape
 from itertools import groupby
 from pathlib import Path
 
@@ -34,6 +34,11 @@ def render_svg(chart: Chart, size: str = "") -> str:
         f' aria-label="{escape(chart.title)}"><rect width="100%" height="100%" '
         f'fill="#ffffff"/>{drawn}</svg>\n'
     )
+
+
+def read_svg_title(svg: str) -> str:
+    """Return the title of a chart that `render_svg` has drawn."""
+    return unescape(svg.partition('aria-label="')[2].partition('"')[0])
 
 
 def save_chart(

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import re
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 from pathlib import Path
@@ -10,6 +11,7 @@ from typing import Any
 
 import numpy as np
 
+from priomon_core.errors import SettingError
 from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.measure.saving import (
     BASELINE_DESCRIPTION,
@@ -49,8 +51,10 @@ from priomon_results.plots.traffic import (
     plot_traffic,
     plot_traffic_by_strategy,
 )
+from priomon_results.plots.values import plot_values
 from priomon_results.schema import RunRows
 from priomon_results.store import Store
+from priomon_results.values.series import has_values
 
 MAX_EDGES = 20_000  # larger graphs are drawn with a sample of their edges
 MAX_COMPLETE_GRAPH_NODES = 20  # a larger complete graph would be a grey disc
@@ -122,6 +126,16 @@ PLOTS = (
         ),
         lambda runs: plot_timeline(group_by_scenario(runs)),
         has_faults,
+    ),
+    Plot(
+        "values",
+        (
+            "The filter skips a sample that stays within the error bound of the last published "
+            "value, and may delay a low-priority one. The blue line follows a published sample "
+            "when it arrives. For another node or time, use the subcommand plot with --node, "
+            "--metric, --from and --to."
+        ),
+        lambda runs: plot_values(group_by_scenario(runs)),
     ),
     Plot(
         "reaction",
@@ -338,6 +352,22 @@ def draw_all(store: Store, runs: Sequence[int], folder: Path, **options: Any) ->
     return files + save_run_plots(group_by_scenario(loaded), folder, **options)
 
 
+def draw_values(
+    store: Store, runs: Sequence[int], folder: Path, choice: Mapping[str, Any], **options: Any
+) -> list[Path]:
+    """Save the plot of values with the arguments in `choice`, which become part of its file name.
+
+    Raises `SettingError` if there are no such values.
+    """
+    chart = plot_values(group_by_scenario([*map(store.load, runs)]), **choice)
+    if not chart.panels:
+        raise SettingError(chart.reason)
+    forms = {"start": "from-{:g}s", "end": "to-{:g}s"}
+    words = [forms.get(key, "{}").format(value) for key, value in choice.items()]
+    name = re.sub(r"[^\w-]", "_", "-".join(["values", *words]))
+    return save_chart(chart, folder / name, **options)
+
+
 OVERLAYS: dict[str, Callable[[Groups], Chart]] = {
     "alarms": plot_alarms,
     "coverage": plot_convergence,
@@ -350,6 +380,7 @@ OVERLAYS: dict[str, Callable[[Groups], Chart]] = {
     "reaction": lambda groups: plot_compared_priorities(groups, REACTION),
     "timeline": plot_timeline,
     "traffic": plot_traffic,
+    "values": plot_values,
 }
 OVERLAY_PLOTS = {"coverage": "convergence", "dissemination": "spread"}
 """Maps an overlay to the plot of a report that shows the same, where their names differ."""
@@ -362,6 +393,7 @@ def draw_comparison(groups: Groups, folder: Path) -> list[Path]:
     applies = {
         "coverage": has_cold_start(runs),
         "timeline": has_faults(runs),
+        "values": any(map(has_values, runs)),
         "alarms": has_alarms(runs),
         "custom": has_custom_measures(runs),
         "delivery": has_deliveries(runs),

@@ -39,6 +39,7 @@ from priomon_sim.cli.options import (
     figure_options,
     make_folder,
     parse_overrides,
+    parse_seconds,
     parse_seed_range,
     start_workers,
 )
@@ -378,22 +379,42 @@ def show(database: Path, as_json: bool) -> None:
 @DATABASE_ARGUMENT
 @RUNS_OPTION
 @PLOTS_FOLDER_OPTION
+@click.option("--node", help="Plot only the values of this followed node.")
+@click.option("--metric", help="Plot only the values of this metric.")
+@click.option(
+    "--from",
+    "start",
+    type=parse_seconds,
+    metavar="TIME",
+    help="Plot only the values from this time on.",
+)
+@click.option(
+    "--to", "end", type=parse_seconds, metavar="TIME", help="Plot only the values up to this time."
+)
 @figure_options
-def plot(database: Path, run_ids: tuple[int, ...], output: Path | None, **style: Any) -> None:
+def plot(database: Path, run_ids: tuple[int, ...], output: Path | None, **options: Any) -> None:
     """Plot stored runs as PNG, SVG or PDF.
 
     \b
     python -m priomon_sim plot results/quick/quick.db --width "85 mm" --no-title
+    python -m priomon_sim plot results/quick/quick.db --metric cpu --from 5s --to 20s
     """
     from priomon_results.comparison.live_runs import default_runs
-    from priomon_results.plots.run import draw_all
+    from priomon_results.plots.run import draw_all, draw_values
     from priomon_results.store import Store
 
+    given = {key: options.pop(key) for key in ("node", "metric", "start", "end")}
+    choice = {key: value for key, value in given.items() if value is not None}
     folder = output or database.parent / "plots"
     make_folder(folder)
     with Store(database, readonly=True) as store:
-        for path in draw_all(store, run_ids or default_runs(store), folder, **style):
-            click.echo(path)
+        runs = run_ids or default_runs(store)
+        if choice:
+            files = draw_values(store, runs, folder, choice, **options)
+        else:
+            files = draw_all(store, runs, folder, **options)
+    for path in files:
+        click.echo(path)
 
 
 @main.command()
@@ -448,8 +469,11 @@ def export(database: Path, table: str, run_id: int | None, file_format: Any, out
     """
     from priomon_results.files import export_table
     from priomon_results.store import Store
+    from priomon_results.values.series import NO_VALUES, has_values
 
     with Store(database, readonly=True) as store:
+        if table == "node_values" and not has_values(store.load(run_id)):
+            click.echo(f"warning: {NO_VALUES}", err=True)
         rows = export_table(store, store.run(run_id).id, table, file_format, output)
     if output != "-":
         click.echo(f"wrote {rows} rows to {output}", err=True)

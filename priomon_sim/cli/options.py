@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 
+from priomon_core.errors import SettingError
 from priomon_sim.runner.host import usable_cores
 from priomon_sim.shipped import locate_scenario
 
@@ -69,6 +70,16 @@ PLOTS_FOLDER_OPTION = click.option(
 )
 QUIET_OPTION = click.option("--quiet", is_flag=True, help="Print only errors.")
 NO_PROGRESS_OPTION = click.option("--quiet", is_flag=True, help="Hide the progress bar.")
+
+
+def parse_seconds(text: str) -> float:
+    """Convert an option such as "90", "90 s" or "2 h" to seconds."""
+    from priomon_sim.scenario.units import DURATION
+
+    try:
+        return DURATION.parse(f"{text} s" if text[-1:].isdigit() else text) / 1e9
+    except SettingError as error:
+        raise click.BadParameter(str(error)) from None
 
 
 def sweep_options(command: Callable[..., None]) -> Callable[..., None]:

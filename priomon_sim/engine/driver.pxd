@@ -60,9 +60,9 @@ cdef class Driver(EventDriver):
     cdef readonly Traffic traffic
     cdef public bint skips_ticks
     cdef readonly long long sample_every, alarm_every
-    cdef public object on_send
+    cdef public object on_send, on_restart
     cdef readonly list nodes, slots, samples, delivery_logs
-    cdef readonly dict sample_logs
+    cdef readonly dict sample_logs, on_reading
     cdef object nat_groups, legacy_nodes, _is_sparse
     cdef object _metrics, _strategy, _reads, _peers, _seed, _past_sample_counts
     cdef list indexes, _latest_samples, _membership_events

@@ -171,7 +171,7 @@ def execute(
     - `baseline`: the summary of a run to compute the bandwidth saving against.
     - `series`: values that replace the workload; see `plan_cluster`.
     - `begun`: called once the simulation is built and the store has accepted the run.
-    - `recorder`: records the run, so that it can be replayed. This needs replicas.
+    - `recorder`: records the run, for its replay and its values. This needs replicas.
     - `known_as`: the scenario under whose name and hash the run is stored.
     - `processes`: the user's SimPy processes.
     - `keep_state`: called at the end with the state of the protocol; see `Run.state`.
@@ -264,7 +264,7 @@ def _start_measuring(
         positions = probes.write_ending(simulation, prober.observer)
         writer.add("custom_distribution", simulation.driver.measures.distribution_rows())
         if recorder is not None:
-            writer.keep(recorder.finish(positions, code_version()))
+            writer.keep(recorder.finish(positions, code_version(), writer))
         spikes = summarise_spikes(simulation.plan, prober.spikes.list_results())
         return probes.summarise_run(simulation, prober.observer) | spikes
 

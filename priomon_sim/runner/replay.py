@@ -1,63 +1,158 @@
-"""Records a simulated run for the replay page, without affecting the run."""
+"""Records a simulated run for the replay page and the plot of values, without affecting the run."""
 
 from __future__ import annotations
 
+import math
+from bisect import bisect_right
 from collections.abc import Generator, Iterable, Sequence
+from operator import itemgetter
 from typing import Any, Literal
 
 import numpy as np
 import simpy
+from numpy.typing import NDArray
 
+from priomon_core.config import NEVER, SECOND
+from priomon_results.measure.staleness import Publications
 from priomon_results.recording import Recorder, select_tracked_slots, snapshot_interval
+from priomon_results.store import RunWriter
+from priomon_results.values.stages import FinishedRun, Stages
+from priomon_results.values.tables import write_values
 from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.engine.traffic import DeliveryLog
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.faults.actions import CutLinks, DegradeEdges, DegradeLinks, SkewClock, TimedAction
 from priomon_sim.faults.intervals import fault_intervals
+from priomon_sim.faults.spikes import Spike
 from priomon_sim.runner import probes
 from priomon_sim.runner.build import ClusterPlan, Simulation
 from priomon_sim.runner.events import EventDispatcher
+from priomon_sim.runner.following import choose_followed, choose_peer
 from priomon_sim.scenario.document import Scenario
+
+MAX_CALM_SNAPSHOTS = 600
+# After a fault starts or ends, no snapshot is left out for the longer of these times.
+DETAIL_NS = 60 * SECOND
+DETAIL_PERIODS = 4
 
 
 def create_recorder(
-    plan: ClusterPlan, generations: Generations, dispatcher: EventDispatcher
+    scenario: Scenario,
+    plan: ClusterPlan,
+    generations: Generations,
+    dispatcher: EventDispatcher,
+    logs_all: bool = False,
 ) -> Recorder:
-    """Create a run's replay recorder, and subscribe the recorder to membership changes."""
-    recorder = Recorder(plan.metrics, generations.node, select_tracked_slots(generations.slots))
-    dispatcher.recorder = recorder
+    """Create a run's recorder, and subscribe the recorder to membership changes.
+
+    With `logs_all`, it logs the values of every node, so that those to store can be chosen later.
+    """
+    faults = replay_faults(plan.timeline.actions, scenario.duration, scenario.nodes)
+    followed = choose_followed(scenario, plan, faults, plan.spikes)
+    logged = range(scenario.nodes) if logs_all else followed
+    peers = {node: choose_peer(node, scenario.nodes, faults) for node in logged}
+    tracks = select_tracked_slots(generations.slots, followed)
+    recorder = dispatcher.recorder = Recorder(plan.metrics, generations.node, tracks, peers)
     return recorder
 
 
+def collect_values(
+    recorder: Recorder,
+    header: dict[str, Any],
+    generations: Generations,
+    log: PublicationLog,
+    workload: TrueValues | None,
+    spikes: Sequence[tuple[int, Spike]],
+) -> FinishedRun:
+    """Gather the values of a simulated or live run. `header` is from `replay_header`."""
+    return FinishedRun(
+        recorder.values,
+        recorder.metrics,
+        generations.slots,
+        Publications(log.newest, log.times, log.last_change, log.levels),
+        None if workload is None or workload.is_sampled else workload,
+        header["faults"],
+        [
+            (
+                node,
+                each.metric,
+                (each.start / 1e9, each.end / 1e9 if each.end < NEVER else math.inf),
+            )
+            for node, each in spikes
+        ],
+        header["duration"],
+    )
+
+
 class ReplayRecorder:
-    """Feeds a simulation's deliveries and periodic snapshots to a `Recorder`."""
+    """Feeds a simulation's samples, deliveries and periodic snapshots to a `Recorder`."""
 
     def attach(self, simulation: Simulation) -> None:
         """Start recording. Call this before the simulation runs."""
         scenario, plan, driver = simulation.scenario, simulation.plan, simulation.driver
-        recorder = create_recorder(plan, driver.generations, simulation.dispatcher)
+        recorder = create_recorder(scenario, plan, driver.generations, simulation.dispatcher)
         self.recorder = recorder
         self._simulation = simulation
-        self._log = DeliveryLog(
-            recorder.tracks.tolist(), recorder.versions, recorder.record_arrivals
-        )
+        edges = {at for _, spike in plan.spikes for at in (spike.start, spike.end)}
+        self._spike_edges = [(at, None) for at in sorted(edges)]  # like the timeline's actions
+        self._peer_of_track = np.take(recorder.values.peer_of_slot, recorder.tracks)
+        self._log = DeliveryLog(recorder.tracks.tolist(), recorder.versions, self._record_arrivals)
         driver.delivery_logs.append(self._log)
+        for node in recorder.values.peers:
+            driver.on_reading[node] = recorder.values.record_reading
+        driver.on_restart = self._record_versions
         interval = snapshot_interval(scenario.duration, scenario.nodes, len(plan.metrics))
         driver.clock.process(self._take_snapshots(interval))
 
-    def _take_snapshots(self, interval: int) -> Generator[simpy.Event, Any, None]:
+    def _record_arrivals(self, rows: NDArray[np.int64]) -> None:
+        self.recorder.record_arrivals(rows)
+        self._record_peers(rows)
+
+    def _record_peers(self, rows: NDArray[np.int64]) -> None:
+        """Pass on the arrivals of followed nodes' updates at their peers."""
+        rows = rows[self._peer_of_track[rows[:, 4]] == rows[:, 1]]
+        for at, observer, _, version, track, *_ in rows.tolist():
+            slot = self.recorder.tracks.item(track)
+            self.recorder.values.record_arrival(at, observer, slot, version)
+
+    def _record_versions(self) -> None:
+        """Pick up the changes that no message caused, such as a warm start or a restart."""
         driver = self._simulation.driver
+        self._log.flush()
+        versions = driver.versions[np.ix_(np.array(driver.slots), self.recorder.tracks)]
+        self._record_peers(self.recorder.record_versions(driver.now, versions))
+
+    def _take_snapshots(self, interval: int) -> Generator[simpy.Event, Any, None]:
+        """Take a snapshot in every interval around faults, and fewer while a long run is calm."""
+        driver = self._simulation.driver
+        calm_interval = self._simulation.scenario.duration // MAX_CALM_SNAPSHOTS
+        due = 0
         while True:
-            self._log.flush()
-            # Pick up the changes that no message caused: a warm start, or a restart.
-            versions = driver.versions[np.ix_(np.array(driver.slots), self.recorder.tracks)]
-            self.recorder.record_versions(driver.now, versions)
-            snapshot = probes.take_snapshot(self._simulation)
-            self.recorder.record_snapshot(snapshot, driver.true_values())
+            if driver.now >= due or self._is_eventful(driver.now + interval):
+                self._record_versions()
+                snapshot = probes.take_snapshot(self._simulation)
+                self.recorder.record_snapshot(snapshot, driver.true_values())
+                due = driver.now + calm_interval
             yield driver.clock.timeout(interval)
 
-    def finish(self, positions: Sequence[tuple[float, float]], code: str) -> bytes:
-        """Return the recording so far. `positions` is the layout, and `code` the code version."""
+    def _is_eventful(self, until: int) -> bool:
+        """Return whether the run, a fault or a spike starts or ends soon, or did so recently."""
+        plan = self._simulation.plan
+        since = self._simulation.driver.now - max(DETAIL_NS, DETAIL_PERIODS * plan.gossip.period)
+        for events in (plan.timeline.actions, self._spike_edges):  # processes add actions
+            count = bisect_right(events, until, key=itemgetter(0))
+            if count and events[count - 1][0] >= since:
+                return True
+        return since <= 0
+
+    def finish(
+        self, positions: Sequence[tuple[float, float]], code: str, writer: RunWriter | None = None
+    ) -> bytes:
+        """Return the recording so far, and store the followed nodes' values with `writer`.
+
+        `positions` is the layout, and `code` the code version.
+        """
         simulation = self._simulation
         scenario, plan, driver = simulation.scenario, simulation.plan, simulation.driver
         self._log.flush()
@@ -66,7 +161,19 @@ class ReplayRecorder:
         bytes_per_node = sum(driver.traffic.bytes_sent) / scenario.nodes
         header["cost"] = bytes_per_node / max(1, driver.now) * 1e9
         publications = publications_of(driver.publications, self.recorder.tracks)
-        return self.recorder.finish(header, publications, positions, list(plan.graph.edges()))
+        run = collect_values(
+            self.recorder,
+            header,
+            driver.generations,
+            driver.publications,
+            driver.workload,
+            plan.spikes,
+        )
+        followed = [Stages(run, node) for node in run.log.peers]
+        if writer is not None:
+            write_values(writer, run, followed)
+        edges = list(plan.graph.edges())
+        return self.recorder.finish(header, publications, positions, edges, followed)
 
 
 def publications_of(log: PublicationLog, slots: Iterable[int]) -> list[tuple[Any, Any]]:

@@ -206,6 +206,16 @@ def _check_older_nodes(scenario: Scenario) -> Iterator[Conflict]:
             yield ("older",), str(error)
 
 
+@check("measure", "nodes", "seed", "topology")
+def _check_followed_nodes(scenario: Scenario) -> Iterator[Conflict]:
+    if scenario.measure.follow is not None:
+        names = scenario.node_names()
+        try:
+            scenario.followed_nodes(names)
+        except SettingError as error:
+            yield ("measure", "follow"), str(error)
+
+
 @check("duration", "gossip", "measure")
 def _check_duration(scenario: Scenario) -> Iterator[Conflict]:
     duration = DURATION.format(scenario.duration)

@@ -27,7 +27,7 @@ from priomon_core.config import DETECTORS, FILTERS, SECOND
 from priomon_core.errors import SettingError
 from priomon_core.metrics import DEFAULT_FILTER, Metric
 from priomon_core.subclassing import is_built_in
-from priomon_sim.faults.targets import NumberedNames, parse_targets
+from priomon_sim.faults.targets import NumberedNames, match_nodes, parse_targets
 from priomon_sim.network.links import MAX_LEAN_NODES
 from priomon_sim.scenario.agent_defaults import add_agent_defaults
 from priomon_sim.scenario.budget import DataOrBudget
@@ -67,6 +67,7 @@ from priomon_sim.user_code.sources import hash_class
 # These keys are not part of a scenario's hash. The seed is stored separately with each run.
 UNHASHED_KEYS = {"name", "description", "seed", "plots"}
 DEFAULT_GOSSIP = Gossip()
+MAX_FOLLOWED_NODES = 50
 MIN_ALARM_EVERY_NS = SECOND // 1000
 SharedState = Annotated[
     bool | Literal["isolated"] | None,
@@ -303,6 +304,17 @@ class Scenario(Settings):
             return []
         reachable = [group == 0 for group in homes or [0] * len(names)]
         return parse_targets(str(self.older)).choose(names, reachable, Random(f"{self.seed} older"))
+
+    def followed_nodes(self, names: Sequence[str]) -> list[int]:
+        """Return the nodes in `measure.follow`, the first named first. Raises `SettingError`."""
+        if self.measure.follow is None:
+            return []
+        targets = parse_targets(str(self.measure.follow))
+        nodes = targets.choose(names, [True] * len(names), Random(f"{self.seed} follow"))
+        if not 0 < len(nodes) <= MAX_FOLLOWED_NODES:
+            raise SettingError(f"found {len(nodes):,} nodes, expected 1 to {MAX_FOLLOWED_NODES}")
+        first = match_nodes(targets.patterns[0], names)
+        return sorted(nodes, key=lambda node: (node not in first, names[node]))
 
     def node_names(self) -> Sequence[str]:
         """Return the node names, by index. Raises `TopologyError` for an invalid graph."""

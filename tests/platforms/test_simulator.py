@@ -51,9 +51,10 @@ def test_loss20_exports_the_same_rows_as_on_linux(windows, tmp_path):
 
     assert len(exports[0]) > 60
     assert exports[1] == exports[0]
-    # The edges of histogram bins are powers, whose last digit depends on the C library.
-    histograms = [each.pop("distribution") + each.pop("true_error") for each in tables]
-    for row, expected in zip(*histograms, strict=True):
+    # Bin edges and values on a log scale are powers, whose last digit depends on the C library.
+    inexact = ("distribution", "true_error", "value_point")
+    powers = [[row for table in inexact for row in each.pop(table)] for each in tables]
+    for row, expected in zip(*powers, strict=True):
         for column, value in expected.items():
             assert row[column] == value or math.isclose(row[column], value, rel_tol=1e-14), column
     assert tables[1] == tables[0]

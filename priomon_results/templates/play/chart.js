@@ -86,13 +86,14 @@ class ValueChart {
     return new LevelSeries(points);
   }
 
-  // Combine the snapshots with the published values, whose times are exact.
+  // Combine the snapshots with the samples and published values, whose times are exact.
   #trueSeries() {
     const { recording, node, metric } = this;
     const points = recording.snapshotTimes.map((time, snapshot) => [
       time,
       recording.trueLevels(metric, snapshot)[node],
     ]);
+    points.push(...recording.samplesOf(node, metric));
     for (const track of recording.tracks.filter((track) => track.node === node)) {
       for (let version = 1; version <= track.publishTicks.length; version++) {
         // An update repeats the old level of an unchanged metric, which is not a new sample.

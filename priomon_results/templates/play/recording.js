@@ -95,6 +95,19 @@ class Recording {
     return this.columns.truth.subarray(start, start + this.nodeCount);
   }
 
+  // Return the samples of a followed node as [time, level]. Older recordings have none.
+  samplesOf(node, metric) {
+    const [ticks, nodes, metrics, levels] = splitIntoFourRows(
+      this.columns.samples ?? new Int32Array(),
+    );
+    const samples = [];
+    for (let i = 0; i < ticks.length; i++) {
+      if (nodes[i] !== node || metrics[i] !== metric) continue;
+      samples.push([ticks[i] * this.tick, levels[i]]);
+    }
+    return samples;
+  }
+
   // Return the lowest and highest level of a metric in the whole run.
   levelRange(metric) {
     const size = this.snapshotTimes.length * this.nodeCount;

@@ -130,6 +130,26 @@ def test_live_run_matches_its_simulation(scenario: Path, tmp_path: Path) -> None
     assert {"convergence", "bytes per node", "lag p99"} <= rows
     assert Path(document["report"]).is_file()
     assert all(Path(picture).is_file() for picture in document["comparison"]["pictures"])
+    with Store(tmp_path / "out/brief.db", readonly=True) as store:
+        check_live_values(store)
+
+
+def check_live_values(store: Store) -> None:
+    """Compare the values of a live run with its twin's, and with the agents' own counters."""
+    true = "SELECT name, peer, metric, t, value FROM node_values WHERE stage = 'true' AND t < 14"
+    assert store.query(f"{true} AND run = 1") == store.query(f"{true} AND run = 2") != []
+    counts = store.query(
+        "SELECT name, metric, published, filtered FROM value_series "
+        "JOIN metric_count USING (run, node, metric) JOIN node USING (run, node) WHERE run = 1"
+    )
+    for name, metric, *counted in counts:
+        where = "run = 1 AND name = ? AND metric = ? AND stage = ?"
+        published, skipped, believed = (
+            [row["value"] for row in store.select("node_values", where, name, metric, stage)]
+            for stage in ("published", "skipped", "believed")
+        )
+        assert [len(published), len(skipped)] == pytest.approx(counted, abs=2)  # they stop late
+        assert believed and set(believed) <= set(published)
 
 
 def test_invariant_violation_is_reported_and_fails_the_command(

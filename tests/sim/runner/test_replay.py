@@ -99,7 +99,9 @@ def test_replay_records_publications_with_their_quantized_values(scenario: Make)
         [log.levels[track["node"], 1 : track["published"] + 1] for track in document["tracks"]]
     )
     assert columns["levels"].tolist() == expected.tolist()
-    assert [track["published"] for track in document["tracks"]] == log.newest.tolist()
+    assert {track["node"]: track["published"] for track in document["tracks"]} == dict(
+        enumerate(log.newest)
+    )
 
 
 def test_replay_pairs_fault_starts_with_ends_and_merges_both_partition_directions() -> None:
