@@ -106,9 +106,10 @@ class RollCall:
     def _find_witnesses(self, heard_at: Mapping[int, int], now: int) -> dict[int, None]:
         """Return the witnesses as an ordered set, which is empty unless a roll call is due."""
         membership = self._membership
-        if not self._is_safe(now):
+        has_cause = self._has_cause(now)
+        if (has_cause or self._ends_at) and not self._is_safe(now):
             self._ends_at = 0
-        elif self._has_cause(now):
+        elif has_cause:
             self._ends_at = now + LINGER_PERIODS * membership.period
         if now >= self._ends_at:
             self._heard_since = NEVER

@@ -42,7 +42,7 @@ class Suspicion:
 
     def needs(self, accuser: int) -> bool:
         """Return whether an accusation by this node would shorten the timeout."""
-        return accuser not in self.accusers and self.confirmations < self.needed
+        return len(self.accusers) <= self.needed and accuser not in self.accusers
 
     def confirm(self, accuser: int, now: int) -> bool:
         """Record an accuser. Return whether it is new and shortened the timeout."""

@@ -111,6 +111,8 @@ class Reporter:
         suspicion just before the timeout, and so receives this reply in time.
         """
         controller = self._controller
+        if not controller.reports.limited:
+            return
         if isinstance(message, Echo) or self._sharing.line_rate(message.sender):
             return  # two nodes would keep replying to each other, or a slow link would be loaded
         suspects = {claim.key for claim in message.claims if claim.state == State.SUSPECT}
