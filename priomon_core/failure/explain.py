@@ -166,7 +166,8 @@ def _state_lines(explanation: Explanation) -> list[str]:
     name = explanation["name"]
     state = explanation["state"]
     last_answer = _describe_last_answer(explanation["contacts"])
-    duration = _format_seconds(explanation.get("for_seconds", 0))
+    # An agent adds `down_seconds`, because an outage begins before its verdict.
+    duration = _format_seconds(explanation.get("down_seconds", explanation.get("for_seconds", 0)))
     if state == "alive":
         reason = f"it {last_answer}" if last_answer else "no node suspects it"
         return [f"{name} is fine: {reason}"]

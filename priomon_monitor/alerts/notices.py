@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from priomon_core.alerting.incidents import MACHINE, Subject
 from priomon_core.config import SECOND
@@ -35,6 +35,25 @@ def alert_notice(alert: Alert, text: str, is_silenced: bool, now: int) -> Json:
         "reason": alert.reason.value,
         "silenced": is_silenced,
     }
+
+
+def mark_repeats(notices: Iterable[Json], alerts: Mapping[str, Alert]) -> None:
+    """Mark the notices that say again, for another rule, that the same value is too high.
+
+    Each gets the key `repeats`, with the ID of the most serious such notice. `alerts` are by ID.
+    """
+    first: dict[tuple[Subject, str, bool], str] = {}
+    for notice in sorted(notices, key=_rank_by_seriousness):
+        alert = alerts[notice["id"]]
+        rule = alert.rule
+        if rule.metric and rule.below is None and not (rule.within or rule.average):
+            kept = first.setdefault((alert.subject, rule.metric, notice["silenced"]), notice["id"])
+            if kept != notice["id"]:
+                notice["repeats"] = kept
+
+
+def _rank_by_seriousness(notice: Json) -> tuple[bool, bool, float]:
+    return notice["severity"] != "bad", notice["state"] != "firing", -notice["since_seconds"]
 
 
 def agent_notices(agent: Agent, sources: Iterable[Callable[[], Iterable[str]]]) -> Iterator[Json]:

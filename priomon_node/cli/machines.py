@@ -147,7 +147,9 @@ def _describe_absences(machines: Sequence[Json]) -> list[str]:
         if (state := machine.get("state")) in STATE_TEXTS:
             line = f"{machine['name']} {STATE_TEXTS[state]}"
             if machine["state_seconds"] is not None:
-                line += f" (marked {state} {format_duration(machine['state_seconds'])} ago)"
+                time = format_duration(machine["state_seconds"])
+                # An outage counts from the last sign of life, and not from the verdict.
+                line += f" (for {time})" if state == "dead" else f" (marked {state} {time} ago)"
             lines.append(line + ("; its values are the last known." if machine["metrics"] else "."))
     return lines
 

@@ -33,8 +33,10 @@ def date_failure(agent: Agent, slot: int) -> int:
     normal_silence = max(refresh - agent.sample_every // 2, agent.replica.pace(identity.key))
 
     suspected_at = peer.since if peer.suspicion is None else min(peer.suspicion.accusers.values())
-    # A quick verdict, as for a closed port, also means a quick suspicion.
-    lag = min(SUSPICION_LAG_PERIODS * agent.period, peer.since - suspected_at)
+    # A verdict that came early, as for a closed port, also means a quick suspicion. Verdicts are
+    # timed in suspicion units, but the first suspicion still waits for rounds.
+    units_to_verdict = (peer.since - suspected_at) / detection.membership.period
+    lag = round(min(SUSPICION_LAG_PERIODS, units_to_verdict) * agent.period)
     presumed = min(suspected_at - lag, last_sign + normal_silence)
     # A machine that receives nothing goes on sending.
     return min(max(last_sign, presumed), suspected_at)

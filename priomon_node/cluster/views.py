@@ -13,6 +13,7 @@ from priomon_core.shared.filesystems import FileSystem
 from priomon_core.state.description import parse_description
 from priomon_core.state.nat_addresses import describe_router, local_address_of
 from priomon_node.cluster.diagnosis import find_problems
+from priomon_node.cluster.last_sign import date_failure
 from priomon_node.cluster.machine_status import describe_status
 from priomon_node.cluster.machines import Machine, collect_machines, last_sample_time, list_machines
 from priomon_node.cluster.metric_settings import (
@@ -176,8 +177,9 @@ def unready_reason(agent: Agent) -> str | None:
 def explain_state(agent: Agent, name: str) -> explain.Explanation | None:
     """Return the evidence for a node's state, or None if failure detection is off.
 
-    This extends `priomon_core.failure.explain.explain_state`. It adds the key `answers` if the
-    host is up but its agent is not, and it covers members that have been absent since this agent
+    This extends `priomon_core.failure.explain.explain_state`. For a dead machine, it adds
+    `down_seconds`, which counts from the failure and not from the verdict, and `answers` if the
+    host is up but its agent is not. It also covers members that have been absent since this agent
     started.
     """
     if agent.detection is None:
@@ -185,21 +187,26 @@ def explain_state(agent: Agent, name: str) -> explain.Explanation | None:
     now = agent.now_ns()
     member = {member.name: member for member in agent.registry.absent()}.get(name)
     if member is not None:
+        state = agent.registry.state(member, now).name.lower()
+        seconds = (now - agent.registry.last_seen(member)) / SECOND
         return {
             "name": name,
             "generation": member.generation,
-            "state": agent.registry.state(member, now).name.lower(),
+            "state": state,
             "incarnation": 0,
             "contacts": [],
             "rule": "it said goodbye" if member.away else "it has not come back",
-            "for_seconds": (now - agent.registry.last_seen(member)) / SECOND,
+            "for_seconds": seconds,
+            **({"down_seconds": seconds} if state == "dead" else {}),
         }
 
     explanation = explain.explain_state(agent.detection, name, now, agent.former_names)
     identity = agent.replica.latest.current(name)
-    is_dead = explanation["state"] == "dead"
-    if is_dead and identity is not None and agent.is_port_closed(str(identity.address)):
-        return explanation | {"answers": True}
+    slot = None if identity is None else agent.replica.latest.find(identity.key)
+    if explanation["state"] == "dead" and identity is not None and slot is not None:
+        explanation["down_seconds"] = (now - date_failure(agent, slot)) / SECOND
+        if agent.is_port_closed(str(identity.address)):
+            explanation["answers"] = True
     return explanation
 
 

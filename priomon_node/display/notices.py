@@ -10,6 +10,7 @@ from priomon_node.runtime.types import Json
 
 def group_notices(notices: Sequence[Json]) -> list[Json]:
     """Return one notice for each cause, whose text names its effects. Silenced ones come last."""
+    notices = [notice for notice in notices if not notice.get("repeats")]
     indices = {notice["id"]: index for index, notice in enumerate(notices) if notice.get("id")}
     effects: dict[int, list[Json]] = {}
     for index, notice in enumerate(notices):

@@ -3,6 +3,8 @@
 import pytest
 
 from priomon_core.config import SECOND
+from priomon_core.formatting import format_duration
+from priomon_node.display.notices import group_notices
 from tests.support.programs import ALERTS, Cluster
 from tests.support.recorded_cluster import WRITE_SECONDS, RecordedCluster
 
@@ -42,6 +44,44 @@ def test_alarm_between_two_samples_is_shown_at_once_but_fires_no_rule():
         cluster.wait(3)
         assert overview(cluster)["headline"] == "Both machines are fine"
         assert cluster.channel.titles == []
+
+
+@pytest.mark.essential
+def test_full_memory_is_listed_once_and_not_for_a_dead_machine():
+    with Cluster(metrics=MEMORY_ALARM) as cluster:
+        cluster.start("web", "db")
+        cluster["db"].hardware.set_memory(97)
+        cluster.wait(20)
+        notices = overview(cluster)["notices"]
+        assert [notice["metric"] for notice in notices] == ["memory", "memory"]
+        [listed] = group_notices(notices)
+        assert "97%" in listed["text"]
+        cluster.crash("db")
+        cluster.wait(30)
+        assert [notice["rule"] for notice in overview(cluster)["notices"]] == ["down"]
+
+
+@pytest.mark.essential
+@pytest.mark.parametrize(
+    ("settings", "tolerance"),
+    [({"period": 10, "suspicion_unit": 3}, 10), ({"period": 60}, 30)],
+    ids=str,
+)
+def test_outage_has_one_length(settings, tolerance):
+    with Cluster([], **settings) as cluster:
+        cluster.start("web", "nas", "db")
+        cluster.wait(4 * settings["period"])
+        cluster["db"].hardware.set_memory(70)
+        wait_for_sample(cluster, "db")
+        cluster.crash("db")
+        seconds = 16 * settings["period"]
+        cluster.wait(seconds)
+        for host in cluster.running:
+            shown = host.expect("GET", "/v1/nodes/db")["nodes"][0]["state_seconds"]
+            assert shown == pytest.approx(seconds, abs=tolerance)
+            why = host.expect("GET", "/v1/why/db")
+            assert why["told"][0] == f"db has been down for {format_duration(shown)}"
+            assert why["why"]["for_seconds"] < why["why"]["down_seconds"] == pytest.approx(shown)
 
 
 @pytest.mark.verify

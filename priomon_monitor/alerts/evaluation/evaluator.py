@@ -40,7 +40,7 @@ from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_monitor.alerts.evaluation.sources import AlertSource, Clear, Holds, Observation, View
 from priomon_monitor.alerts.evaluation.texts import AlertTexts
 from priomon_monitor.alerts.maintenance import count_unreadable_plans, silences_in_effect
-from priomon_monitor.alerts.notices import agent_notices, alert_notice, notice_order
+from priomon_monitor.alerts.notices import agent_notices, alert_notice, mark_repeats, notice_order
 from priomon_monitor.alerts.silences import Silence
 from priomon_node.agent import Agent
 from priomon_node.cluster.machine_tracker import MachineTracker
@@ -379,11 +379,11 @@ class AlertEvaluator:
         Each is {node, subject, severity, text, since_seconds, rule, metric, state, reason,
         resolves, silenced, id, cause}. `severity` is "bad" or "warn", and "warn" while pending.
         `metric` is empty if the rule has none, and `node` for a subject of the cluster. Problems of
-        this agent itself have the rule "agent".
+        this agent itself have the rule "agent". Lists leave out a notice that has `repeats`.
         """
         now = self._agent.now_ns()
         silences = self.silences()
-        notices = list(agent_notices(self._agent, self.problem_sources))
+        notices = []
         shown = dict(find_crossings(self.machines.values(), self.rulebook, now))
         for incident, alert in self.alerts.items():
             if (alert.rule.name, alert.node) == (STATE_FAILING, self._agent.identity.name):
@@ -396,7 +396,9 @@ class AlertEvaluator:
             is_silenced = self.is_silenced(incident, silences, alert)
             notice = alert_notice(alert, self.texts.describe(alert), is_silenced, now)
             notices.append(notice | {"id": incident, "cause": self.causes.root(incident)})
-        return sorted(notices, key=notice_order)
+        mark_repeats(notices, shown)
+        own = agent_notices(self._agent, self.problem_sources)
+        return sorted([*own, *notices], key=notice_order)
 
     async def run_forecasts(self) -> None:
         """Keep the forecasts up to date."""

@@ -108,6 +108,8 @@ interface Notice {
   id?: string;
   /** The `id` of the alert that explains this one. */
   cause?: string | null;
+  /** The `id` of a notice that says the same for another rule. */
+  repeats?: string;
   node: string;
   subject?: Subject;
   check?: CheckId;

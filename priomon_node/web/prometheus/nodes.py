@@ -134,10 +134,11 @@ def _describe_accuracy(metric: Metric, divisor: int) -> str:
     if isinf(metric.max_error):
         return "with no bound on its error"
     delay = " within a minute" if may_delay(metric) and not metric.keeps_bound else ""
+    reference = "against the node's latest sample once its update has arrived"
     if metric.scale == "log":
-        return f"accurate to a factor of {metric.bound:g}{delay}"
+        return f"accurate to a factor of {metric.bound:g}{delay}, {reference}"
     unit = "" if metric.unit in UNITS else f" {metric.unit}"
-    return f"accurate to {metric.bound / divisor:g}{unit}{delay}"
+    return f"accurate to {metric.bound / divisor:g}{unit}{delay}, {reference}"
 
 
 def line_families(agent: Agent) -> Iterator[Family]:

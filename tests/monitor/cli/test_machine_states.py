@@ -32,9 +32,9 @@ def wait_for(cluster, state):
 @pytest.mark.parametrize(
     ("end", "state", "text"),
     [
-        (Cluster.crash, "dead", "db is down"),
-        (Cluster.crash, "suspect", "db is not responding"),
-        (Cluster.stop, "left", "db was stopped"),
+        (Cluster.crash, "dead", "db is down (for "),
+        (Cluster.crash, "suspect", "db is not responding (marked suspect "),
+        (Cluster.stop, "left", "db was stopped (marked left "),
     ],
 )
 def test_query_and_show_give_the_state(end, state, text):
@@ -47,7 +47,7 @@ def test_query_and_show_give_the_state(end, state, text):
         wait_for(cluster, state)
         query = ["query", "db", "--level", "from(1)"]
         for words in (query, ["show"], ["show", "db"]):
-            assert f"{text} (marked {state} " in run(*words)
+            assert text in run(*words)
         rows = run("show").partition("\n\n")[0].splitlines()
         assert all(row.startswith("db ") == row.endswith(f"({state})") for row in rows)
         assert json.loads(run(*query, "--json"))["state"] == state

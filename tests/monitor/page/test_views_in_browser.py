@@ -168,7 +168,9 @@ def test_problems_are_grouped_under_the_root_of_their_causes(visitor, start):
     until(lambda: is_listening("127.0.0.1", port))
     visitor.driver.get(f"http://127.0.0.1:{port}")
     script = """const { groupByCause } = await import("./static/views/problems.js");
-        const problems = groupByCause(arguments[0].map(([id, cause]) => ({ id, cause })));
+        const toNotice = ([id, cause, repeats]) => ({ id, cause, repeats });
+        const problems = groupByCause(arguments[0].map(toNotice));
         return problems.map(({ notice, effects }) => [notice, ...effects].map(({ id }) => id));"""
     causes = [["c", "b"], ["b", "a"], ["a", None], ["d", "gone"], ["x", "y"], ["y", "x"]]
+    causes.append(["again", None, "d"])
     assert visitor.driver.execute_script(script, causes) == [["a", "c", "b"], ["d"], ["x"], ["y"]]

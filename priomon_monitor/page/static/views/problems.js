@@ -24,11 +24,12 @@ const SEVERITY_LABELS = { bad: "Critical", warn: "Warning" };
 
 /**
  * Put each notice under the one at the root of its chain of causes. The worst groups come first,
- * and silenced ones last.
- * @param {Notice[]} notices
+ * and silenced ones last. A notice that only repeats another is left out.
+ * @param {Notice[]} allNotices
  * @returns {Problem[]}
  */
-export function groupByCause(notices) {
+export function groupByCause(allNotices) {
+  const notices = allNotices.filter(({ repeats }) => !repeats);
   const byId = new Map(notices.map((notice) => [notice.id, notice]));
   function rootOf(/** @type {Notice} */ notice) {
     const seen = new Set();
