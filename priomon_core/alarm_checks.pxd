@@ -6,14 +6,14 @@ from priomon_core.filter cimport MetricGate
 
 cdef class AlarmChecks:
     cdef readonly list indexes
-    cdef readonly dict published
-    cdef readonly bint needs_reconciling
+    cdef long long _second_ends
     cdef tuple _gates
-    cdef dict _recovered_at, _previous, _replaced, _since_crossing
-    cpdef note_sample(self)
-    @cython.locals(gate=MetricGate)
+    cdef dict _recovered_at, _samples_left
+    @cython.locals(gate=MetricGate, ends_second=bint, crosses=bint, is_due=bint, is_admitted=bint)
     cpdef list select(self, object readings, long long now)
-    cdef object _choose_value(self, MetricGate gate, object index, object mean)
-    cdef bint _admit(self, MetricGate gate, object index, double value, long long now) except -1
+    cdef bint _locate(self, MetricGate gate, double value) except -1
+    cdef bint _admit(self, MetricGate gate, object index, long long now) except -1
     @cython.locals(gate=MetricGate)
     cpdef list reconcile(self, object sample, object readings)
+    @cython.locals(gate=MetricGate)
+    cpdef note_sample(self, object sample, long long now)

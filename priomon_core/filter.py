@@ -286,6 +286,22 @@ class MetricGate:
             return False
         return (value >= self.rule.alarm) != (self.held >= self.rule.alarm_level)
 
+    def has_moved(self, value: float, now: int) -> bool:
+        """Return whether the current check is a bound from the published value, or its error lasts.
+
+        A lasting error never crosses the threshold, which would evade the limit on flapping.
+        """
+        if self.held >= ABSENT:  # only a sample brings a metric back
+            return False
+        if abs(self.position - self.held / STEPS_PER_BOUND) >= 1.0:
+            return True
+        return self._has_error_lasted(now) and not self.crosses(value)
+
+    def publish(self, value: float, now: int) -> int:
+        """Return the quantized value of the current check. The filter sees it, but has no say."""
+        self._republish_at = now
+        return self.level(value, now, False)
+
     def _has_error_lasted(self, now: int) -> bool:
         """Add the current sample's error to the sum, and return whether the sum is too large.
 

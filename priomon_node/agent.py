@@ -659,7 +659,7 @@ class Agent(asyncio.DatagramProtocol):
         try:
             offered = values = self._sample(now)
             checks = self.node.checks
-            if checks.needs_reconciling:
+            if checks.indexes:
                 offered = checks.reconcile(values, self._read_checked(now))
             for tracer in self.tracers:
                 tracer.on_offer(dict(enumerate(offered)), True)
@@ -685,7 +685,7 @@ class Agent(asyncio.DatagramProtocol):
             return {}
 
     def _check_alarms(self, now: int) -> None:
-        """Publish a crossing between samples. `after_sampling`, and so alert rules, see none."""
+        """Run a check between samples. `after_sampling`, and so alert rules, see none."""
         with suppress(VersionOverflowError):  # the next sample reports it
             if published := self.node.check(self._read_checked(now), now):
                 self.counters["samples"] += 1

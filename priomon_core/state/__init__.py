@@ -3,6 +3,7 @@
 Each line below imports only from the lines under it:
 
     replica                 `Replica`: one node's copy of the cluster state
+    follow_ups              the changes after an alarm that are urgent too
     peers                   the types of addresses and of the outbox
     dense                   the sizes of messages in the dense format, and who can read them
     messages                the messages, with their sizes in bytes

@@ -23,6 +23,7 @@ from priomon_core.filter import Change
 from priomon_core.metrics import STEPS_PER_BOUND, Metric, Priority
 from priomon_core.state import table, update_log
 from priomon_core.state.description import UNKNOWN_RELEASE, format_description
+from priomon_core.state.follow_ups import FollowUps
 from priomon_core.state.identity import KEY_BITS, Address, Identity
 from priomon_core.state.messages import Delta, Push, decode_age, introduction_overhead
 from priomon_core.state.nat_addresses import nat_group_of
@@ -393,6 +394,8 @@ class LatestValues(Values):
         self.recorder: Callable[[int, Sequence[Change], int], None] | None = None
         self._sampled = LongRow(0)  # by slot and metric
         self._moved = LongRow(0)  # likewise; see `moved_at`
+        self._last_crossing = Row(0)  # by slot
+        self._follow_ups = FollowUps()
         self._identities: list[Identity | None] = []
         self._by_name: dict[str, Identity] = {}  # the newest generation, by name and full name
         self._by_address: dict[Address, int] = {}
@@ -483,6 +486,7 @@ class LatestValues(Values):
         if self._identities[slot] is not None:
             self.identity_changes += 1
         self._unindex(slot)
+        self._follow_ups.forget(self.keys[slot])
         self._resize(slot, -1)
         del self._identities[slot]
 
@@ -491,6 +495,7 @@ class LatestValues(Values):
         self.layout += 1
         for row in (self.keys, self.introduction, self.budget, self.published, self.crossed):
             row.resize(slot, by)
+        self._last_crossing.resize(slot, by)
         for row in self._rows_by_metric():
             row.resize(slot * self.metrics, by * self.metrics)
 
@@ -509,6 +514,14 @@ class LatestValues(Values):
     def sampled(self, slot: int, version: int) -> Sequence[int]:
         """See `Values.sampled`. `version` must be the newest one."""
         return [self._sampled[slot * self.metrics + metric] for metric in range(self.metrics)]
+
+    def last_crossing(self, slot: int, version: int) -> int:
+        """See `Values.last_crossing`. `version` must be the newest one."""
+        return self._last_crossing[slot]
+
+    def set_period(self, period: int) -> None:
+        """See `Values.set_period`."""
+        self._follow_ups.period = period
 
     def moved_at(self, slot: int, metric: int) -> int:
         """Return the last time at which a low-priority value may have changed by its bound."""
@@ -569,14 +582,22 @@ class LatestValues(Values):
         self.published[slot] = sampled_at
         for metric, level in changes:
             cell = slot * self.metrics + metric
-            is_above = metrics[metric].is_above
-            if metrics[metric].alarm is not None and is_above(level) != is_above(self.level[cell]):
-                self.crossed[slot] = version
-                self.has_crossed = True
+            if metrics[metric].alarm is not None:
+                self._note_urgency(slot, version, metrics[metric], self.level[cell], level)
             self.set_level(cell, level, version)
             self._sampled[cell] = sampled_at
         if self.recorder is not None:
             self.recorder(slot, changes, sampled_at)
+
+    def _note_urgency(self, slot: int, version: int, metric: Metric, old: int, new: int) -> None:
+        """Record whether a change of a quantized value is a crossing or a follow-up."""
+        key, at = self.keys[slot], self.published[slot]
+        if metric.is_above(old) != metric.is_above(new):
+            self._follow_ups.note_crossing(key, metric, new, at)
+            self.crossed[slot] = self._last_crossing[slot] = version
+            self.has_crossed = True
+        elif self._follow_ups.admit(key, metric, new, at):
+            self.crossed[slot] = version
 
 
 class AgentReplica(Replica):

@@ -544,7 +544,8 @@ class Values:
 
     Attributes by record index:
         published: The time of the publication (ns).
-        crossed: The version at which a value last crossed its alarm threshold.
+        crossed: The version at which a value last crossed its alarm threshold, or followed that
+            up (see follow_ups.py). Both spread alike, and `last_crossing` tells them apart.
 
     Attributes by record index and metric:
         changed: The version at which the value last changed.
@@ -602,6 +603,14 @@ class Values:
 
     def identity(self, slot: int) -> Identity:
         """Return the `Identity` (name, generation and address) of the node at index `slot`."""
+        raise NotImplementedError
+
+    def last_crossing(self, slot: int, version: int) -> int:
+        """Return the last version up to `version` that crossed an alarm threshold, or 0."""
+        raise NotImplementedError
+
+    def set_period(self, period: int) -> None:
+        """Set the gossip period (ns), which limits the time for follow-ups."""
         raise NotImplementedError
 
     # For subclasses

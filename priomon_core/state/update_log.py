@@ -665,7 +665,7 @@ def gap_slots(entries: Entries, gaps: int) -> Row:
 
 
 def has_alarm(entries: Entries, values: Values) -> bool:
-    """Return whether any entry carries a value that has crossed its alarm threshold."""
+    """Return whether any entry carries a crossing of an alarm threshold, or its follow-up."""
     if not values.has_crossed:
         return False
     for index in range(entries.count):

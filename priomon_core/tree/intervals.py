@@ -76,14 +76,18 @@ class LinkIntervals:
         return self.own > 0 and now - link.flushed_at >= link.interval * 3 // 4
 
     def is_alarm(self, now: int) -> bool:
-        """Return whether the node's latest update crossed an alarm threshold and may be sent now.
+        """Return whether the node's latest update is an alarm or a follow-up that may leave now.
 
         On a metered node, a token bucket limits the alarms of a value that keeps crossing its
-        threshold.
+        threshold. Follow-ups take no token, but stop when half of the tokens are gone.
         """
         values = self._replica.values
         own = self._replica.own
         version = self._replica.versions.cells[own]
         if values.crossed.cells[own * values.depth + version * values.step] != version:
             return False
-        return not self.own or self._alarms.take(self.own, now)
+        if not self.own:
+            return True
+        if values.last_crossing(own, version) != version:
+            return self._alarms.is_half_full(self.own, now)
+        return self._alarms.take(self.own, now)

@@ -24,7 +24,6 @@ from functools import cache
 from pathlib import Path
 from typing import ClassVar, Protocol, TypeVar
 
-from priomon_core.alarm_checks import Mean
 from priomon_core.config import SECOND
 from priomon_core.metrics import Metric
 from priomon_node.measure.sliding_mean import SlidingMean
@@ -128,8 +127,8 @@ class Collector:
         """
         raise NotImplementedError
 
-    def average(self, name: str, value: float, now: int) -> Mean:
-        """Return the means for an alarm check, given each `value` that `read` has returned."""
+    def average(self, name: str, value: float, now: int) -> float:
+        """Return the mean for an alarm check, given each `value` that `read` has returned."""
         self._sliding_means[name].add(value, now)
         return self._sliding_means[name].read()
 

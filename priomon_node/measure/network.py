@@ -12,7 +12,6 @@ import math
 from collections.abc import Iterable, Mapping, Set
 from pathlib import Path
 
-from priomon_core.alarm_checks import Mean
 from priomon_core.metrics import NETWORK
 from priomon_node.measure import (
     SLOW_INTERVAL_NS,
@@ -75,12 +74,11 @@ class Network(Collector):
             return math.nan
         return math.fsum(self._counters[name].correct(rate, now) for name, rate in rates.items())
 
-    def average(self, name: str, value: float, now: int) -> Mean:
+    def average(self, name: str, value: float, now: int) -> float:
         """Add up the counters' own means, because a step also corrects the time before it."""
         if math.isnan(value):
-            return Mean(value, value)
-        means = [counter.mean.read() for counter in self._counters.values()]
-        return Mean(sum(each.window for each in means), sum(each.latest for each in means))
+            return value
+        return sum(counter.mean.read() for counter in self._counters.values())
 
     def _read_totals(self) -> dict[str, tuple[int, int]]:
         """Return the bytes received and the bytes sent, by interface."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import deque
 
-from priomon_core.alarm_checks import CHECK_WINDOW_NS, LATEST_WINDOW_DIVISOR, Mean
+from priomon_core.alarm_checks import CHECK_WINDOW_NS
 
 
 class SlidingMean:
@@ -29,14 +29,10 @@ class SlidingMean:
         while intervals[0][1] <= now - CHECK_WINDOW_NS:
             intervals.popleft()
 
-    def read(self) -> Mean:
-        """Return the means up to the last `add`. Each is NaN until its whole window has values."""
-        latest = self._average(CHECK_WINDOW_NS // LATEST_WINDOW_DIVISOR)
-        return Mean(self._average(CHECK_WINDOW_NS), latest)
-
-    def _average(self, window: int) -> float:
-        intervals, start = self._intervals, (self._read_at or 0) - window
+    def read(self) -> float:
+        """Return the mean up to the last `add`, or NaN until the whole window has values."""
+        intervals, start = self._intervals, (self._read_at or 0) - CHECK_WINDOW_NS
         if not intervals or intervals[0][0] > start:
             return math.nan
         total = sum(max(0, end - max(begin, start)) * value for begin, end, value in intervals)
-        return total / window
+        return total / CHECK_WINDOW_NS

@@ -13,6 +13,7 @@ from typing import Literal, NamedTuple
 
 import numpy as np
 
+from priomon_core.alarm_checks import CHECK_WINDOW_NS
 from priomon_core.config import NEVER
 from priomon_core.metrics import Metric
 from priomon_results.measure.arrays import Booleans, Floats, Integers, Records
@@ -70,8 +71,9 @@ class AlarmTracker:
                 is_above = self._metrics[metric].is_above(
                     publications.levels[slot, version, metric]
                 )
-                # A real agent publishes a little after its sample, so look further back.
-                start = max(0, previous - self._workload.step)
+                # A real agent publishes a little after its sample, and a mean crosses after the
+                # true value, so look further back.
+                start = max(0, previous - max(self._workload.step, CHECK_WINDOW_NS))
                 times, values = self._workload.steps(node, start, at + 1)
                 agrees = self._sides(values)[:, metric] == is_above
                 at = max(times[1:][agrees[1:] & ~agrees[:-1]].tolist(), default=at)

@@ -11,8 +11,8 @@ cdef class PublicationLog(Values):
     cdef readonly tuple identities, declared
     cdef readonly object newest, times, last_change, levels
     cdef public object on_alarm
-    cdef object _widths, _crossings
-    cdef list _metrics_with_alarm
+    cdef object _widths, _crossings, _follow_ups
+    cdef list _metrics_with_alarm, _crossing_versions
     cdef LongRow _newest
     cdef EventQueue _event_queue
     cdef dict _slots

@@ -8,6 +8,7 @@ loops share this memory.
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -16,6 +17,7 @@ import numpy as np
 from priomon_core.errors import VersionOverflowError
 from priomon_core.filter import Change
 from priomon_core.metrics import Metric, Priority
+from priomon_core.state.follow_ups import FollowUps
 from priomon_core.state.identity import Identity
 from priomon_core.state.messages import introduction_overhead
 from priomon_core.state.table import (
@@ -78,6 +80,8 @@ class PublicationLog(Values):
         self.last_change: Any = np.zeros((count, 0, self.metrics), np.int32)
         self.levels: Any = np.zeros((count, 0, self.metrics), np.int64)
         self._crossings: Any = np.zeros((count, 0), np.int32)
+        self._follow_ups = FollowUps()
+        self._crossing_versions = [[0] for _ in identities]  # by slot, without follow-ups
         self._metrics_with_alarm = [None if metric.alarm is None else metric for metric in metrics]
         self._widths: Any = np.zeros((count, 0, self.metrics), np.int32)
         self.recent = Row(16 * count)
@@ -112,17 +116,37 @@ class PublicationLog(Values):
         for metric, level in changes:
             cell = offset + metric
             alarm = self._metrics_with_alarm[metric]
-            if alarm is not None and alarm.is_above(levels[cell]) != alarm.is_above(level):
-                self.crossed.cells[row] = version
-                self.has_crossed = True
-                if self.on_alarm is not None:
-                    self.on_alarm(slot, version)
+            if alarm is not None:
+                self._note_urgency(slot, version, alarm, levels[cell], level)
             self.set_level(cell, level, version)
             total += width[cell]
         self.cache_sizes(slot, version)
         if self._may_be_uniform:
             mask_bytes = 1 + (self.metrics - 1) // 7
             self._update_uniform_size(len(changes), AGE_BYTES + mask_bytes + total)
+
+    def _note_urgency(self, slot: int, version: int, metric: Metric, old: int, new: int) -> None:
+        """Record whether a change of a quantized value is a crossing or a follow-up."""
+        row = slot * self.depth + version
+        key, at = self.keys[slot], self.published[row]
+        if metric.is_above(old) != metric.is_above(new):
+            self._follow_ups.note_crossing(key, metric, new, at)
+            self._crossing_versions[slot].append(version)
+            self.crossed[row] = version
+            self.has_crossed = True
+            if self.on_alarm is not None:
+                self.on_alarm(slot, version)
+        elif self._follow_ups.admit(key, metric, new, at):
+            self.crossed[row] = version
+
+    def last_crossing(self, slot: int, version: int) -> int:
+        """See `Values.last_crossing`."""
+        versions = self._crossing_versions[slot]
+        return versions[bisect_right(versions, version) - 1]
+
+    def set_period(self, period: int) -> None:
+        """See `Values.set_period`."""
+        self._follow_ups.period = period
 
     def _update_uniform_size(self, changes: int, size: int) -> None:
         """Track whether all publications so far have the same size; see `Values.uniform`."""

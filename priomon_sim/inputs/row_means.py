@@ -5,12 +5,13 @@ Simulated nodes and the real agents that replay a workload both use it, so it ne
 
 from __future__ import annotations
 
+from array import array
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import fsum, isfinite
 from typing import TYPE_CHECKING, Any
 
-from priomon_core.alarm_checks import LATEST_WINDOW_DIVISOR, Mean, Reading
+from priomon_core.alarm_checks import Reading
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -30,10 +31,9 @@ class RowMeans:
     def __init__(self, rows: Any, averaging: Averaging) -> None:
         self._averaging = averaging
         self._columns = {
-            metric: [float(row[metric]) for row in rows] for metric in averaging.metrics
+            metric: array("d", [row[metric] for row in rows]) for metric in averaging.metrics
         }
         self._sampled_row: int | None = None
-        self._checked_row = -1
 
     def note_restart(self) -> None:
         """Let the next sample read only its own row."""
@@ -47,22 +47,21 @@ class RowMeans:
             sample[metric] = average_rows(column, first, row)
 
     def apply_to_check(self, readings: dict[int, Reading], row: int) -> None:
-        """Replace readings of `row` by their means over the window of a check, and its end."""
-        rows = self._averaging.check_rows
-        latest_rows = min(rows, max(1, rows // LATEST_WINDOW_DIVISOR, row - self._checked_row))
-        self._checked_row = row
+        """Replace readings of `row` by their means over the window of a check."""
+        first = max(0, row + 1 - self._averaging.check_rows)
         for metric in readings.keys() & self._columns.keys():
-            column = self._columns[metric]
-            readings[metric] = Mean(
-                average_rows(column, max(0, row + 1 - rows), row),
-                average_rows(column, max(0, row + 1 - latest_rows), row),
-                is_exact=latest_rows == 1,
-            )
+            readings[metric] = average_rows(self._columns[metric], first, row)
 
 
 def average_rows(column: Sequence[float] | NDArray[Any], first: int, last: int) -> float:
     """Return the mean of the rows that have a value, unless the last one has none."""
-    values = [float(column[row % len(column)]) for row in range(first, last + 1)]
+    length = len(column)
+    if first == last or length == 1:
+        return float(column[last % length])
+    if first // length == last // length:
+        values = [*map(float, column[first % length : last % length + 1])]
+    else:
+        values = [float(column[row % length]) for row in range(first, last + 1)]
     if not isfinite(values[-1]):
         return values[-1]
     values = [*filter(isfinite, values)]

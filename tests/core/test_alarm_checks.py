@@ -2,6 +2,7 @@
 
 import math
 from dataclasses import replace
+from itertools import count
 
 import pytest
 
@@ -9,7 +10,6 @@ from priomon_core.alarm_checks import (
     SLIGHT_CROSSING_BURST,
     SLIGHT_CROSSING_INTERVAL_NS,
     AlarmChecks,
-    Mean,
     select_checked,
 )
 from priomon_core.config import SECOND
@@ -95,60 +95,82 @@ def test_samples_and_clear_crossings_are_never_damped():
     assert all(checks.select({0: value}, 11 * SECOND) for value in [81, 79] * 20)
 
 
+def play(checks, readings, start=SECOND):
+    """Offer a reading every quarter second, and return those that were published."""
+    timed = zip(count(start, QUARTER), readings)
+    return [value for now, value in timed if checks.select({0: value}, now)]
+
+
+def take_sample(publisher, checks, mean, reading, now):
+    sample = checks.reconcile([mean], {0: reading})
+    checks.note_sample(sample, now)
+    publisher.select(sample, now)
+    return sample[0]
+
+
+def test_crossing_is_followed_once_a_second_and_the_filter_sees_only_what_is_published():
+    Spy.seen = []
+    publisher, checks = start(replace(WATCHED, filter=f"{__name__}:Spy"), 100)
+    readings = [90, 76, 52, 28]
+    for each_second in (6, 7.9, math.nan, math.inf, -5, 1e300, 8):
+        readings += [each_second, 30, 40, 50]
+    assert play(checks, readings) == Spy.seen[1:] == [76, 6, 8]
+    assert (publisher.published, publisher.filtered, publisher.missing) == ([4], [0], [0])
+
+
+@pytest.mark.parametrize("by_sample", [False, True])
+def test_following_ends_with_the_second_sample_after_the_crossing(by_sample):
+    publisher, checks = start(first=90)
+    assert take_sample(publisher, checks, 70, 70, SECOND) if by_sample else play(checks, [70])
+    assert take_sample(publisher, checks, 45, 10, 10 * SECOND) == 10
+    assert play(checks, [30, 40, 50, 20], 10 * SECOND + QUARTER) == [20]
+    assert take_sample(publisher, checks, 45, 10, 20 * SECOND) == 10
+    assert not play(checks, [20], 25 * SECOND)
+    assert take_sample(publisher, checks, 45, 10, 30 * SECOND) == 45
+
+
+def test_lasting_error_of_a_followed_metric_is_published_without_a_sample():
+    _, checks = start(replace(NETWORK, alarm=1e6, lasting_error=3.0), 0)
+    assert play(checks, [2.56e6] + [3.7e6] * 20) == [2.56e6]  # half a bound, for 5 s
+    assert play(checks, [3.7e6] * 20, 7 * SECOND) == [3.7e6]
+
+
+def test_lasting_error_does_not_evade_the_limit_on_flapping():
+    _, checks = start(replace(NETWORK, alarm=1e6, lasting_error=3.0), 0)
+    assert len(play(checks, [1.2e6, 0.8e6] * 10 + [1.2e6] * 60)) == SLIGHT_CROSSING_BURST
+
+
+def test_bursts_that_barely_cross_are_still_followed():
+    _, checks = start(first=5)
+    assert play(checks, ([80.5] * 4 + [5] * 4) * 20) == [80.5, 5] * 20
+
+
+def test_followed_metric_that_is_absent_waits_for_a_sample():
+    publisher, checks = start()
+    assert play(checks, [90])
+    publisher.reset()
+    assert not play(checks, [50], 5 * SECOND)
+
+
 @pytest.mark.parametrize(
-    ("mean", "reading", "sample"), [(36, 95, 95), (85, 95, 85), (36, 20, 36), (36, math.nan, 36)]
+    ("mean", "reading", "sample"),
+    [(36, 95, 95), (36, 20, 20), (36, math.nan, 36), (36, 1e300, 36), (math.inf, 95, math.inf)],
 )
-def test_mean_does_not_take_back_a_crossing_that_still_holds(mean, reading, sample):
-    _, checks = start(replace(CPU, alarm=80.0), 20)
-    assert checks.select({0: 100}, SECOND) and checks.published == {0: 100}
+def test_sample_does_not_show_again_what_checks_have_shown(mean, reading, sample):
+    _, checks = start(first=20)
+    assert play(checks, [100])
     assert checks.reconcile([mean], {0: reading}) == [sample]
 
 
-def test_mean_crosses_as_usual_if_only_another_metric_was_published_by_a_check():
+def test_only_the_metric_that_has_crossed_is_followed():
     publisher = Publisher([replace(CPU, alarm=80.0), WATCHED])
     publisher.select([20, 20], 0)
     checks = AlarmChecks(publisher.gates, [0, 1])
     assert checks.select({0: 20, 1: 90}, SECOND)
-    assert checks.reconcile([85, 90], {0: 20, 1: 90}) == [85, 90]
+    assert checks.reconcile([45, 85], {0: 20, 1: 90}) == [45, 90]
 
 
-@pytest.mark.parametrize(
-    ("first", "means", "shown"),
-    [
-        pytest.param(5, [(95, 100), (85, 40)], [100, 5], id="reading covers the end of a burst"),
-        pytest.param(100, [(85, 40), (91, 92)], [40, 100], id="reading covers the end of a dip"),
-        pytest.param(5, [(95, 100), (92, 70), (85, 70)], [100, 100, 70], id="new level"),
-        pytest.param(5, [(70, 100), (95, 80)], [5, 95], id="only the mean decides"),
-        pytest.param(5, [(95, 100), (85, 40, True)], [100, 40], id="exact reading"),
-        pytest.param(5, [(95, 1e300)], [95], id="invalid reading"),
-    ],
-)
-def test_crossing_of_a_mean_publishes_the_present_value(first, means, shown):
-    publisher, checks = start(replace(CPU, alarm=90.0), first)
-    for mean, value in zip(means, shown, strict=True):
-        checks.select({0: Mean(*mean)}, SECOND)
-        assert CPU.value(publisher.gates[0].held) == value
-
-
-def test_noisy_readings_do_not_make_a_slight_crossing_clear():
-    _, checks = start(replace(CPU, alarm=80.0))
-    means = [Mean(81, 100), Mean(79, 50)] * 20
-    assert sum(len(checks.select({0: mean}, SECOND)) for mean in means) == SLIGHT_CROSSING_BURST
-
-
-@pytest.mark.parametrize(("mean", "sample"), [((60, 20), 20), ((60, 90), 60), ((81, 20), 85)])
-def test_sample_does_not_cross_if_the_next_check_would_take_that_back(mean, sample):
-    _, checks = start(replace(CPU, alarm=80.0), 20)
-    assert not checks.select({0: Mean(20, 20)}, SECOND) and checks.needs_reconciling
-    assert checks.reconcile([85], {0: Mean(*mean)}) == [sample]
-
-
-def test_sample_does_not_show_a_published_burst_again():
-    _, checks = start(replace(CPU, alarm=80.0), 5)
-    for mean in [(90, 100), (100, 100), (75, 5), (50, 10), (math.nan, math.nan), (30, 20)]:
-        checks.select({0: Mean(*mean)}, SECOND)
-    assert checks.reconcile([45], {0: Mean(15, 20)}) == [15]
-    assert checks.reconcile([45], {0: Mean(85, 100)}) == [100]
-    assert checks.reconcile([math.inf], {0: Mean(15, 20)}) == [math.inf]
-    checks.note_sample()
-    assert checks.reconcile([45], {0: Mean(15, 20)}) == [45]
+@pytest.mark.parametrize("reading", [60, 81])
+def test_sample_does_not_cross_if_the_next_check_would_take_that_back(reading):
+    _, checks = start(first=20)
+    assert checks.reconcile([85], {0: reading}) == [reading]

@@ -68,9 +68,9 @@ def test_peers_know_of_a_crossing_within_a_second_at_a_period_of_ten():
     [
         ({}, 0),
         ({"metrics": {"storage": {"alarm": 80}}}, 0),
-        ({"metrics": MEMORY_ALARM}, 30),
+        ({"metrics": MEMORY_ALARM}, 40),
         ({"metrics": MEMORY_ALARM, "sample_every": 1}, 0),
-        ({"metrics": MEMORY_ALARM, "sample_every": 1, "alarm_every": 0.5}, 10),
+        ({"metrics": MEMORY_ALARM, "sample_every": 1, "alarm_every": 0.5}, 20),
         ({"metrics": MEMORY_ALARM, "alarm_every": "off"}, 0),
     ],
 )
@@ -125,19 +125,45 @@ def test_alarm_does_not_distort_a_load_with_short_bursts(period, cpu):
             true = cpu.value_at(cluster["plain"].call(time.time))
             for name, found in errors.items():
                 found.append(read_published(cluster[name], CPU) - true)
-    assert abs(fmean(errors["alarm"])) < 7  # the mean lags by up to 1 s per burst
+    assert abs(fmean(errors["alarm"])) < 2.5
     assert fmean(map(abs, errors["alarm"])) < fmean(map(abs, errors["plain"])) + 1
 
 
-def test_only_the_first_sample_after_a_crossing_needs_a_second_reading():
-    with Cluster([], period=10, metrics=MEMORY_ALARM) as cluster:
+@pytest.mark.essential
+def test_forwarders_pass_on_the_value_at_which_a_burst_ends():
+    busy_from = math.inf
+    with Cluster([], period=60) as cluster:
+        set_cpu(cluster, lambda time: 5 * time + 95 * min(max(0, time - busy_from), 3))
+        cluster.start("a", "b", "c", metrics={"cpu": {"alarm": 80}})
+        cluster.wait(200)
+        leaf, other, _ = sorted(cluster.running, key=lambda x: len(x.agent.node.strategy.links))
+        wait_for_sample(cluster, leaf, 20)
+        for host in cluster.running:
+            if host is not leaf:  # its own alarms would take the leaf's updates along
+                host.agent.node.checks.indexes.clear()
+        busy_from = leaf.call(time.time)
+        cluster.wait(2)
+        assert view(cluster, other.name, leaf.name, "cpu") >= 80
+        cluster.wait(3)
+        assert view(cluster, other.name, leaf.name, "cpu") == 5
+
+
+@pytest.mark.essential
+@pytest.mark.parametrize("period", [1, 10])
+def test_alarm_does_not_multiply_the_bytes_of_a_burst(period):
+    def read_totals(_):
+        return {"eth0": (0, int(time.time() // 4.3 * 4e6 + time.time() * 5e4))}
+
+    with Cluster([], period=period, metrics={"network": {"alarm": 2e6}}) as cluster:
+        cluster.replace(samples, "collector_classes", lambda: [Network, Memory, samples.Storage])
+        cluster.replace(Network, "_read_totals", read_totals)
         cluster.start("a")
-        host, checks = cluster["a"], cluster["a"].agent.node.checks
-        host.hardware.set_memory(90)
-        cluster.wait(1)
-        assert checks.published and checks.needs_reconciling
-        wait_for_sample(cluster, host, 1)
-        assert not checks.published and not checks.needs_reconciling
+        cluster.wait(20)
+        shown = []
+        for _ in range(430):
+            cluster.wait(0.1)
+            shown.append(read_published(cluster["a"], NETWORK))
+    assert fmean(shown) == pytest.approx(4e6 / 4.3 + 5e4, rel=0.1)
 
 
 def test_agent_without_checks_wakes_up_for_the_alarms_that_it_has_held_back():

@@ -16,7 +16,7 @@ def test_sliding_mean_weights_uneven_intervals_and_needs_a_whole_second():
     means = []
     for seconds, value in readings:
         mean.add(value, round(seconds * SECOND))
-        means.append(mean.read().window)
+        means.append(mean.read())
     nan = math.nan
     assert means == pytest.approx([nan, nan, 15, 22.5, nan, nan, 7], nan_ok=True)
 

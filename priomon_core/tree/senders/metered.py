@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from priomon_core.config import NEVER
 from priomon_core.metrics import Priority
+from priomon_core.state.follow_ups import has_crossing
 from priomon_core.state.messages import Push
+from priomon_core.state.table import Values
 from priomon_core.state.update_log import INTRODUCED, Entries
 from priomon_core.tree.links import Link
 from priomon_core.tree.senders.base import LINK_TIMEOUT_PERIODS, Sender
@@ -89,6 +91,9 @@ class MeteredSender(Sender):
         keyed = not neighbours.shares_roster(link)
         slack = neighbours.choose_slack(link, False)
         critical = flow.pending(group, _CRITICAL, now, keyed, NEVER, slack) if may_alarm else []
+        is_short = critical and not link.alarms.is_half_full(link.interval, now)
+        if is_short and _only_follow_up(critical, neighbours.replica.values):
+            critical = []  # the remaining tokens are for the alarms themselves
         parts = critical
         # An overspending node skips pulses. All nodes skip the same ones, by the pulse's number.
         turn = neighbours.pulses.pulse.number + (link is neighbours.parent)
@@ -108,6 +113,13 @@ class MeteredSender(Sender):
         if neighbours.intervals.is_leaf or (critical and not _only_introduces(last)):
             link.must_ack = last.number
             last.asks = True
+
+
+def _only_follow_up(parts: list[Entries], values: Values) -> bool:
+    """Return whether nothing but follow-ups of alarms can have made these updates critical."""
+    if values.has_critical or any(has_crossing(part, values) for part in parts):
+        return False
+    return all(base != INTRODUCED for part in parts for _, _, _, base, _, _ in part)
 
 
 def _only_introduces(push: Push) -> bool:

@@ -11,7 +11,7 @@ def read_means(increases):
     counter, means = SteppedCounter(0), []
     for number, increase in enumerate(increases, 1):
         counter.correct(4 * increase, number * SECOND // 4)
-        means.append(counter.mean.read().window)
+        means.append(counter.mean.read())
     return means
 
 

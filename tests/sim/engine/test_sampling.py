@@ -146,7 +146,7 @@ def test_means_agree_with_the_differences_of_a_counter(seed):
     sampled = [5, *sorted(random.sample(range(6, 100), 10))]
     assert workload.sample(0, 55) == rows[5].tolist()
     for previous, row in pairwise(sampled):
-        assert workload.check(0, [0], row * 10)[0].window == pytest.approx(
+        assert workload.check(0, [0], row * 10)[0] == pytest.approx(
             (counter[row + 1] - counter[row - 2]) / 3
         )
         mean = (counter[row + 1] - counter[previous + 1]) / (row - previous)
