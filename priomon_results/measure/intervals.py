@@ -60,10 +60,7 @@ class ClusterSnapshot:
 
     def has_same_nodes(self, other: ClusterSnapshot) -> bool:
         """Return whether the same generations of the same nodes are live in both snapshots."""
-        return (
-            self.live.tolist() == other.live.tolist()
-            and self.slots.tolist() == other.slots.tolist()
-        )
+        return np.array_equal(self.live, other.live) and np.array_equal(self.slots, other.slots)
 
     def live_only(self) -> ClusterSnapshot:
         """Return the snapshot without the nodes that are down."""

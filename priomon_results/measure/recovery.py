@@ -31,7 +31,7 @@ class RecoveryTracker:
         sees_enough = np.ones(len(batch.times), np.bool_)
         sees_exactly = (measured.coverage == 1) | (live == 1)
         if batch.believed_alive is not None:
-            sees_enough = (batch.believed_alive >= live).all(axis=1)
+            sees_enough &= (batch.believed_alive >= live).all(axis=1)
             sees_exactly &= (batch.believed_alive == live).all(axis=1)
             # In a count, an unnoticed crash and a false death would cancel out.
             sees_exactly &= [not probe.has_unaware_observers for probe in batch.probes]
