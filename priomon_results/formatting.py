@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 PLACEHOLDER = "-"
 NO_CHANGES = "no changes"  # in place of a value, if there was nothing to time
+NOT_YET = "not yet"  # in place of "never", if the run ended too soon to tell
 
 
 def format_seconds(value: float | None) -> str:

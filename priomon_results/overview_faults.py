@@ -11,15 +11,16 @@ from priomon_results.formatting import (
 )
 from priomon_results.measure.built_in import AGREEMENT_ENTRY, OUTDATED_ENTRY, RECOVERY_ENTRY
 from priomon_results.measure.catalog import spreads_metrics
-from priomon_results.measure.caveats import count_incomplete_crashes
+from priomon_results.measure.caveats import count_incomplete_crashes, count_unnoticed_crashes
 from priomon_results.measure.entry import Summary
+from priomon_results.measure.pending import is_pending
 
 EVENTS = {
     "crash": "{} crashed",
     "leave": "{} left",
     "pause": "{} paused",
     "starve": "{} stalled",
-    "partition": "a partition cut off {}",
+    "partition": "a partition affected {}",  # if the group has no single `cut`
     "degrade": "the network degraded at {}",
     "skew": "the clock rate of {} changed",
 }
@@ -35,6 +36,8 @@ def describe_faults(summary: Summary) -> list[str]:
 
 def _describe_event(group: Summary) -> str:
     event = EVENTS[group["kind"]].format(group["who"])
+    if cut := group.get("cut"):
+        event = f"a partition {cut}"
     first, last = format_moment(group["at"]), format_moment(group["last_at"])
     if first == last:
         return f"At {first}, {event}"
@@ -60,6 +63,9 @@ def _describe_detection(group: Summary) -> str:
     detection = group["detection"]
     if not detection:
         return ""
+    if detection.get("pending"):
+        what = "it" if group["at"] == group["last_at"] else "the latest"
+        return f"; the run ended too soon for all to learn of {what}"
     if detection["incomplete"]:
         return "; not all nodes learned of it" if detection["declared"] else "; no node noticed"
     if not detection["declared"]:
@@ -76,9 +82,12 @@ def describe_recovery(summary: Summary) -> list[str]:
     result = []
     if (agreed := AGREEMENT_ENTRY.value(summary)) is not None:
         last = f"the last event, which was at {format_moment(summary['agreement']['since'])}"
-        result.append(f"All running nodes agreed again {format_seconds(agreed)} after {last}.")
+        seconds = format_seconds(agreed)
+        result.append(f"All running nodes agreed again at most {seconds} after {last}.")
+    elif is_pending("agreement", summary):
+        result.append(f"The run ended {_describe_wait(summary)}, too soon for all to agree.")
     if (recovered := RECOVERY_ENTRY.value(summary)) not in (None, agreed):
-        result.append(f"Recovery from the last partition took {format_seconds(recovered)}.")
+        result.append(f"Recovery from the last partition took at most {format_seconds(recovered)}.")
     if (outdated := OUTDATED_ENTRY.value(summary)) is not None:
         result.append(f"{format_percent(outdated / 100)} of the answers were outdated.")
     return result
@@ -86,7 +95,7 @@ def describe_recovery(summary: Summary) -> list[str]:
 
 def describe_unnoticed(summary: Summary) -> str:
     """Say how many crashes some or all of the nodes never learned of."""
-    crashes, by_all = (summary["detection"][key] for key in ("crashes", "unnoticed"))
+    crashes, by_all = summary["detection"]["crashes"], count_unnoticed_crashes(summary)
     incomplete = count_incomplete_crashes(summary)
     if not by_all:
         count = "Some" if incomplete is None else f"{incomplete:,}"
@@ -99,10 +108,12 @@ def describe_unnoticed(summary: Summary) -> str:
 def describe_disagreement(summary: Summary) -> str:
     """Say that the cluster did not recover, and how much time it had."""
     text = "The cluster had not recovered when the run ended"
-    if agreement := summary.get("agreement"):
-        waited = summary["virtual_seconds"] - agreement["since"]
-        text += f", {format_seconds(waited)} after the last event"
-    return f"{text}."
+    return f"{text}, {_describe_wait(summary)}." if summary.get("agreement") else f"{text}."
+
+
+def _describe_wait(summary: Summary) -> str:
+    waited = summary["virtual_seconds"] - summary["agreement"]["since"]
+    return f"{format_seconds(waited)} after the last event"
 
 
 def describe_split(summary: Summary) -> str:

@@ -22,7 +22,7 @@ from priomon_results.formatting import (
 from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.built_in import MESSAGES_KEY, PRIORITIES, published_percent
 from priomon_results.measure.catalog import custom_entries, headline_parts, spreads_metrics
-from priomon_results.measure.caveats import UNNOTICED, allows_saving
+from priomon_results.measure.caveats import UNNOTICED, allows_saving, count_unnoticed_crashes
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import (
     ACCURACY,
@@ -38,6 +38,7 @@ from priomon_results.measure.headlines import (
     TRAFFIC,
     read_figures,
 )
+from priomon_results.measure.pending import count_pending_crashes, has_nothing_to_detect, is_pending
 from priomon_results.measure.saving import find_saving, variants_of
 from priomon_results.priority_report import explain_reaction_order, format_latency
 from priomon_results.schema import Run
@@ -49,7 +50,6 @@ MEANINGS = {
     CONVERGENCE: "until every node knows every other node",
     REACTION: "from a sample until another node knows",
     ACCURACY: "of the values are within their error bound",
-    RECOVERY: "from the partition's end until all catch up",
     SAVING: "from encoding, protocol and filter, versus JSON",
     BUDGET: "by the node that spent the largest share",
 }
@@ -78,6 +78,9 @@ def overview_rows(run: Run) -> list[OverviewRow]:
     ]
     if not spreads_metrics(summary):
         return [*rows, *_message_rows(summary), *_custom_rows(summary)]
+    if has_nothing_to_detect(summary) and summary["detection"]["crashes"]:
+        meaning = "nothing to detect: back soon, unknown or cut off"
+        rows.insert(0, OverviewRow(DETECTION.capitalize(), PLACEHOLDER, meaning))
     if summary.get("faults") and "agreement" not in summary:
         rows.append(OverviewRow(AGREEMENT.capitalize(), PLACEHOLDER, "not measured before 0.9.0"))
     return [*rows, *_filter_rows(run), *_baseline_rows(summary), *_custom_rows(summary)]
@@ -155,15 +158,12 @@ def _explain(kind: str, summary: Summary) -> str:
         deadline = format_seconds(summary["delivery"]["deadline"])
         return f"of the sent updates reach a node within {deadline}"
     if kind == DETECTION:
-        crashes, unnoticed = (summary["detection"][key] for key in ("crashes", "unnoticed"))
-        if unnoticed:
-            return f"median; {unnoticed:,} of {crashes:,} crashes went unnoticed"
-        if UNNOTICED.applies(summary):
-            return "median; some nodes never knew of some crashes"
-        return "until 99% of the nodes know of a crash (median)"
+        return _explain_detection(summary)
+    if kind == RECOVERY:
+        return _explain_wait("recovery", "catch up", "the partition's end", summary)
     if kind == AGREEMENT:
         since = format_moment(summary["agreement"]["since"])
-        return f"from the last event, at {since}, until all agree"
+        return _explain_wait("agreement", "agree", f"the event at {since}", summary)
     if kind == QUERIES:
         count, outdated = summary["queries"]["count"], summary["queries"].get("outdated")
         if outdated is None:
@@ -174,6 +174,26 @@ def _explain(kind: str, summary: Summary) -> str:
     if kind == TRAFFIC:
         return _explain_traffic(summary)
     return MEANINGS[kind]
+
+
+def _explain_detection(summary: Summary) -> str:
+    crashes = summary["detection"]["crashes"]
+    if unnoticed := count_unnoticed_crashes(summary):
+        return f"median; {unnoticed:,} of {crashes:,} crashes went unnoticed"
+    if UNNOTICED.applies(summary):
+        return "median; some nodes never knew of some crashes"
+    if pending := count_pending_crashes("t99", summary):
+        return f"median; the run ended too soon for {pending:,} of {crashes:,}"
+    return "until 99% of the nodes know of a crash (median)"
+
+
+def _explain_wait(key: str, verb: str, event: str, summary: Summary) -> str:
+    """Explain the time of "recovery" or "agreement", which is rounded up to a probe."""
+    if is_pending(key, summary):
+        return "the run ended too soon to tell"
+    if summary[key]["seconds"] is None:
+        return f"from {event} until all {verb}"
+    return f"at most, to {verb} after {event}"
 
 
 def _explain_traffic(summary: Summary) -> str:

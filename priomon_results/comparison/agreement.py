@@ -112,7 +112,7 @@ class ComparisonRow:
         """Format the accepted interval, such as "95 to 105 (5%)"."""
         if self.accepted is None:
             return ""
-        ends = ("never" if math.isinf(end) else format_number(end) for end in self.accepted)
+        ends = (self.missing[0] if math.isinf(end) else format_number(end) for end in self.accepted)
         text = " to ".join(dict.fromkeys(ends))
         # The difference is from the median, so a tolerance around the range would contradict it.
         return text if self.uses_range else f"{text} ({self.measure.tolerance})"

@@ -201,11 +201,13 @@ def judge_difference(before: Side, after: Side) -> Trade:
     for headline in max(old, new, key=len) | old | new:
         a, b = old.get(headline), new.get(headline)
         redefining = find_redefining(headline.name, paths)
-        if a and b and has_baseline and not redefining:
+        if a and b and has_baseline and not (redefining or a.is_pending or b.is_pending):
             pairs = _pair_values(a, before, b, after) if is_paired else []
             rows.append(TradeRow(headline, a, b, _judge(a, b, pairs, factors), pairs))
         else:
             rows.append(TradeRow(headline, a, b, "not comparable"))
+        if a and b and (a.is_pending or b.is_pending):
+            notes.append(f"The {headline.label} is not comparable: a run ended too soon for it.")
         if a and b and redefining:
             notes += _explain_redefined(headline, redefining[0], before, after)
     if describe_yardstick(summaries) and any(headline.kind == ACCURACY for headline in new):

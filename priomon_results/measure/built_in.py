@@ -6,6 +6,7 @@ summary.py computes the values. To add a measure, add a key there and an entry h
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 from priomon_core.metrics import Priority
@@ -24,6 +25,7 @@ from priomon_results.measure.names import (
     DETECTION_TIME,
     SETTLED_ERROR,
 )
+from priomon_results.measure.pending import has_nothing_to_detect, is_detection_pending, is_pending
 
 
 def _ratio(part: float | None, whole: float | None) -> float | None:
@@ -86,8 +88,8 @@ def _format_false_positives(counts: Mapping[str, int]) -> str:
     return text
 
 
-def _detection_reader(stage: str) -> Callable[[Summary], Any]:
-    """Return a function that reads the times until crashes reached a stage of detection.
+def _detection_entry(stage: str, name: str, meaning: str) -> CatalogEntry:
+    """Return the entry for the times until crashes reached a stage of detection.
 
     The stored maximum leaves out the crashes that never did, so it is replaced by "never".
     """
@@ -100,7 +102,15 @@ def _detection_reader(stage: str) -> Callable[[Summary], Any]:
             return times | {"max": None}
         return times
 
-    return read
+    return CatalogEntry(
+        read,
+        name,
+        "s",
+        meaning,
+        parts=MEDIAN_PARTS,
+        count_key=lambda summary: not has_nothing_to_detect(summary),
+        is_pending=partial(is_detection_pending, stage),
+    )
 
 
 def _format_crashes(detection: Mapping[str, Any]) -> str:
@@ -317,37 +327,25 @@ CRASH_ENTRIES = (
         "",
         "Crashed nodes that no node had declared dead by the end.",
     ),
-    CatalogEntry(
-        _detection_reader("suspected"),
+    _detection_entry(
+        "suspected",
         "crash suspected",
-        "s",
         "Median time from a crash until the first node suspects it.",
-        parts=MEDIAN_PARTS,
-        count_key="detection.crashes",
     ),
-    CatalogEntry(
-        _detection_reader("first"),
+    _detection_entry(
+        "first",
         "first holds it dead",
-        "s",
         "Median time from a crash until the first node declares it dead.",
-        parts=MEDIAN_PARTS,
-        count_key="detection.crashes",
     ),
-    CatalogEntry(
-        _detection_reader("t99"),
+    _detection_entry(
+        "t99",
         DETECTION_TIME,
-        "s",
         "Median time from a crash until 99% of the nodes that knew it declare it dead.",
-        parts=MEDIAN_PARTS,
-        count_key="detection.crashes",
     ),
-    CatalogEntry(
-        _detection_reader("t100"),
+    _detection_entry(
+        "t100",
         "all hold it dead",
-        "s",
         "Median time from a crash until all nodes that knew it declare it dead.",
-        parts=MEDIAN_PARTS,
-        count_key="detection.crashes",
     ),
 )
 DETECTION_ENTRIES = (
@@ -428,13 +426,15 @@ RECOVERY_ENTRY = CatalogEntry(
     "recovery.seconds",
     "recovery",
     "s",
-    "Time from the end of the last partition until no node lacks an earlier update or a live node.",
+    "At most this long after the last partition, no node lacks an earlier update or a live node.",
+    is_pending=partial(is_pending, "recovery"),
 )
 AGREEMENT_ENTRY = CatalogEntry(
     "agreement.seconds",
     "agreement time",
     "s",
-    "Time from the last fault until all nodes have the earlier updates and know which are live.",
+    "At most this long after the last fault, all have the earlier updates and know who is live.",
+    is_pending=partial(is_pending, "agreement"),
 )
 
 ALARM_ENTRIES = (

@@ -12,6 +12,7 @@ from typing import NamedTuple
 from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.overload import is_overloaded
+from priomon_results.measure.pending import count_pending_crashes, is_pending
 
 MIN_COVERAGE = 0.5  # below this, most nodes have not even received each other's first update
 ROUNDING_SECONDS = 2  # a warm-up of half a run is rounded up to a probe
@@ -57,9 +58,14 @@ def _has_violation(summary: Summary) -> bool:
 
 
 def count_incomplete_crashes(summary: Summary) -> int | None:
-    """Return how many crashes some node never learned of, or None for a run before 0.9.0."""
+    """Return how many crashes some node had time to learn of, but did not; None before 0.9.0."""
     count: int | None = summary["detection"].get("never", {}).get("t100")
-    return count
+    return count and count - count_pending_crashes("t100", summary)
+
+
+def count_unnoticed_crashes(summary: Summary) -> int:
+    """Return how many crashes no node learned of, although there was time."""
+    return int(summary["detection"]["unnoticed"]) - count_pending_crashes("first", summary)
 
 
 def _has_unnoticed_crashes(summary: Summary) -> bool:
@@ -71,8 +77,10 @@ def _has_unnoticed_crashes(summary: Summary) -> bool:
 
 
 def _lacks_recovery(summary: Summary) -> bool:
-    times = filter(None, (summary.get("recovery"), summary.get("agreement")))
-    return summary.get("spreads_metrics", True) and any(each["seconds"] is None for each in times)
+    return summary.get("spreads_metrics", True) and any(
+        summary.get(key) and summary[key]["seconds"] is None and not is_pending(key, summary)
+        for key in ("recovery", "agreement")
+    )
 
 
 def _is_mostly_warmup(summary: Summary) -> bool:
@@ -88,6 +96,11 @@ UNDELIVERED = Caveat(
 )
 FALSE_DEATHS = Caveat(
     "false deaths", "running, reachable nodes were declared dead", _has_false_deaths
+)
+DELAYED_AGREEMENT = Caveat(
+    "delayed agreement",
+    "later false deaths, and not the faults, delayed the agreement",
+    lambda summary: bool((summary.get("aftermath") or {}).get("delayed_by_false_deaths")),
 )
 UNNOTICED = Caveat(
     "unnoticed crashes",
@@ -138,7 +151,7 @@ AGENT_LOST = Caveat(
     lambda summary: VERDICT_KEY in summary and bool(summary.get("killed")),
 )
 LIVE_CAVEATS = (VIOLATION, NOT_COMPARED, OVERLOADED, DISAGREES)  # the first names a run's outcome
-FAULT_CAVEATS = (FALSE_DEATHS, UNNOTICED, NOT_RECOVERED, SPLIT)
+FAULT_CAVEATS = (FALSE_DEATHS, UNNOTICED, NOT_RECOVERED, DELAYED_AGREEMENT, SPLIT)
 CAVEATS = (
     NOT_CONVERGED,
     UNDELIVERED,

@@ -140,6 +140,7 @@ class DetectionTracker:
     def __init__(self, nodes: Sequence[int], first: Sequence[int], suspicion_lifetime: int) -> None:
         self.false_positives: list[FalsePositive] = []
         self.counts: Counter[tuple[Accusation, Circumstances]] = Counter()
+        self.healthy_deaths: list[int] = []  # the times of false deaths between healthy nodes
         self._accused: dict[Accusation, set[int]] = {"suspicion": set(), "death": set()}
         self._nodes = nodes
         self._current: dict[int, int] = dict(enumerate(first))  # running node -> its instance
@@ -330,6 +331,8 @@ class DetectionTracker:
         ):
             circumstances = "parted"
         self.counts[kind, circumstances] += 1
+        if (kind, circumstances) == ("death", "healthy"):
+            self.healthy_deaths.append(at)
         self._accused[kind].add(nodes[1])
         self.false_positives.append(FalsePositive(at, kind, *nodes, circumstances))
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from priomon_results.formatting import (
     NO_CHANGES,
+    NOT_YET,
     PLACEHOLDER,
     format_bytes,
     format_number,
@@ -73,7 +74,8 @@ class Measure:
 
     `read` extracts the number from a run's summary. It returns None if the run has no value, such
     as the convergence time of a run that never converged. That ranks as "never", unless
-    `lacks_changes` says that the run had nothing to time.
+    `lacks_changes` says that the run had nothing to time. If it ended too soon, `is_pending`
+    changes the word, but not the rank.
     """
 
     name: str
@@ -81,6 +83,7 @@ class Measure:
     read: Callable[[Summary], float | None] = field(compare=False)
     tolerance: Tolerance | None = None
     lacks_changes: Callable[[Summary], bool] = field(default=lambda _: False, compare=False)
+    is_pending: Callable[[Summary], bool] = field(default=lambda _: False, compare=False)
 
     @property
     def label(self) -> str:
@@ -105,7 +108,11 @@ class Measure:
 
     def describe_missing(self, summaries: Iterable[Summary]) -> str:
         """Return the text to show if these runs have no value."""
-        return NO_CHANGES if all(map(self.lacks_changes, summaries)) else "never"
+        timed = [summary for summary in summaries if not self.lacks_changes(summary)]
+        if not timed:
+            return NO_CHANGES
+        missing = [summary for summary in timed if self.read(summary) is None]
+        return NOT_YET if missing and all(map(self.is_pending, missing)) else "never"
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,7 +123,8 @@ class CatalogEntry:
     the value is a dict of numbers, `parts` maps the keys that are measures to the suffixes of their
     names. `formatter` overrides the default format for the unit. Entries without a `meaning` appear
     in comparisons and sweeps, but not in reports. If the value rests on timed changes or updates,
-    `count_key` is the dotted path of their number.
+    `count_key` is the dotted path of their number, or a function that says whether there are any.
+    `is_pending` says that a time is missing because the run ended too soon.
     """
 
     key: str | Callable[[Summary], Any]
@@ -126,7 +134,8 @@ class CatalogEntry:
     tolerance: Tolerance | None = None
     parts: Mapping[str, str] = field(default_factory=dict)
     formatter: Callable[[Any], str] | None = None
-    count_key: str = ""
+    count_key: str | Callable[[Summary], bool] = ""
+    is_pending: Callable[[Summary], bool] = lambda _: False
 
     def value(self, summary: Summary) -> Any:
         """Return the entry's value in a summary, or None if the run has none."""
@@ -134,6 +143,8 @@ class CatalogEntry:
 
     def lacks_changes(self, summary: Summary) -> bool:
         """Return whether a run has no value because it had nothing to time."""
+        if callable(self.count_key):
+            return not self.count_key(summary)
         return bool(self.count_key) and _look_up(summary, self.count_key) == 0
 
     def format(self, summary: Summary) -> str:
@@ -147,35 +158,36 @@ class CatalogEntry:
         value = self.value(summary)
         if self.formatter is not None:
             return [self.formatter(value)]
+        missing = NOT_YET if self.is_pending(summary) else "never"
         if not self.parts:
-            return [self._format_number(value)]
+            return [self._format_number(value, missing)]
         return [
-            f"{self._format_number(number)} ({part})"
+            f"{self._format_number(number, missing)} ({part})"
             for part, number in (value or {}).items()
             if part in (*self.parts, "max")
         ]
 
     def measures(self) -> list[Measure]:
         """Return the individual measures of this entry."""
-        if not self.parts:
-            return [Measure(self.name, self.unit, self.value, self.tolerance, self.lacks_changes)]
+        readers = [(suffix, self._part_reader(part)) for part, suffix in self.parts.items()]
         return [
             Measure(
                 self.name + suffix,
                 self.unit,
-                self._part_reader(part),
+                read,
                 self.tolerance,
                 self.lacks_changes,
+                self.is_pending,
             )
-            for part, suffix in self.parts.items()
+            for suffix, read in readers or [("", self.value)]
         ]
 
     def _part_reader(self, part: str) -> Callable[[Summary], float | None]:
         return lambda summary: (self.value(summary) or {}).get(part)
 
-    def _format_number(self, value: float | None) -> str:
+    def _format_number(self, value: float | None, missing: str) -> str:
         if self.unit == "s":
-            return format_seconds(value)
+            return missing if value is None else format_seconds(value)
         if value is None:
             return PLACEHOLDER
         if self.unit in ("B", "B/s"):

@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from priomon_results.formatting import (
+    NOT_YET,
     format_bytes,
     format_factor,
     format_percent,
@@ -73,6 +74,7 @@ class Figure(NamedTuple):
     `is_scarce` says that a typical run had too few changes or alarms for a comparison. `missed` is
     the share of the changes that a reaction time leaves out, because they were never published.
     `positions` says which of the runs each value comes from, as some may have nothing to measure.
+    `is_pending` says that some values are infinite, but only because their runs ended too soon.
     """
 
     headline: Headline
@@ -81,6 +83,7 @@ class Figure(NamedTuple):
     is_scarce: bool = False
     missed: float = 0.0
     positions: Sequence[int] = ()
+    is_pending: bool = False
 
     @property
     def median(self) -> float:
@@ -88,6 +91,8 @@ class Figure(NamedTuple):
         return median(self.values)
 
     def __str__(self) -> str:
+        if self.is_pending and math.isinf(self.median):
+            return NOT_YET
         return self.headline.format(self.median)
 
 
@@ -139,7 +144,8 @@ def read_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]:
         if values:
             results = [_results_of(headline, summary) for summary in summaries]
             figure = _create_figure(headline, [*values.values()], results)
-            figures[headline] = figure._replace(positions=[*values])
+            is_pending = measure.describe_missing(summaries) == NOT_YET
+            figures[headline] = figure._replace(positions=[*values], is_pending=is_pending)
     return figures
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 import numpy as np
@@ -58,3 +59,15 @@ class RecoveryTracker:
                 break
             seconds = (probe.at - since) / 1e9
         return seconds
+
+    def is_delayed_by(self, deaths: Iterable[int], since: int) -> bool:
+        """Return whether the last disagreement began with a false death at one of these times."""
+        probes = [probe for probe in self._probes if probe.at >= since]
+        while probes and probes[-1].sees_exactly and probes[-1].has_updates_from(since):
+            probes.pop()
+        recovered = [
+            each.at for each in probes if each.sees_enough and each.has_updates_from(since)
+        ]
+        if not recovered or probes[-1].sees_enough:
+            return False
+        return any(recovered[-1] < at <= probes[-1].at for at in deaths)

@@ -56,7 +56,7 @@ def plot_detection(run: RunRows) -> Chart:
             label += ": at most half of the crashes"
         panel.series(*cumulative_curve(times[column], end), PALETTE[colour], label)
     count = format_count(int(crashes.sum()), "crash event")
-    note = f"{count}; a curve ends below 100% if some never reached that stage"
+    note = f"{count}; a curve ends below 100% if some had not reached that stage"
     return make_chart(title, {"": [run]}, [panel], note)
 
 

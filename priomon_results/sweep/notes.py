@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
+from itertools import groupby
 
+from priomon_results.measure.built_in import AGREEMENT_ENTRY, CRASH_ENTRIES, RECOVERY_ENTRY
+from priomon_results.measure.catalog import measures_in
 from priomon_results.measure.caveats import CAVEATS, Caveat, find_caveats
 from priomon_results.slowdown import SLOWDOWN, name_slowdown
 from priomon_results.store import Store
@@ -54,3 +57,18 @@ def describe_slowdown(store: Store, sweep: int) -> str:
         sweep,
     )
     return name_slowdown(factor for (factor,) in rows if factor)
+
+
+def read_missing_words(store: Store, sweep: int) -> dict[tuple[int, str], str]:
+    """Return the word for a missing time after a fault, by the point's number and the measure."""
+    measures = measures_in([*CRASH_ENTRIES, RECOVERY_ENTRY, AGREEMENT_ENTRY])
+    rows = store.each(
+        "SELECT number, summary FROM point WHERE sweep = ? AND status = 'complete'"
+        " AND number IS NOT NULL AND json_extract(summary, '$.faults') ORDER BY number",
+        sweep,
+    )
+    words: dict[tuple[int, str], str] = {}
+    for point, runs in groupby(rows, lambda row: row[0]):
+        summaries = [json.loads(summary) for _, summary in runs]
+        words |= {(point, each.name): each.describe_missing(summaries) for each in measures}
+    return words

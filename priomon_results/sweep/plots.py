@@ -14,7 +14,7 @@ from itertools import product
 
 import numpy as np
 
-from priomon_results.formatting import format_count, format_number, with_unit
+from priomon_results.formatting import NOT_YET, format_count, format_number, with_unit
 from priomon_results.measure.catalog import resolve_measure_name
 from priomon_results.measure.caveats import CAVEATS, LIVE_CAVEATS, Caveat
 from priomon_results.measure.definitions import find_redefining
@@ -246,6 +246,8 @@ def plot_heat_map(table: SweepTable, x: str, y: str, measures: Sequence[str]) ->
     for measure, mode in product(measures, modes):
         rows = [row for row in table.rows_of(measure) if row.axes.get(MODE) == mode]
         marked = {(row.axes.get(x), row.axes.get(y)) for row in rows if marks[row.point]}
+        lacking = [row for row in rows if row.median is None and row.missing != NOT_YET]
+        never = {(row.axes.get(x), row.axes.get(y)) for row in lacking}
         factor = 100 if measure in SHARE_MEASURES else 1
         panel = Panel(
             _category_axis(table, x, x_levels),
@@ -261,7 +263,8 @@ def plot_heat_map(table: SweepTable, x: str, y: str, measures: Sequence[str]) ->
         for (x_level, y_level), value in values.items():
             column, row = x_levels.index(x_level), y_levels.index(y_level)
             shade = 0.0 if math.isinf(value) else 0.05 + 0.5 * (value - low) / ((high - low) or 1.0)
-            text = "never" if math.isinf(value) else format_number(factor * value)
+            missing = "never" if (x_level, y_level) in never else NOT_YET
+            text = missing if math.isinf(value) else format_number(factor * value)
             shows_numbers = len(values) <= MAX_LABELLED_CELLS
             # Without numbers in the cells, the legend shows the lightest and the darkest.
             label = (

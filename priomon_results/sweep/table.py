@@ -19,6 +19,7 @@ from priomon_core.formatting import format_names
 from priomon_results.alarm_interval import note_different_checks
 from priomon_results.formatting import (
     NO_CHANGES,
+    NOT_YET,
     PLACEHOLDER,
     Section,
     format_count,
@@ -44,7 +45,7 @@ from priomon_results.stats.quantiles import (
     quartiles,
 )
 from priomon_results.store import Store
-from priomon_results.sweep.notes import describe_slowdown, read_caveats
+from priomon_results.sweep.notes import describe_slowdown, read_caveats, read_missing_words
 from priomon_results.sweep.store import (
     LIVE,
     MODE,
@@ -77,7 +78,7 @@ class SweepRow:
     These statistics cover `seeds` runs. Of the point's `runs`, which include the failed ones,
     `finished` have a value. `caveats` has the warnings about any of them.
     Runs that had no changes to time are left out. If that is true of all runs, `lacks_changes` is
-    set instead.
+    set instead. `missing` is the word for a statistic without a value.
     """
 
     point: int
@@ -94,6 +95,7 @@ class SweepRow:
     runs: int = 0
     caveats: Sequence[Caveat] = ()
     lacks_changes: bool = False
+    missing: str = "never"
 
     @property
     def is_live(self) -> bool:
@@ -106,7 +108,7 @@ class SweepRow:
         factor = 100 if self.measure in SHARE_MEASURES else 1
         low, high = self.interval
         middle = None if self.median is None else factor * self.median
-        estimate = format_estimate(middle, (factor * low, factor * high))
+        estimate = format_estimate(middle, (factor * low, factor * high), self.missing)
         return with_finished_runs(estimate, self.finished, self.runs)
 
 
@@ -246,7 +248,7 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
             sweep.id,
         )
     )
-    caveats = read_caveats(store, sweep.id)
+    caveats, words = read_caveats(store, sweep.id), read_missing_words(store, sweep.id)
     for point, is_baseline, text, measure, unit, seeds, low, median, high, lacks in store.each(
         "SELECT number, is_baseline, axes, measure, unit, seeds, low, median, high, lacks_changes"
         " FROM point_table WHERE sweep = ? ORDER BY number, measure",
@@ -272,6 +274,7 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
             runs=attempts[point],
             caveats=caveats[point],
             lacks_changes=bool(lacks),
+            missing=words.get((point, measure), "never"),
         )
         rows.append(row)
     custom = custom_measure_names(store, sweep.id)
@@ -385,10 +388,12 @@ def headline_measures(table: SweepTable) -> list[str]:
     measured = {row.measure for row in table.rows if row.finished}
     measured |= table.measures.keys() & {CONVERGENCE, RECOVERY, AGREEMENT}  # no value means never
     measured -= {*table.custom}
-    if any(UNNOTICED in row.caveats for row in table.rows_of(DETECTION_TIME)):
+    if any(
+        UNNOTICED in row.caveats or row.missing == NOT_YET for row in table.rows_of(DETECTION_TIME)
+    ):
         measured.add(DETECTION_TIME)
     names = [headline.name for headline in select_headlines(measured, _main_metrics(table))]
-    if any(row.median for row in table.rows_of("unnoticed crashes")):
+    if any(row.median and UNNOTICED in row.caveats for row in table.rows_of("unnoticed crashes")):
         names.append("unnoticed crashes")
     for missed in (f"{metric}: missed changes" for metric in _main_metrics(table)):
         if any((row.median or 0) >= MIN_MISSED_PERCENT for row in table.rows_of(missed)):
@@ -512,15 +517,26 @@ def point_section(table: SweepTable, limit: int | None = None) -> Section:
     ]
     if constant:
         notes.append(f"The same at every point: {', '.join(constant)}.")
+    notes += _explain_fault_times(table)
     if omitted := len(points) - len(rows):
         notes.append(f"{omitted:,} more points are in the store: python -m priomon_sim points.")
     title = title_with_seeds("Points", table)
     return Section(title, headings, rows, " ".join(notes), text_columns=len(paths))
 
 
+def _explain_fault_times(table: SweepTable) -> list[str]:
+    rows = [row for name in headline_measures(table) for row in table.rows_of(name)]
+    notes = []
+    if any(row.measure in (RECOVERY, AGREEMENT) and row.finished for row in rows):
+        notes.append("Recovery and agreement took at most these times, which end at a probe.")
+    if any(row.missing == NOT_YET for row in rows):
+        notes.append(f'"{NOT_YET}" means that a run ended too soon after a fault to tell.')
+    return notes
+
+
 def _format_median(row: SweepRow) -> str:
     if row.median is None:
-        return NO_CHANGES if row.lacks_changes else "never"
+        return NO_CHANGES if row.lacks_changes else row.missing
     if row.measure in SHARE_MEASURES:
         return format_percent(row.median)
     return f"{format_number(row.median)} {row.unit}".replace(" %", "%").rstrip()

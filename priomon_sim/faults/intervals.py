@@ -68,13 +68,16 @@ def fault_intervals(actions: Iterable[TimedAction]) -> list[FaultInterval]:
 
 
 def distinct_faults(actions: Iterable[TimedAction]) -> list[FaultInterval]:
-    """Return the faults like `fault_intervals`, but only one direction of each partition."""
+    """Return the faults like `fault_intervals`, but join opposite cuts with equal times."""
     faults: dict[object, FaultInterval] = {}
     for index, fault in enumerate(fault_intervals(actions)):
         match fault.action:
             case CutLinks(_, sources, targets):
-                first = faults.setdefault((fault.start, frozenset([sources, targets])), fault)
-                first.is_one_way = first is fault
+                if opposite := faults.get((fault.start, fault.end, targets, sources)):
+                    opposite.is_one_way = False
+                else:
+                    fault.is_one_way = True
+                    faults.setdefault((fault.start, fault.end, sources, targets), fault)
             case DegradeEdges(_, edges):
                 faults[index] = fault
                 fault.is_one_way = len(edges) == 1

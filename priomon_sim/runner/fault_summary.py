@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -22,9 +23,11 @@ from priomon_sim.faults.actions import (
 from priomon_sim.faults.intervals import FaultInterval, distinct_faults
 from priomon_sim.faults.splits import summarise_splits
 from priomon_sim.planning.plan import Plan
+from priomon_sim.runner.aftermath import explain_aftermath
 from priomon_sim.scenario.model import Scenario
 
 MAX_GROUPS = 3  # beyond this, all faults of a kind form one group
+MAX_NAMES = 2  # on one side of a cut
 
 
 def summarise_faults(
@@ -32,7 +35,7 @@ def summarise_faults(
 ) -> dict[str, Any]:
     """Return the summary's entries about the `actions` that have been applied by `now` (ns)."""
     if not (faults := distinct_faults(actions)):
-        return {"fault_groups": [], "overlay_split": None, "agreement": None}
+        return {"fault_groups": [], "overlay_split": None, "agreement": None, "aftermath": None}
     verdicts = observer.detection if scenario.detection.detector != "none" else None
     split = None
     if scenario.topology.role != "underlay":
@@ -50,11 +53,18 @@ def summarise_faults(
     is_meaningless = isinstance(last, CutLinks | DegradeLinks | DegradeEdges | SkewClock) or (
         verdicts is None and bool(down)
     )
-    agreement = {"since": last_at / 1e9, "seconds": seconds}
+    agreement = None
+    if seconds is None or not is_meaningless:
+        agreement = {"since": last_at / 1e9, "seconds": seconds}
+    stays_cut = is_divided and any(each.kind == "partition" and not each.end for each in faults)
+    aftermath = explain_aftermath(scenario, faults, observer, agreement, stays_cut, now)
+    outcomes = verdicts.outcomes() if verdicts else ()
+    recent = now - aftermath["grace_seconds"] * 1e9
     return {
-        "fault_groups": group_faults(faults, plan.names, verdicts.outcomes() if verdicts else ()),
+        "fault_groups": group_faults(faults, plan.names, outcomes, recent),
         "overlay_split": split,
-        "agreement": None if is_meaningless and seconds is not None else agreement,
+        "agreement": agreement,
+        "aftermath": aftermath,
     }
 
 
@@ -64,31 +74,62 @@ def _divides(cut: CutLinks, live: set[int]) -> bool:
 
 
 def group_faults(
-    faults: Sequence[FaultInterval], names: Sequence[str], outcomes: Sequence[StopOutcome] = ()
+    faults: Sequence[FaultInterval],
+    names: Sequence[str],
+    outcomes: Sequence[StopOutcome] = (),
+    recent: float = math.inf,
 ) -> list[dict[str, Any]]:
-    """Return the summary's `fault_groups`: the faults by kind, and by time if there are few."""
-    are_few = len({(fault.kind, fault.start) for fault in faults}) <= MAX_GROUPS
+    """Return the summary's `fault_groups`. A stop after `recent` (ns) may be too new to be known.
+
+    Faults are grouped by kind. If that gives few groups, also by start, by sides and by end.
+    """
+    keys = [(each.kind, each.start, _describe_cut(each, names), each.end) for each in faults]
+    depth = next((n for n in (4, 3, 2) if len({key[:n] for key in keys}) <= MAX_GROUPS), 1)
     groups = defaultdict(list)
-    for fault in faults:
-        groups[fault.kind, fault.start if are_few else None].append(fault)
+    for key, fault in zip(keys, faults, strict=True):
+        groups[key[:depth]].append(fault)
     by_stop = {(outcome.at / 1e9, outcome.node): outcome for outcome in outcomes}
     return [
-        _describe_group(group, names) | {"detection": _describe_detection(group, by_stop)}
+        _describe_group(group, names) | {"detection": _describe_detection(group, by_stop, recent)}
         for group in groups.values()
     ]
 
 
 def _describe_group(faults: Sequence[FaultInterval], names: Sequence[str]) -> dict[str, Any]:
     lengths = [round(fault.end - fault.start, 9) for fault in faults if fault.end is not None]
+    cuts = {_describe_cut(fault, names) for fault in faults}
     return {
         "kind": faults[0].kind,
         "who": _describe_targets(faults, names),
+        "cut": cuts.pop() if len(cuts) == 1 else None,
         "count": len(faults),
         "at": faults[0].start,
         "last_at": faults[-1].start,
         "ended": len(lengths),
         "lasted_seconds": {"min": min(lengths), "max": max(lengths)} if lengths else None,
     }
+
+
+def _describe_cut(fault: FaultInterval, names: Sequence[str]) -> str | None:
+    """Say what a partition did, with both sides and the direction. Return None for other faults."""
+
+    def describe(side: frozenset[int], other: frozenset[int]) -> str:
+        if len(side) <= MAX_NAMES:
+            return format_names(sorted(names[node] for node in side))
+        is_rest = len(side) > len(other) and len(side) + len(other) == len(names)
+        return "all others" if is_rest else format_count(len(side), "node")
+
+    match fault.action:
+        case CutLinks(_, sources, targets):
+            if not fault.is_one_way and len(sources) + len(targets) == len(names):
+                few, many = sorted([sources, targets], key=len)
+                return f"cut off {describe(few, many)} from the other {len(many):,}"
+            what, a, b = "blocked traffic", describe(sources, targets), describe(targets, sources)
+        case DegradeEdges(_, edges, None):
+            what, (a, b) = "cut the edge", (names[node] for node in min(edges))
+        case _:
+            return None
+    return f"{what} from {a} to {b}" + (" (one way)" if fault.is_one_way else " and back")
 
 
 def _describe_targets(faults: Sequence[FaultInterval], names: Sequence[str]) -> str:
@@ -117,7 +158,7 @@ def _describe_targets(faults: Sequence[FaultInterval], names: Sequence[str]) -> 
 
 
 def _describe_detection(
-    faults: Sequence[FaultInterval], by_stop: Mapping[tuple[float, int], StopOutcome]
+    faults: Sequence[FaultInterval], by_stop: Mapping[tuple[float, int], StopOutcome], recent: float
 ) -> dict[str, Any] | None:
     if not by_stop:
         return None
@@ -133,6 +174,7 @@ def _describe_detection(
     return {
         "declared": sum(stop.is_declared for stop in stops),
         "incomplete": incomplete,
+        "pending": incomplete > 0 and all(stop.at > recent for stop in stops if stop.is_incomplete),
         "parted": any(stop.is_parted for stop in stops),
         "seconds": None if incomplete else max(times, default=None),
     }

@@ -14,7 +14,8 @@ from priomon_results.comparison.tolerances import compared_measures
 from priomon_results.comparison.trade import weigh_change
 from priomon_results.formatting import format_bytes, format_percent, format_seconds
 from priomon_results.measure.built_in import CRASH_ENTRIES
-from priomon_results.overview import list_faults
+from priomon_results.overview import list_faults, list_warnings
+from priomon_results.overview_tables import overview_rows
 from priomon_sim.cli.main import main
 from priomon_sim.faults.actions import CutLinks, DegradeEdges, StopNode
 from priomon_sim.faults.intervals import FaultInterval
@@ -34,7 +35,8 @@ def test_summary_and_report_lead_with_the_faults(tmp_path, monkeypatch):
     monkeypatch.setattr("priomon_results.plots.render._save_with_matplotlib", lambda *_, **__: None)
     (tmp_path / "cut.yaml").write_text(
         "{nodes: 6, duration: 30 s, detection: {detector: swim}, queries: {rate: 5, after: 4 s},"
-        " workload: {kind: synthetic}, faults: [{kind: partition, at: 4 s, lasts: 10 s, nodes: 2},"
+        " workload: {kind: synthetic}, faults: [{kind: partition, at: 4 s, lasts: 10 s,"
+        " nodes: 'node[45]'},"
         " {kind: crash, at: 18 s, nodes: node1}]}"
     )
     screen = CliRunner().invoke(main, "cut.yaml -o .", catch_exceptions=False).stdout
@@ -43,7 +45,7 @@ def test_summary_and_report_lead_with_the_faults(tmp_path, monkeypatch):
     [(known,)] = stored.db.execute("SELECT seconds_to_all FROM failures")
     words = " ".join(screen.split())
     for text in (words, report):
-        assert "At 4 s, a partition cut off 2 nodes for 10 s." in text
+        assert "At 4 s, a partition cut off node4 and node5 from the other 4 for 10 s." in text
         assert f"At 18 s, node1 crashed for good; all knew within {format_seconds(known)}." in text
         assert outdated and f"{format_percent(outdated)} of answers were outdated" in text
         assert f"the busiest sent {format_bytes(stored.busiest_node_bytes_per_second)}/s" in text
@@ -66,8 +68,16 @@ def test_summary_and_report_lead_with_the_faults(tmp_path, monkeypatch):
             "At 4 s, 2 nodes crashed and restarted 1 s later, before being declared dead.",
         ),
         (
-            [PARTITION | {"direction": "out"}],
-            "At 4 s, a partition cut off 2 nodes in one direction until the end.",
+            [PARTITION | {"direction": "out", "nodes": "node1"}],
+            "At 4 s, a partition blocked traffic from node1 to all others (one way) until the end.",
+        ),
+        (
+            [PARTITION | {"nodes": "node3", "peers": "node4", "lasts": 2}],
+            "At 4 s, a partition blocked traffic from node3 to node4 and back for 2 s.",
+        ),
+        (
+            [PARTITION | {"nodes": f"node{node}", "lasts": node} for node in (1, 2, 3, 4)],
+            "At 4 s, a partition affected 4 nodes for 1 to 4 s.",
         ),
     ],
 )
@@ -96,15 +106,85 @@ def test_survivors_agree_although_a_crashed_node_stays_cut_off():
     assert "not recovered" not in str(result)
 
 
+def test_cuts_that_start_together_keep_their_directions_and_lengths():
+    cut = PARTITION | {"nodes": "node3"}
+    faults = cut | {"direction": "in", "lasts": 2}, cut | {"direction": "out", "lasts": 7}
+    assert list_faults(run(*faults, duration=12)._rows.run) == [
+        "At 4 s, a partition blocked traffic from all others to node3 (one way) for 2 s.",
+        "At 4 s, a partition blocked traffic from node3 to all others (one way) for 7 s.",
+    ]
+
+
+def read_rows(result):
+    return {name: f"{value} {meaning}" for name, value, meaning in overview_rows(result._rows.run)}
+
+
+def test_times_that_end_at_a_probe_say_at_most():
+    rows = read_rows(run(PARTITION, measure={"every": 10}))
+    assert rows["Recovery"].startswith("6 s at most")
+    assert rows["Agreement time"].startswith("6 s at most")
+
+
+@pytest.mark.parametrize(
+    ("fault", "row", "text"),
+    [
+        ({"kind": "churn", "at": 9, "per_minute": 30, "down": 8}, "Agreement time", "not yet"),
+        ({"kind": "crash", "at": 9, "nodes": 1, "back_after": 2}, "Detection time", "- nothing"),
+        ({"kind": "crash", "at": 29, "nodes": 1}, "Detection time", "not yet"),
+        (PARTITION | {"lasts": 25.999}, "Recovery", "not yet"),
+    ],
+)
+def test_healthy_run_has_no_warning(fault, row, text):
+    result = run(fault, nodes=10)
+    assert read_rows(result)[row].startswith(text)
+    assert list_warnings(result._rows.run) == []
+    assert "never" not in result._repr_html_()
+
+
 def test_unnoticed_crash_marks_the_run_and_its_maximum():
     result = run(*LATE_CRASHES)
+    assert CRASH_ENTRIES[-1].format(result.summary).endswith(" s (p50), not yet (max)")
+    del result.summary["aftermath"]  # as 0.9.0 stored it
     assert "1 of 3 crashes went unnoticed by every node." in str(result)
     assert "not recovered when the run ended, 1 s after the last event" in str(result)
     assert CRASH_ENTRIES[-1].format(result.summary).endswith(" s (p50), never (max)")
 
 
-def test_unnoticed_crash_marks_every_point_and_plot():
+def test_late_crash_does_not_excuse_one_that_had_time():
+    result = run(*LATE_CRASHES, detection={"detector": "count", "failures": 100})
+    assert "2 of 3 crashes went unnoticed by every node." in str(result)
+    assert read_rows(result)["Agreement time"].startswith("never")
+
+
+def test_late_crash_does_not_excuse_a_partition_that_did_not_heal():
+    stays_silent = {"kind": "degrade", "at": 4, "nodes": "node1", "conditions": {"loss": "100%"}}
+    result = run(PARTITION, stays_silent, LATE_CRASHES[1] | {"nodes": "node2"})
+    assert "had not recovered" in str(result)
+    assert result.aftermath["pending"] == []
+
+
+@pytest.mark.parametrize(("detector", "is_delayed"), [("count", True), ("swim", False)])
+def test_agreement_that_false_deaths_delayed_is_not_blamed_on_the_fault(detector, is_delayed):
+    detection = {"detector": detector, "failures": 1}
+    result = run(PARTITION, duration=60, detection=detection, network={"loss": "20%"})
+    assert ("Later false deaths, and not the faults, delayed" in str(result)) == is_delayed
+
+
+def test_sweep_and_comparison_know_that_a_run_ended_too_soon():
     sweep = sim.sweep(**SMALL, faults=LATE_CRASHES, grid={"nodes": [6, 7]}, seeds=1)
+    table = sweep._repr_html_()
+    assert "agreement time not yet" in table
+    assert "unnoticed" not in table and "not recovered" not in table
+    sides = ([run(*LATE_CRASHES, duration=seconds)._rows.run] for seconds in (40, 30))
+    effects = {row.headline.name: row.effect for row in weigh_change(*sides).rows}
+    assert effects["agreement time"] == "not comparable"
+
+
+def test_unnoticed_crash_marks_every_point_and_plot():
+    # The first crashes are noticed, but a paused node never learns of the third.
+    events = [("crash", 2, "[45]"), ("crash", 14, 1), ("pause", 15, 2), ("pause", 29, 3)]
+    faults = [{"kind": kind, "at": at, "nodes": f"node{node}"} for kind, at, node in events]
+    sweep = sim.sweep(**SMALL, faults=faults, grid={"nodes": [7, 8]}, seeds=1)
     assert sweep._repr_html_().count(">unnoticed crashes</td>") == 2
     assert "agreement time never" in sweep._repr_html_()
     for x in ("nodes", "traffic"):
@@ -144,6 +224,7 @@ def test_cut_bridge_splits_an_overlay_but_not_an_underlay():
     text = str(sim.run(**settings))
     assert "split the overlay into 2 parts for 6 s" in text and "`role: underlay`" in text
     assert "had not recovered" in text
+    assert "cut the edge from node2 to node3 and back" in text
     sweep = sim.sweep(**settings, grid={"topology.role": ["overlay", "underlay"]}, seeds=1)
     assert 'At 1 point ("split overlay")' in str(sweep)
 

@@ -1,0 +1,33 @@
+"""Tells what never happened after a fault from what the run left no time for.
+
+Both have no value. The summary's `aftermath` says which results were still *pending* when the run
+ended. Releases before 0.10.0 did not store it, so their missing values all count as "never".
+"""
+
+from __future__ import annotations
+
+from priomon_results.measure.entry import Summary
+
+
+def is_pending(result: str, summary: Summary) -> bool:
+    """Return whether a run ended too soon for its "recovery" or its "agreement"."""
+    return result in (summary.get("aftermath") or {}).get("pending", ())
+
+
+def count_pending_crashes(stage: str, summary: Summary) -> int:
+    """Return how many crashes had no time to reach a stage of detection, such as "first"."""
+    return int((summary.get("aftermath") or {}).get("pending_crashes", {}).get(stage, 0))
+
+
+def is_detection_pending(stage: str, summary: Summary) -> bool:
+    """Return whether some crashes did not reach a stage of detection, all for lack of time."""
+    pending = count_pending_crashes(stage, summary)
+    return pending > 0 and pending == summary["detection"]["never"][stage]
+
+
+def has_nothing_to_detect(summary: Summary) -> bool:
+    """Return whether no node had to declare another dead, for example after a quick reboot."""
+    detection = summary.get("detection") or {}
+    if not detection.get("crashes"):
+        return bool(detection)
+    return detection.get("unnoticed") == 0 and detection["seconds"].get("first", ()) is None
