@@ -3,7 +3,8 @@
 python -m benchmarks.alarm_means [--loads 80] [--first-seed 1000] [--loss 0.2]
 
 One of 30 simulated nodes has a random load with an alarm, and the others are idle. The reference is
-the plain mean of the load's rows. "Peer" is the node whose view is furthest from that.
+the plain mean of the load's rows. "Peer" is the node whose view is furthest from that. To save
+time, the network loads run on four nodes.
 """
 
 from __future__ import annotations
@@ -157,7 +158,7 @@ def _format_quantiles(values: list[float], *shares: float) -> str:
 
 def _measure_row(period: int, seeds: range, loss: float) -> list[str]:
     cpu = [measure(draw_cpu(seed), period, seed, loss=loss) for seed in seeds]
-    network = [measure(draw_network(seed), period, seed, loss=loss) for seed in seeds]
+    network = [measure(draw_network(seed), period, seed, nodes=4, loss=loss) for seed in seeds]
     return [
         f"{period} s",
         _format_quantiles([abs(run.own - run.true) for run in cpu], 0.5, 0.95),

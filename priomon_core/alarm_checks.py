@@ -9,7 +9,7 @@ the value has been calm for a while. A clear crossing never waits.
 
 *Following.* The reading that crosses is often caught halfway through a change, so it cannot stand
 for the rest of a period. Until the second sample after its last crossing, a metric is therefore
-*followed*: once a second, a check is published if it is a bound from the published value.
+*followed*: once a second, a reading is published if it has moved (`MetricGate.has_moved`).
 The seconds count from the sample, and not from the crossing, so that each moment is shown once.
 state/follow_ups.py decides which of these updates spread at once.
 """
@@ -88,8 +88,9 @@ class AlarmChecks:
             if not (crosses or is_due) or not self._locate(gate, value):
                 continue
             is_admitted = crosses and self._admit(gate, index, now)
-            if is_admitted or (is_due and gate.has_moved(value, now)):
-                changes.append((index, gate.publish(value, now)))
+            if is_admitted or (is_due and gate.has_moved(value)):
+                gate.overrule_filter(now)
+                changes.append((index, gate.level(value, now, False)))
                 if crosses:
                     self._samples_left[index] = FOLLOWED_SAMPLES
         return changes
@@ -129,7 +130,7 @@ class AlarmChecks:
         return values
 
     def note_sample(self, sample: Sequence[float], now: int) -> None:
-        """Count a sample that is about to pass the filter. It may cross a threshold too."""
+        """Treat a sample as the end of a second. Call this before the sample is filtered."""
         if not self.indexes or len(sample) != len(self._gates):  # the filter refuses such a length
             return
         self._second_ends = now + CHECK_WINDOW_NS
@@ -139,3 +140,5 @@ class AlarmChecks:
                 self._samples_left[index] = FOLLOWED_SAMPLES
             elif self._samples_left[index]:
                 self._samples_left[index] -= 1
+                if self._locate(gate, sample[index]) and gate.has_moved(sample[index]):
+                    gate.overrule_filter(now)

@@ -40,8 +40,8 @@ cdef class MetricGate:
     cdef long long level(self, double value, long long now, bint early) except? -1
     cdef bint _should_publish(self, double value, long long now, bint early) except -1
     cdef bint crosses(self, double value) except -1
-    cdef bint has_moved(self, double value, long long now) except -1
-    cdef long long publish(self, double value, long long now) except? -1
+    cdef bint has_moved(self, double value) except -1
+    cdef overrule_filter(self, long long now)
     @cython.locals(error=cython.double)
     cdef bint _has_error_lasted(self, long long now) except -1
     cdef long long _absent_level(self, long long now, bint is_expected) except? -1

@@ -4,7 +4,8 @@ Under every filter, a metric is published
 
 - when it gets its first value,
 - when its refresh interval (`Metric.longest_silence`) has passed,
-- when the sample and the last published value are on different sides of the alarm threshold, and
+- when the sample and the last published value are on different sides of the alarm threshold,
+- when it moves soon after such a crossing (see alarm_checks.py), and
 - if it has the setting `Metric.lasting_error`, when an error within the bound has lasted.
 
 A metric that has had no value for a few seconds is published as absent, and again after each
@@ -286,21 +287,22 @@ class MetricGate:
             return False
         return (value >= self.rule.alarm) != (self.held >= self.rule.alarm_level)
 
-    def has_moved(self, value: float, now: int) -> bool:
-        """Return whether the current check is a bound from the published value, or its error lasts.
+    def has_moved(self, value: float) -> bool:
+        """Return whether the current reading of a followed metric is far from the published value.
 
-        A lasting error never crosses the threshold, which would evade the limit on flapping.
+        That takes one bound. On a log scale, a bound can hide half of a burst, so any error that
+        must not last is enough, unless it would evade the limit on flapping; see alarm_checks.py.
         """
         if self.held >= ABSENT:  # only a sample brings a metric back
             return False
-        if abs(self.position - self.held / STEPS_PER_BOUND) >= 1.0:
-            return True
-        return self._has_error_lasted(now) and not self.crosses(value)
+        distance = abs(self.position - self.held / STEPS_PER_BOUND)
+        if self.rule.metric.scale == "log" and not self.crosses(value):
+            return distance >= MIN_LASTING_ERROR_BOUNDS
+        return distance >= 1.0
 
-    def publish(self, value: float, now: int) -> int:
-        """Return the quantized value of the current check. The filter sees it, but has no say."""
+    def overrule_filter(self, now: int) -> None:
+        """Make `level` publish the value of this moment. The filter still sees that value."""
         self._republish_at = now
-        return self.level(value, now, False)
 
     def _has_error_lasted(self, now: int) -> bool:
         """Add the current sample's error to the sum, and return whether the sum is too large.

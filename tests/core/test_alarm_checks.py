@@ -129,14 +129,15 @@ def test_following_ends_with_the_second_sample_after_the_crossing(by_sample):
     assert take_sample(publisher, checks, 45, 10, 30 * SECOND) == 45
 
 
-def test_lasting_error_of_a_followed_metric_is_published_without_a_sample():
-    _, checks = start(replace(NETWORK, alarm=1e6, lasting_error=3.0), 0)
-    assert play(checks, [2.56e6] + [3.7e6] * 20) == [2.56e6]  # half a bound, for 5 s
-    assert play(checks, [3.7e6] * 20, 7 * SECOND) == [3.7e6]
+def test_log_scale_is_followed_more_closely_than_its_bound():
+    publisher, checks = start(replace(NETWORK, alarm=1e6), 0)
+    assert play(checks, [2.56e6] + [2.8e6] * 8 + [2.9e6] * 8) == [2.56e6, 2.9e6]
+    take_sample(publisher, checks, 3e6, 4e6, 10 * SECOND)
+    assert NETWORK.value(publisher.gates[0].held) == pytest.approx(4e6, rel=0.04)
 
 
-def test_lasting_error_does_not_evade_the_limit_on_flapping():
-    _, checks = start(replace(NETWORK, alarm=1e6, lasting_error=3.0), 0)
+def test_following_does_not_evade_the_limit_on_flapping():
+    _, checks = start(replace(NETWORK, alarm=1e6), 0)
     assert len(play(checks, [1.2e6, 0.8e6] * 10 + [1.2e6] * 60)) == SLIGHT_CROSSING_BURST
 
 
