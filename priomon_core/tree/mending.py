@@ -85,11 +85,7 @@ class Mender:
         """Record the ack in a neighbour's push, and plan the ack for an alarm in it."""
         acks = link.acks
         if push.got and acks.expected_at != NEVER:
-            was_silent = acks.is_silent()
             acks.note_ack(push.got - 1, push.got - 1 > link.acked)
-            if was_silent and not acks.is_silent():
-                link.invalidate_sync()
-                self.note_trouble(now)
         if has_alarm(push.entries, self._neighbours.replica.values):
             acks.note_received_alarm(link.has_gap, now)
         if push.pulse is not None:
@@ -105,8 +101,6 @@ class Mender:
         is_request = offer.forced and offer.checksum is None
         is_behind = offered.root == own.root and offered.number >= own.number + EXTRA_PULSE_STEP
         is_new = now - self._pulses.extra_at > EXTRA_PULSE_PAUSE_NS and not self._needs_pulse(now)
-        if offer.sender in self._neighbours.unreachable:
-            return  # a node that sends but receives nothing would keep all others searching
         if (is_request or is_behind) and is_new:
             self._requested_at = now
             self._request_pulse(now)

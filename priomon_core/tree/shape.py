@@ -35,7 +35,7 @@ from priomon_core.tree.sites import Sites
 EXPLORE_PERIODS = 6  # after a parent change, look for a better parent each round for this long
 MEASURE_PERIODS = 30  # limits the offers that only measure; releases before 0.4.0 do not answer
 FIRST_SEARCH_DIVISOR = 16  # a parentless node retries after 1/16 of a period, then backs off
-PRUNE_COPIES = 3  # where noticing a lost prune takes minutes: on metered links, at long periods
+PRUNE_COPIES = 3  # on metered links, where noticing a lost prune takes minutes
 MIN_LINKS = 3  # a node accepts this many links even in the smallest cluster
 MIN_LINK_RATE = 400  # the minimum rate that each tree link should get, in bytes per second
 MAX_SLOW_LINKS = 4  # the link limit if a node cannot give each link MIN_LINK_RATE
@@ -442,10 +442,7 @@ class Shape:
                 if not link.is_open():
                     return  # this peer may be about to become the parent
                 children.append(link)
-        child = children[-1]
-        self._prune(child)
-        for _ in range(PRUNE_COPIES if neighbours.times_acks(child) else 0):
-            self._send_prune(child.peer, child.expected)
+        self._prune(children[-1])
 
     def _counts_toward_degree(self, link: Link) -> bool:
         """Return whether a link counts toward the node's maximum number of links.

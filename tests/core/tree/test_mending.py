@@ -71,14 +71,6 @@ def test_parent_is_asked_once_its_pulse_is_overdue(node):
     assert node.tick() == [(PARENT, "ack")]
 
 
-def test_neighbour_that_answers_after_a_silence_gets_a_comparison(node):
-    node.raise_alarm()
-    node.push(PARENT)
-    node.tick(3)
-    node.push(CHILD)
-    assert (CHILD, "comparison") in node.tick()
-
-
 def test_unreachable_neighbour_is_dropped_before_the_round(node):
     node.unreachable.add(node.keys[CHILD])
     node.tree._core_note_members(False, node.now)
@@ -98,11 +90,6 @@ def test_node_that_finds_no_new_parent_becomes_a_root(node):
 def test_request_for_a_pulse_travels_up(node):
     assert (PARENT, "offer") in node.request_pulse(CHILD)
     assert node.last(PARENT, "offer").forced
-
-
-def test_request_of_an_unreachable_node_is_not_passed_on(node):
-    node.unreachable.add(node.keys[OTHER])
-    assert (PARENT, "offer") not in node.request_pulse(OTHER) + node.tick()
 
 
 def test_peer_is_asked_to_check_a_root_that_this_node_has_given_up(node):
@@ -148,14 +135,6 @@ def test_alarm_ends_the_pause_of_a_node_without_a_link():
     node.tick(600)
     node.raise_alarm()
     assert node.tick(5).count(SEARCH) == 5
-
-
-def test_surplus_child_gets_several_prunes(node):
-    node.tree.guests = 1
-    assert node.add_child(OTHER) and node.add_child(STRANGER)
-    node.tree.guests = 0
-    node.tree.round((), node.now)
-    assert node.tick().count((STRANGER, "prune")) == 4
 
 
 # Peers without a free link
