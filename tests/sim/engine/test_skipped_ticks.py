@@ -5,6 +5,7 @@ from random import Random
 import pytest
 
 import priomon_sim as sim
+from priomon_core.config import SECOND
 from priomon_sim.runner.build import build_simulation
 
 # With a random latency and odd times for faults, no two events are simultaneous.
@@ -25,10 +26,7 @@ FEATURES = [
 def draw_scenario(seed):
     random = Random(seed)
     period = random.choice([5, 20, 60])
-    # A brief pause gives the ticks of each node their own phase.
-    faults = [
-        {"kind": "pause", "at": 0.99, "lasts": (1 + i) / 37, "nodes": f"node{i}"} for i in range(8)
-    ]
+    faults = []
     for node in random.sample(range(8), 3):
         lasts = random.choice([0.2, 2, 9]) * period * random.uniform(1, 1.2)
         kinds = [
@@ -64,6 +62,9 @@ def draw_scenario(seed):
 def simulate(scenario, skips_ticks):
     driver = build_simulation(scenario).driver
     driver.skips_ticks = skips_ticks
+    for node in range(scenario.nodes):  # a late start gives each node's timers their own phase
+        driver.pause(node)
+        driver.clock.call_at(SECOND + node * SECOND // 37, lambda _, i=node: driver.resume(i))
     driver.clock.run_to(scenario.duration)
     return driver
 
