@@ -130,6 +130,14 @@ def test_node_without_a_link_keeps_searching_with_growing_pauses():
     assert 10 < node.tick(3600).count(SEARCH) < 70
 
 
+def test_node_without_a_link_is_calm_only_until_its_next_search():
+    node = TickingTree()
+    node.tick(600)
+    calm_until = node.tree._core_calm_until(node.now)
+    assert any(node.tick() for _ in range(60))
+    assert node.now - TICK_NS < calm_until <= node.now
+
+
 def test_alarm_ends_the_pause_of_a_node_without_a_link():
     node = TickingTree()
     node.tick(600)
