@@ -185,7 +185,7 @@ def cumulative_curve(times: Floats, end: float) -> Curve:
     """Return the empirical CDF of event `times` up to `end`. NaN means "never happened"."""
     happened = np.sort(times[~np.isnan(times)])
     shares = np.arange(len(happened) + 1) / len(times)
-    return np.repeat([0.0, *happened, end], 2)[1:-1], np.repeat(shares, 2)
+    return np.concatenate([[0.0], happened, [end]]).repeat(2)[1:-1], np.repeat(shares, 2)
 
 
 def metric_unit(run: Run, metric: str) -> str:
