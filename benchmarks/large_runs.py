@@ -48,6 +48,7 @@ CASES = {
     "day": [str(OWN_SCENARIOS / "day.yaml")],
     "calm-sweep": ["sweep", str(OWN_SCENARIOS / "calm-sweep.yaml"), "--on=serial"],
 }
+PUBLISHED_CASES = ("million", "churn", "ten-million", "lean", "loss20", "ten-thousand")
 
 Cost = tuple[float, float]  # the processor time (s) and the peak memory (MB)
 
@@ -75,7 +76,7 @@ def main() -> None:
     for checkout in checkouts:  # fills the cache
         measure(checkout, [MILLION, "--set=nodes=2", "--set=duration=1s"])
     rows = []
-    for case in options.cases or CASES:
+    for case in options.cases or PUBLISHED_CASES:
         rounds = [
             [measure(each, CASES[case]) for each in checkouts] for _ in range(options.repeats)
         ]
