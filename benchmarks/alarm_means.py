@@ -175,7 +175,7 @@ def main() -> None:
     parser.add_argument("--loss", type=float, default=0)
     arguments = parser.parse_args()
     seeds = range(arguments.first_seed, arguments.first_seed + arguments.loads)
-    print("CPU: the error of the mean in points (median; 95th percentile).")
+    print("CPU: the error of the mean in points (median; 95th percentile).", end=" ")
     print("Network: bytes shown per byte sent (5th percentile; median; 95th percentile).\n")
     print(format_table(HEADINGS, [_measure_row(each, seeds, arguments.loss) for each in PERIODS]))
 

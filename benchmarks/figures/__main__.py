@@ -69,6 +69,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "filter-fleet": filter_range.nezha,
         "priorities": simulations.priorities,
         "period": simulations.period,
+        "alarm-means": table_from("alarm_means"),
         "convergence": table_from("convergence"),
         "critical": table_from("critical_under_loss"),
         "tournament": simulations.tournament,

@@ -167,7 +167,8 @@ def _state_lines(explanation: Explanation) -> list[str]:
     state = explanation["state"]
     last_answer = _describe_last_answer(explanation["contacts"])
     # An agent adds `down_seconds`, because an outage begins before its verdict.
-    duration = _format_seconds(explanation.get("down_seconds", explanation.get("for_seconds", 0)))
+    key = "down_seconds" if "down_seconds" in explanation else "for_seconds"
+    duration = _format_seconds(explanation.get(key, 0))
     if state == "alive":
         reason = f"it {last_answer}" if last_answer else "no node suspects it"
         return [f"{name} is fine: {reason}"]

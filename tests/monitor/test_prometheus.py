@@ -65,6 +65,13 @@ def test_names_of_items_and_targets_of_checks_are_escaped(still_agent: New) -> N
     assert labels["priomon_check_info"]["target"] == f"{MARKUP}\n"
 
 
+def test_help_gives_each_bound_against_the_latest_sample(still_agent: New) -> None:
+    agent = still_agent(BUILT_IN)
+    lines = prometheus.render_metrics(agent, agent.counters, MACHINE).splitlines()
+    promises = ["latest sample" in line for line in lines if "accurate to" in line]
+    assert promises == [True] * len(BUILT_IN)
+
+
 @pytest.mark.skipif(
     not shutil.which("promtool"),
     reason="promtool is not installed; Debian has it in its package prometheus",

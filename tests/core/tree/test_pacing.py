@@ -100,6 +100,22 @@ def test_alarm_does_not_wait_behind_a_flood_of_critical_updates(origin):
     assert {member.versions()[key] for member in network.living()} == {len(network.history[key])}
 
 
+def test_alarm_does_not_wait_behind_follow_ups():
+    network = quiet_cluster(WITH_ALARM)
+    *others, origin = sorted(network.living(), key=lambda each: -len(each.node.strategy.links))
+    for member in others:
+        publish(network, member, ABOVE)
+    network.run(2)
+    for level in (ABOVE + 50, ABOVE, ABOVE + 50):
+        for member in others:
+            publish(network, member, level)
+            network.run(0.03)
+    publish(network, origin, ABOVE)
+    network.run(0.12)
+    key = origin.identity.key
+    assert {member.versions()[key] for member in network.living()} == {len(network.history[key])}
+
+
 @pytest.mark.verify
 def test_busy_critical_metric_costs_a_few_times_as_much_as_high_priority():
     high, critical = (
