@@ -50,6 +50,8 @@ class ValuePanel:
         }
         self.is_crowded = self._count("skipped") + self._count("published") > self._max_markers
         self.is_thinned = any(series.is_thinned(stage, start, end) for stage in self._rows)
+        values = np.concatenate([series.points(stage).values for stage in self._rows])
+        self._is_share = series.unit == "%" and not ((values < 0) | (values > 100)).any()
 
         self.panel = Panel(title=self._describe_metric(), subtitle=self._describe_outcome())
         self._draw_steps(series.points("true"), TRUE, "true value", 1)
@@ -91,7 +93,7 @@ class ValuePanel:
         settings = series.run.run.parameters.get("metrics", {}).get(series.metric, {})
         parts = [f"{settings['priority']} priority"] if "priority" in settings else []
         if series.is_log:
-            bound = f"{series.bound:g}x above {self._format(series.floor)}"
+            bound = f"factor {series.bound:g}, floor {self._format(series.floor)}"
         elif series.unit == "%":
             bound = f"±{series.bound:g} point{'' if series.bound == 1 else 's'}"
         else:
@@ -154,7 +156,7 @@ class ValuePanel:
             if verdicts := [at for at, _ in series.spans("considered dead") if start <= at < end]:
                 text += f"; {series.peer} knows it {_format_delay(verdicts[0] - start)} later"
             if self._start <= start < min(end, self._end) - self._seconds_for(text):
-                self.panel.notes.append((start, self.panel.y.low, text))
+                self.panel.notes.append((start, self._at_height(0.08), text))
 
     # Values
 
@@ -233,7 +235,7 @@ class ValuePanel:
         """Fit the y axis to the values, and to the threshold unless that would flatten them."""
         series, values = self._series, self.panel.finite_values("y")
         axis = self.panel.y = Axis(
-            formatter=self._format, min_characters=TICK_CHARACTERS, tick_spacing=30
+            formatter=self._format_tick, min_characters=TICK_CHARACTERS, tick_spacing=30
         )
         if not len(values):
             return
@@ -244,13 +246,15 @@ class ValuePanel:
         ends = np.array([low, high]) + Y_MARGINS * (high - low or 1.0)
         axis.low, axis.high = (np.exp(ends) if series.is_log else ends).tolist()
         axis.log = series.is_log
-        if series.is_log:
-            axis.formatter = self._format_above_floor
 
-    def _format_above_floor(self, value: float) -> str:
-        if math.isclose(value, self._series.floor):
+    def _format_tick(self, value: float) -> str:
+        """Label a tick, unless only the margin reaches it, as with 120%."""
+        series = self._series
+        if math.isclose(value, series.floor):
             return f"≤{self._format(value)}"
-        return self._format(value) if value > self._series.floor else ""
+        if value < series.floor or (self._is_share and not 0 <= value <= 100):
+            return ""
+        return self._format(value)
 
     def _draw_alarm(self) -> None:
         alarm = self._series.alarm

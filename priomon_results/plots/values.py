@@ -20,6 +20,7 @@ SINGLE_PANEL_HEIGHT_PX = 320
 TIME_UNITS = ((3600, "h"), (60, "min"))
 MIN_TIME_UNITS = 3  # an axis uses the largest unit of which it spans more than this
 THINNED_NOTE = "some values were not stored, but the lowest and highest of every interval were"
+REFRESH_NOTE = "alarms and periodic refreshes are published even within the bound"
 CROWDED_NOTE = "choose a shorter time range to see single samples"
 
 
@@ -56,7 +57,7 @@ def plot_values(
         drawn += row
 
     notes = [f"{node} is not shown for {label}" for label in groups if label not in columns]
-    notes += [CROWDED_NOTE] * any(each.is_crowded for each in drawn)
+    notes.append(CROWDED_NOTE if any(each.is_crowded for each in drawn) else REFRESH_NOTE)
     notes += [THINNED_NOTE] * any(each.is_thinned for each in drawn)
     height = PANEL_HEIGHT_PX + 25 * (len(columns) - 1)
     return make_chart(
