@@ -60,7 +60,7 @@ from priomon_results.store import Store
 from priomon_results.templating import render_template
 from priomon_results.testbed import describe_testbed
 
-MAIN_PLOTS = ("reaction", "convergence", "delivery", "saving")  # shown right below the summary
+MAIN_PLOTS = ("values", "reaction", "convergence", "delivery", "saving")  # the others are folded
 MAX_SEED_COLUMNS = 6  # with more seeds, only the median is shown; --json has them all
 
 
@@ -99,8 +99,7 @@ def write_report(
         main.append("priorities")  # what got through matters most
         plots.sort(key=lambda plot: plot["name"] not in ("reaction", "priorities"))
     timeline = [plot for plot in plots if plot["name"] == "timeline"]
-    values = [plot for plot in plots if plot["name"] == "values"]
-    plots = [plot for plot in plots if plot not in timeline + values]
+    plots = [plot for plot in plots if plot not in timeline]
     html = render_template(
         "report.html",
         run=run,
@@ -108,7 +107,6 @@ def write_report(
         sentences=[*introduce(run), *list_warnings(run), *warn_of_seeds(summaries)],
         faults=[*list_faults(run), *describe_recovery(run.summary)],
         timeline=timeline,
-        values=values,
         overview=overview_rows(run),
         by_metric=metric_section(run),
         errors=error_section(run),

@@ -19,8 +19,8 @@ from priomon_results.values.points import Points, select_extremes
 from priomon_results.values.series import Series
 
 TRUE = "#9A9A9A"
-BELIEVED, PUBLISHED, SPIKE, BAND = PALETTE[0], PALETTE[1], PALETTE[2], PALETTE[4]
-ALARM = "#B0003A"
+BELIEVED, PUBLISHED, BAND = PALETTE[0], PALETTE[1], PALETTE[4]
+ALARM, SPIKE = "#B0003A", "#6A3DD9"  # the palette's other colours stand for faults
 CIRCLE, TRIANGLE = (12, 0), (3, 0)
 # These three apply to a panel of the full width.
 MAX_MARKERS = 260  # more samples would overlap

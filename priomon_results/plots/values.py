@@ -48,7 +48,7 @@ def plot_values(
         row = [ValuePanel(each[name], peer, start, end, len(columns)) for each in columns.values()]
         for label, each in zip(columns, row, strict=True):
             each.panel.x = _create_time_axis(start, end, name == metrics[-1])
-            if len(groups) > 1 and name == metrics[0]:
+            if len(groups) > 1:
                 each.panel.title = f"{label}\n{each.panel.title}"
         share_axes([each.panel for each in row])
         for each in row:
@@ -59,7 +59,7 @@ def plot_values(
     notes = [f"{node} is not shown for {label}" for label in groups if label not in columns]
     notes.append(CROWDED_NOTE if any(each.is_crowded for each in drawn) else REFRESH_NOTE)
     notes += [THINNED_NOTE] * any(each.is_thinned for each in drawn)
-    height = PANEL_HEIGHT_PX + 25 * (len(columns) - 1)
+    height = PANEL_HEIGHT_PX + 35 * (len(columns) - 1)
     return make_chart(
         f"What {node} measured, what its filter published, and what {peer} believed",
         {label: [runs[label]] for label in columns},

@@ -6,6 +6,7 @@ compare those settings follow the same nodes.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 
 import numpy as np
@@ -62,11 +63,13 @@ def _find_typical(plan: ClusterPlan, nodes: Sequence[int]) -> int:
 def choose_peer(node: int, nodes: int, faults: Sequence[Fault]) -> int:
     """Return another node: if possible beyond the first partition, and without other faults."""
     side = next((set(fault["nodes"]) for fault in faults if fault["kind"] == "partition"), set())
-    affected = {each for fault in faults if fault["kind"] != "partition" for each in fault["nodes"]}
+    affected = Counter(
+        each for fault in faults if fault["kind"] != "partition" for each in fault["nodes"]
+    )
     opposite = (node + nodes // 2) % nodes
 
     def rank(peer: int) -> tuple[int, ...]:
         is_root = peer == 0  # the root of a tree learns sooner than a typical node
-        return (peer in side) == (node in side), peer in affected, is_root, abs(peer - opposite)
+        return (peer in side) == (node in side), affected[peer], is_root, abs(peer - opposite)
 
     return min((peer for peer in range(nodes) if peer != node), key=rank)

@@ -70,9 +70,15 @@ def test_a_panel_has_every_stage_the_bound_the_threshold_and_the_faults(run):
     assert set(shapes["spike"].x) == {5, 8}
     assert "spike" not in shapes_of(chart.panels[1])
     assert set(shapes["node2 is down"].x) == {15, 30}
+    slowest = max(read(run, "published"), key=lambda row: row["seconds_to_peer"])
+    (zoomed,) = run.plot(
+        "values", metric="cpu", x_min=slowest["t"], x_max=slowest["t"] + 5
+    )._chart.panels
+    assert zoomed.notes[0][2] == f"{peer} is {slowest['seconds_to_peer']:.2g} s late"
     (failure,) = run.db["failures"].rows
     verdict = shapes[f"{peer} considers node2 dead"].x.min() - 15
     assert failure["seconds_to_first_detection"] - 1e-6 < verdict < failure["seconds_to_all"] + 1e-6
+    assert chart.panels[0].notes[-1][2] == f"node2 stops; {peer} knows it {verdict:.2g} s later"
 
 
 def test_the_figures_of_a_panel_cover_its_time_range(run):
