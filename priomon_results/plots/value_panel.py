@@ -113,7 +113,8 @@ class ValuePanel:
         if not len(delays):
             return f"{text} {peer} received none." if published else text
         text += f" {peer} caught up after"
-        typical, longest = _format_delay(median(delays)), _format_delay(delays.max())
+        typical = _format_delay(median(delays.repeat(1 + rows["omitted"][has_arrived])))
+        longest = _format_delay(delays.max())
         if rows["omitted"].any():
             text += f" about {typical} (median)"
         else:

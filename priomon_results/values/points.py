@@ -56,9 +56,11 @@ def select_extremes(points: Points, intervals: int) -> NDArray[np.intp]:
     interval = np.linspace(times[0], times[-1], intervals, False).searchsorted(times, "right")
     first = np.flatnonzero(np.diff(interval, prepend=0))
     last = np.append(first[1:], len(times)) - 1
-    lowest = np.lexsort((values, interval))[first]  # NaN sorts last
-    highest = np.lexsort((-values, interval))[first]
-    return np.unique(np.concatenate([first, lowest, highest, last]))
+    kept = [first, last]
+    for extreme in (np.fmin, np.fmax):  # these ignore NaN
+        matches = np.flatnonzero(values == extreme.reduceat(values, first).repeat(last - first + 1))
+        kept.append(matches[np.diff(interval[matches], prepend=0) > 0])
+    return np.unique(np.concatenate(kept))
 
 
 def thin(points: Points, limit: int, moments: Sequence[float] = ()) -> NDArray[np.intp]:

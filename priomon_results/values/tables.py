@@ -51,6 +51,6 @@ def _list_points(
         points = all_points.take(all_points.times <= run.end / 1e9)  # real agents stop a bit later
         kept = thin(points, limit // len(by_stage), moments)
         omitted = np.diff(kept, append=len(points.times)) - 1
-        delays = stages.delays(metric)[kept].tolist() if stage == "published" else repeat(None)
+        delays = stages.delays(metric)[kept].tolist() if stage == "published" else repeat(np.nan)
         times, values = points.take(kept)
         yield from zip(repeat(stage), times.tolist(), values.tolist(), delays, omitted.tolist())
