@@ -67,8 +67,11 @@ class FollowUps:
 
 def has_crossing(entries: Entries, values: Values) -> bool:
     """Return whether any entry carries a crossing itself, and not only its follow-up."""
-    for slot, _, version, base, _, _ in entries:
-        if values.last_crossing(slot, version) > max(base, 0):
+    for index in range(entries.count):
+        slot, version = entries.slots[index], entries.versions[index]
+        base = max(entries.bases[index], 0)
+        is_urgent = values.crossed.cells[slot * values.depth + version * values.step] > base
+        if is_urgent and values.last_crossing(slot, version) > base:
             return True
     return False
 
