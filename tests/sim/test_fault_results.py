@@ -196,6 +196,8 @@ def test_sweep_has_the_recovery_even_if_an_earlier_release_stored_it(tmp_path):
     with closing(sqlite3.connect(tmp_path / "old.db")) as old:
         sweep.db.conn.backup(old)
         old.executescript(
+            "DROP VIEW node_values; DROP TABLE value_series;"
+            "DROP TABLE value_point; DROP TABLE value_span;"
             "DELETE FROM point_value WHERE measure = 'recovery';"
             "DELETE FROM measure WHERE name = 'recovery'; PRAGMA user_version = 11"
         )
