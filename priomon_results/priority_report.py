@@ -78,7 +78,7 @@ def explain_reaction_order(run: Run, names: Sequence[str]) -> list[str]:
             claim = f"{lower.capitalize()} can beat {higher}"
             if slow in averaged and quick not in averaged:
                 return [f"{claim}: they share rounds, and {slow} is averaged."]
-            return [f"{claim} by chance, because they share rounds."]
+            return [f"{claim}, because they share rounds."]
     return []
 
 

@@ -123,12 +123,12 @@ class SpikeWatch:
         """Stop waiting for the nodes that are down, or have been."""
         self._waiting &= ~nodes
 
-    def is_decided(self, now: int, patience: int) -> bool:
-        """Return whether the outcome is final. An update may arrive `patience` ns after the end."""
+    def is_decided(self, now: int, timeout: int) -> bool:
+        """Return whether the outcome is final. An update may arrive `timeout` ns after the end."""
         if self._was_shown_before:
             return True
         if self._first_shown:
-            return not self._waiting.any() or now > self._end + patience
+            return not self._waiting.any() or now > self._end + timeout
         return now > self._end + PUBLICATION_DELAY_NS
 
     def conclude(self, before: float, is_decided: bool) -> SpikeResult:
@@ -192,7 +192,7 @@ class SpikeTracker:
         lookahead: int = 0,
     ) -> None:
         self._metrics = plan.metrics
-        self._patience = MAX_WAIT_ROUNDS * plan.gossip.period
+        self._timeout = MAX_WAIT_ROUNDS * plan.gossip.period
         self._max_origins = MAX_PAIRS // len(plan.names)
         self._spikes = spikes
         self._workload = workload
@@ -234,7 +234,7 @@ class SpikeTracker:
                 own = _list_warm_start(snapshot, watch.node)
             watch.advance(previous, history, own, samples_of[watch.node])
             watch.excuse(is_excused)
-            if watch.is_decided(snapshot.now, self._patience):
+            if watch.is_decided(snapshot.now, self._timeout):
                 self._watches.remove(watch)
                 self._results.append(self._conclude(watch, is_decided=True))
 

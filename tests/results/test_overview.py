@@ -161,7 +161,7 @@ def test_limit_of_the_measures_is_stated_only_where_it_applies(run, limit, text)
 @pytest.mark.parametrize(
     ("seconds", "summary", "text"),
     [
-        (1.1, {}, "Low can beat high by chance, because they share rounds."),
+        (1.1, {}, "Low can beat high, because they share rounds."),
         (1.1, {"averaged_metrics": ["cpu"]}, "they share rounds, and cpu is averaged."),
         (1.1, {"bottleneck": link()}, None),
         (1.2499, {}, None),

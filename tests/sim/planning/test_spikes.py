@@ -103,7 +103,7 @@ def test_exact_spikes_are_read_like_the_same_values_in_a_trace(seed):
     for tick, now in enumerate(range(SECOND + random.randrange(SECOND), 130 * SECOND, SECOND // 4)):
         if tick % (4 * period) == 0:
             assert spiked.sample(0, now) == traced.sample(0, now)
-        assert spiked.check(0, [1], now) == traced.check(0, [1], now)
+        assert spiked.check(0, [0, 1], now) == traced.check(0, [0, 1], now)
 
 
 @pytest.mark.parametrize(("period", "lasts"), [(1, 0.2), (10, 1), (10, 2.5), (10, 13.337)])
