@@ -3,6 +3,11 @@
 # agents, simulations: patterns for the paths that compare.py prints, by program
 # changelog: words from the release's entry in CHANGELOG.md
 
+0.10.0:
+  - simulations: [low priority.*]
+    reason: This run lasts 3 min, and its counts now leave out a much shorter warm-up.
+    changelog: ends at most 20 rounds after convergence
+
 0.9.0:
   - simulations: [process.node_totals.*.bytes_*, process.failures.0.seconds_to_all]
     reason: This run has a sparse overlay, on which each node now also probes its successor.
