@@ -4,6 +4,7 @@ from priomon_core.state.replica cimport Replica
 
 cdef class Relays:
     cdef public bint any_behind_nat
+    cdef readonly long long deadline
     cdef Replica _replica
     cdef object _directory, _cached_roster
     cdef dict _open_mappings, _keepalive_sent, _cache

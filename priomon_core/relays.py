@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 
-from priomon_core.config import SECOND
+from priomon_core.config import NEVER, SECOND
 from priomon_core.state.peers import Directory as Directory
 from priomon_core.state.peers import Peer
 from priomon_core.state.replica import Replica
@@ -31,6 +31,8 @@ class Relays:
     def __init__(self, replica: Replica, directory: Directory) -> None:
         self.any_behind_nat = False
         """Whether `needs_relay` has ever been asked about a node behind NAT."""
+        self.deadline = NEVER
+        """When to call `due_keepalives` again."""
         self._replica = replica
         self._directory = directory
         self._open_mappings: dict[int, int] = {}  # last direct message time, by node behind NAT
@@ -43,6 +45,10 @@ class Relays:
         """Record that a datagram arrived directly from a node, not via a relay."""
         if self._directory.home(sender) is not None:
             self._open_mappings[sender] = now
+
+    def is_behind_nat(self, key: int) -> bool:
+        """Return whether a node can receive only replies from outside its own network."""
+        return self._directory.home(key) is not None
 
     def needs_relay(self, key: int) -> bool:
         """Return whether this node cannot reach another one directly."""
@@ -71,15 +77,21 @@ class Relays:
     def due_keepalives(self, now: int) -> list[int]:
         """Return the relays to ping now in order to keep this node's NAT mappings open.
 
-        This also forgets expired NAT mappings. Call this once per round.
+        This also forgets expired NAT mappings. Call it in each round, and at about `deadline`.
         """
         own = self._replica.key
         is_behind_nat = self._directory.home(own) is not None
+        # A mapping may open, or a relay appear, at any time before the next call.
+        self.deadline = (
+            now + KEEPALIVE_INTERVAL_NS if is_behind_nat or self.any_behind_nat else NEVER
+        )
         if not is_behind_nat and not self._open_mappings and not self._keepalive_sent:
             return []
         self._open_mappings = {
             key: at for key, at in self._open_mappings.items() if now - at < NAT_TIMEOUT_NS
         }
+        for opened_at in self._open_mappings.values():
+            self.deadline = min(self.deadline, opened_at + NAT_TIMEOUT_NS)
         previous = self._keepalive_sent
         self._keepalive_sent = {}
         if not is_behind_nat or self._replica.pace(own):
@@ -91,6 +103,7 @@ class Relays:
                 due.append(relay)
                 sent_at = now
             self._keepalive_sent[relay] = sent_at
+            self.deadline = min(self.deadline, sent_at + KEEPALIVE_INTERVAL_NS)
         return due
 
     def relays_of(self, key: int) -> list[int]:

@@ -7,6 +7,7 @@ Each line below imports only from the lines under it:
     detection            `FailureDetection`: connects a node's messages with the parts below
     roll_call            finds out quickly which nodes are left after a mass failure
     watch                probes beyond the neighbours in a sparse overlay
+    budgets              the rules for nodes with a data budget
     partners             chooses the peers to probe, and the helpers
     reconnect            keeps looking for departed nodes
     swim, liveness       the default failure detector; the state of each member

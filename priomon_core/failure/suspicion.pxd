@@ -2,7 +2,7 @@
 
 cdef class Suspicion:
     cdef public dict accusers
-    cdef public object began, deadline, min_timeout, max_timeout
+    cdef public object wait, began, deadline, min_timeout, max_timeout
     cdef public double factor
     cdef public int needed
     cdef public bint is_convincing

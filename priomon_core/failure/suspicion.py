@@ -31,6 +31,7 @@ class Suspicion:
         self.min_timeout = min_timeout
         self.max_timeout = max(min_timeout, max_timeout)
         self.factor = 1.0
+        self.wait = 0
         self.is_convincing = False
         self.needed = max(0, min(MAX_CONFIRMATIONS, possible))
         self.deadline = began + self._timeout()
@@ -65,6 +66,11 @@ class Suspicion:
         self.began += by
         self.deadline += by
 
+    def wait_for(self, wait: int) -> None:
+        """Add the time that may pass before the suspect can hear of the suspicion."""
+        self.wait = wait
+        self.deadline = self.began + self._timeout()
+
     def extend(self, factor: float) -> None:
         """Make the timeout at least `factor` times as long as usual."""
         if factor > self.factor:
@@ -81,7 +87,7 @@ class Suspicion:
 
     def _timeout(self) -> int:
         if not self.needed:
-            return round(self.min_timeout * self.factor)
+            return self.wait + round(self.min_timeout * self.factor)
         progress = log(self.confirmations + 1) / log(self.needed + 1)
         reduction = round((self.max_timeout - self.min_timeout) * progress)
-        return round((self.max_timeout - reduction) * self.factor)
+        return self.wait + round((self.max_timeout - reduction) * self.factor)

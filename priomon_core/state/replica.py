@@ -160,7 +160,7 @@ class Replica:
 
     def pace(self, key: int) -> int:
         """Return the send interval (ns) that a node's data budget imposes; 0 if none is known."""
-        if not self.metered:
+        if not self.values.has_budgets:  # unlike `metered`, this includes departed nodes
             return 0
         slot = self.known(key)
         if slot is None or not self.values.budget[slot]:

@@ -32,6 +32,8 @@ class LinkIntervals:
         self._roster_checksum = self._replica.roster_checksum
         self.own = self._interval_of(self._replica.key)
         self.is_leaf = self.own > 0 and self._replica.metered < self._replica.roster_size
+        if self.is_leaf:  # a possible parent may have returned
+            self._search_backoff = Backoff(self._period)
         for link in links.values():
             self.add_link(link)
         return True

@@ -8,6 +8,7 @@ import sys
 from collections import defaultdict
 
 from tests.combinations.cases import cover_triples
+from tests.combinations.limits import find_limit
 from tests.combinations.story import Story
 
 
@@ -21,6 +22,7 @@ def main():
     options = parser.parse_args()
 
     results = defaultdict(list)
+    unexpected = []
     for case in cover_triples(options.seed):
         features = set(str(case).split("-"))
         if not features.issuperset(options.wanted) or features.intersection(options.without):
@@ -30,6 +32,8 @@ def main():
             print(f"{case}: {', '.join(shown)}", flush=True)
         for outcome in outcomes:
             results[outcome.promise].append((outcome, case))
+            if outcome.is_broken and not find_limit(case, outcome.promise):
+                unexpected.append(f"not a known limit: {outcome} in {case}")
     if not results:
         parser.error("no case has these features")
     print()
@@ -37,7 +41,7 @@ def main():
         worst, case = max(pairs, key=lambda pair: pair[0].value / (pair[0].limit or 1))
         broken = sum(outcome.is_broken for outcome, _ in pairs)
         print(f"{broken:3} of {len(pairs):3} broken; worst: {worst} in {case}")
-    sys.exit(any(outcome.is_broken for pairs in results.values() for outcome, _ in pairs))
+    sys.exit("\n".join(unexpected) or None)
 
 
 if __name__ == "__main__":

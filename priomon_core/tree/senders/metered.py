@@ -66,7 +66,8 @@ class MeteredSender(Sender):
             self.begin(link, now)
         elif is_unacked:
             self.retransmit(link, link.acked, link.sent, now)
-        if is_unacked or is_silent:
+        # A leaf behind NAT receives nothing between its polls, so only a missing poll counts.
+        if is_silent or (is_unacked and self._neighbours.intervals.own):
             self._strategy.silent.append(link.key)
             link.probed_at = now
         return True

@@ -269,10 +269,9 @@ def test_node_that_refuted_its_own_death_delays_gossiping_its_accusations() -> N
     node.rebroadcast(A)
     assert node.claims.take(100, 10) == [Claim(ME, ALIVE, 1)]
     node.expire((1 + SELF_DOUBT_PERIODS) * SECOND)
-    assert node.apply_claim(Claim(A, ALIVE, 0), (1 + SELF_DOUBT_PERIODS) * SECOND) == Claim(
-        A, DEAD, 0, ME
-    )
-    assert Claim(A, DEAD, 0, ME) in node.claims.take(100, 10)
+    question = Claim(A, DEAD, 0, A)  # the verdict is from the time when the node was cut off
+    assert node.apply_claim(Claim(A, ALIVE, 0), (1 + SELF_DOUBT_PERIODS) * SECOND) == question
+    assert question in node.claims.take(100, 10)
 
 
 @pytest.mark.parametrize("held", [(ALIVE, 0), (SUSPECT, 0), (DEAD, 0), (ALIVE, 1), (LEFT, 1)])

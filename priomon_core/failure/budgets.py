@@ -1,0 +1,158 @@
+"""Adapts failure detection to *metered* nodes, which have a data budget (data_budget.py).
+
+SWIM assumes that pings are cheap, and that a running node hears an accusation within a round. A
+metered node can afford only about one exchange per send interval. Behind NAT it is also *dormant*:
+it receives nothing until it sends something itself. So these rules apply:
+
+- A dormant suspect gets enough time to send, hear of the suspicion and refute it.
+- A node that hears that a dormant node is believed dead passes that on when the node next sends.
+- A metered leaf leaves reported suspicions to others, and waits for the verdict. It sees too little
+  of the cluster to judge, so it sends its own verdicts only as questions (liveness.py).
+- After an outage, it is the metered node that restores the contact. Others ping it only rarely.
+"""
+
+from __future__ import annotations
+
+from random import Random
+
+from priomon_core.config import NEVER, SECOND
+from priomon_core.data_budget import CONTACT_BURST, TokenBucket, send_interval
+from priomon_core.failure.liveness import Membership
+from priomon_core.relays import Relays
+from priomon_core.state.messages import ACCUSATIONS, Claim, Digest, Message, State
+
+MAX_SILENCE_NS = 24 * 3600 * SECOND  # caps the waits for a node with a tiny data budget
+IDLE_PERIODS = 5  # even with a large budget, a node in an idle tree may send only this often
+CALLS_PER_INTERVAL = 3  # by a node that is cut off; they cost about as much as its usual traffic
+MAX_CALLS = 8  # at once, when the node's line has returned
+MAX_REPEATED = 8  # departures in reply to one digest
+RECONNECT_INTERVALS = 4  # send intervals between other pings to a departed node
+
+
+class BudgetRules:
+    """Decides which pings and accusations the data budgets allow. All times are in ns."""
+
+    def __init__(self, membership: Membership, relays: Relays, random: Random, period: int) -> None:
+        self._membership = membership
+        self._replica = membership.replica
+        self._relays = relays
+        self._random = random
+        self._period = period
+        self._contacts = TokenBucket(CONTACT_BURST)
+        self._held: dict[int, tuple[Claim, int]] = {}  # see `hold_question`
+        self._called_at = -NEVER
+        self._calls = 0
+        self._is_cut_off = False
+
+    # Spending
+
+    def may_gossip(self, now: int) -> bool:
+        """Return whether to start an exchange only to spread claims, and if so, count it."""
+        if self._is_leaf() and not self._membership.suspect_count:
+            return False
+        interval = self._replica.pace(self._replica.key)
+        return not interval or self._contacts.take(interval, now)
+
+    def may_ping(self, key: int, interval: int) -> bool:
+        """Return whether to send a ping that is due once per `interval`.
+
+        If either node is metered, pings are skipped at random, so that on average one is sent per
+        send interval.
+        """
+        budget_interval = max(self._replica.pace(self._replica.key), self._replica.pace(key))
+        return budget_interval <= interval or self._random.random() * budget_interval < interval
+
+    def may_reconnect(self, key: int) -> bool:
+        """Return whether to send a ping that is due to a departed node."""
+        return self.may_ping(key, self._membership.settings.reconnect // RECONNECT_INTERVALS)
+
+    def _is_leaf(self) -> bool:
+        return self._replica.is_spared(self._replica.key)
+
+    # Accusations
+
+    def can_judge(self, key: int) -> bool:
+        """Return whether a failed probe would mean anything. Two dormant nodes never meet."""
+        are_dormant = self.time_to_reach(self._replica.key) and self.time_to_reach(key)
+        return not (are_dormant and self._relays.needs_relay(key))
+
+    def ignores(self, claim: Claim) -> bool:
+        """Return whether to leave a reported suspicion to the nodes without a budget."""
+        if claim.state != State.SUSPECT or claim.key == self._replica.key or not self._is_leaf():
+            return False
+        return self._membership.state(claim.key) == State.ALIVE
+
+    def time_to_reach(self, key: int) -> int:
+        """Return how long a running node may be unable to receive, or 0 if it is not dormant."""
+        interval = self._replica.pace(key)
+        if not interval or not self._relays.is_behind_nat(key):
+            return 0
+        return min(max(interval, IDLE_PERIODS * self._period) * 5 // 4, MAX_SILENCE_NS)
+
+    def hold_question(self, question: Claim, now: int) -> bool:
+        """Keep the question whether a metered node is dead, to pass it on when that node sends.
+
+        Returns True if the node has left the same question unanswered for two send intervals.
+        """
+        self._held = {key: held for key, held in self._held.items() if self._is_open(held[0])}
+        if not self._is_open(question):
+            return False
+        _, since = self._held.setdefault(question.key, (question, now))
+        if now - since < 2 * max(self._replica.pace(question.key), self._period):
+            return False
+        del self._held[question.key]
+        return True
+
+    def take_question(self, key: int) -> Claim | None:
+        """Return the question that was kept for a node, if any."""
+        held = self._held.pop(key, None)
+        return held[0] if held is not None and self._is_open(held[0]) else None
+
+    def _is_open(self, question: Claim) -> bool:
+        """Return whether a question is about a node that seems alive, but has not refuted it."""
+        peer = self._membership.peer_state(question.key)
+        if peer is None:
+            return self._replica.known(question.key) is not None
+        return peer.state == State.ALIVE and peer.incarnation <= question.incarnation
+
+    def repeat_departures(self, message: Message) -> None:
+        """Queue some departures again if a digest to or from a metered node lists other nodes.
+
+        Claims spread within seconds, so a metered node misses most of them.
+        """
+        replica = self._replica
+        if not isinstance(message, Digest) or message.roster in (None, replica.roster):
+            return
+        if replica.pace(message.sender) or replica.pace(replica.key):
+            departed = list(self._membership.departed)
+            for key in self._random.sample(departed, min(MAX_REPEATED, len(departed))):
+                self._membership.rebroadcast(key)
+
+    # Restoring the contact
+
+    def choose_calls(self, heard_at: int, now: int) -> list[int]:
+        """Return the accused nodes that this node, which must be metered, should ping.
+
+        `heard_at` is the time of the last message from any node. A node that has heard nothing
+        since it accused another, or has lost all unmetered nodes, may be cut off. It pings the
+        accused in turn, and all of them once that ends.
+        """
+        membership, replica = self._membership, self._replica
+        accused = {
+            key: peer.since
+            for key, peer in membership.peer_states.items()
+            if peer.state in ACCUSATIONS and not self._relays.needs_relay(key)
+        }
+        was_cut_off = self._is_cut_off
+        unmetered = [key for key in accused if not replica.pace(key)]
+        has_lost_unmetered = bool(unmetered) and replica.metered == replica.roster_size
+        self._is_cut_off = has_lost_unmetered or heard_at < max(accused.values(), default=-NEVER)
+        if not self._is_cut_off:
+            return list(accused)[-MAX_CALLS:] if was_cut_off else []
+        interval = send_interval(replica.values.budget[replica.own], 1, 0)  # with one idle link
+        if CALLS_PER_INTERVAL * (now - self._called_at) < interval:
+            return []
+        self._called_at = now
+        self._calls += 1
+        keys = unmetered or list(accused)
+        return [keys[self._calls % len(keys)]]

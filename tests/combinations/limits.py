@@ -1,0 +1,20 @@
+"""The campaign's expected failures. Each has a row in docs/reference/failure-modes.md.
+
+None of them excuses a false death or a late verdict.
+"""
+
+ALARMS = ("alarm", "polled alarm", "return", "polled return")
+UNSTEADY_FAULTS = ("churn", "degrade", "starve", "flap")
+
+
+def find_limit(case, promise):
+    """Return the known limit that explains a broken promise, or None."""
+    if case.budgets and case.graph == "star" and promise in (*ALARMS, "spending", "views"):
+        return "a metered node gets no link from its only hub"
+    if case.budgets and case.fault in UNSTEADY_FAULTS and promise == "spending":
+        return "an unsteady peer makes a metered node overspend"
+    if case.budgets and case.period > 1 and promise in ALARMS:
+        return "a metered node repairs in rounds"
+    if case.fault == "degrade" and case.victim == "server" and promise == "alarm":
+        return "the tree keeps a neighbour that loses most datagrams"
+    return None

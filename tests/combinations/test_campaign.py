@@ -1,0 +1,25 @@
+"""The protocol keeps its promises under every triple of features and faults."""
+
+import pytest
+
+from tests.combinations.cases import cover_triples, list_all_cases, list_triples
+from tests.combinations.limits import find_limit
+from tests.combinations.story import Story
+
+pytestmark = pytest.mark.verify
+
+SEED = 1
+CASES = cover_triples(SEED)
+
+
+def test_cases_contain_every_triple():
+    covered = {triple for case in CASES for triple in list_triples(case)}
+    assert all(covered.issuperset(list_triples(case)) for case in list_all_cases())
+
+
+@pytest.mark.parametrize("case", CASES, ids=str)
+def test_promises_hold(case):
+    broken = [outcome for outcome in Story(case, SEED).run() if outcome.is_broken]
+    assert [str(each) for each in broken if not find_limit(case, each.promise)] == []
+    if broken:
+        pytest.xfail("; ".join(f"{find_limit(case, each.promise)}: {each}" for each in broken))

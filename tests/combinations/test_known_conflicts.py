@@ -1,0 +1,150 @@
+"""Common combinations of features, held to tighter limits than the campaign."""
+
+from statistics import median_high
+
+import networkx as nx
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.data_budget import MONTH
+from priomon_core.events import Died, Suspected
+from tests.combinations.story import name_nodes
+from tests.support.long_periods import AlarmCluster
+
+DEVICES = range(2, 6)
+BUDGET = 10_000_000
+
+
+def start(seed, size=6, period=1, metered=(), behind_nat=(), **settings):
+    """Return an idle cluster, some minutes after its start."""
+    settings["topology"] = nx.complete_graph([name_nodes([node]) for node in range(size)])
+    settings["network"] = {"latency": "30 ms", "routers": [name_nodes([i]) for i in behind_nat]}
+    if metered:
+        settings["data"] = {"budget": "10 MB/month", "nodes": name_nodes(metered)}
+    cluster = AlarmCluster(size, period, seed, is_idle=True, duration=4000, **settings)
+    cluster.driver.on_send = None
+    cluster.run(200 + seed * 37 % 130)
+    return cluster
+
+
+def membership(cluster, node):
+    return cluster.driver.nodes[node].detection.membership
+
+
+def take_events(cluster, kind, observers=range(6)):
+    slots = [cluster.driver.slots[node] for node in observers]
+    events = cluster.driver.take_membership_events()
+    return [event for _, slot, event in events if isinstance(event, kind) and slot in slots]
+
+
+def are_all_alive(cluster):
+    return not any(membership(cluster, node).departed for node in cluster.awake())
+
+
+def time_verdict(cluster, node, observers, most):
+    key = cluster.driver.nodes[node].replica.key
+    cluster.driver.stop(node)
+    return cluster.seconds_until(
+        lambda: all(key in membership(cluster, i).departed for i in observers), most
+    )
+
+
+def test_alarms_cast_no_suspicion_on_dormant_devices_and_a_crash_is_still_found():
+    cluster = start(1, metered=DEVICES, behind_nat=DEVICES)
+    for _ in range(4):
+        cluster.raise_alarm(0)
+        cluster.run(70)
+    assert take_events(cluster, Suspected) == []
+    assert time_verdict(cluster, 5, (0, 1), 500) < 400
+
+
+def test_frequent_alarms_do_not_postpone_the_polls_of_a_device():
+    cluster = start(1, size=3, metered=[2])
+    device = cluster.driver.nodes[2]
+    for _ in range(8):
+        cluster.raise_alarm(0)
+        cluster.run(40)
+        (link,) = device.strategy.links.values()
+        assert cluster.driver.now - link.flushed_at <= link.interval
+
+
+def time_return(seed, outage, behind_nat=DEVICES):
+    """Return the time until the servers know a device's alarm, and its own view is right."""
+    cluster = start(seed, metered=DEVICES, behind_nat=behind_nat)
+    cluster.cut_off([2])
+    cluster.run(10)
+    cluster.raise_alarm(2)
+    slots = cluster.driver.slots
+    versions = cluster.driver.versions[:, slots[2]]
+    alarm = versions[slots[2]]
+    cluster.run(outage - 10)
+    cluster.heal()
+    seconds = cluster.seconds_until(
+        lambda: min(versions[slots[:2]]) >= alarm and not membership(cluster, 2).departed, 300
+    )
+    cluster.run(200)
+    deaths = take_events(cluster, Died, observers=(0, 1, 3, 4, 5))
+    assert {event.key for event in deaths} <= {cluster.driver.nodes[2].replica.key}
+    return seconds
+
+
+@pytest.mark.parametrize("outage", [120, 30, 900])
+@pytest.mark.parametrize("behind_nat", [DEVICES, ()], ids=["nat", "public"])
+def test_metered_device_is_back_soon_after_a_dropout(outage, behind_nat):
+    assert time_return(1, outage, behind_nat) <= 45
+
+
+def test_server_that_was_cut_off_kills_no_dormant_device_and_corrects_its_view():
+    cluster = start(1, metered=range(3, 6), behind_nat=range(3, 6))
+    cluster.cut_off([0])
+    cluster.run(500)
+    assert len(membership(cluster, 0).departed) > 2
+    take_events(cluster, Died)
+    cluster.heal()
+    assert cluster.seconds_until(lambda: are_all_alive(cluster), 400) < 400
+    assert take_events(cluster, Died, observers=(1, 2)) == []
+
+
+def test_dormant_device_outlives_a_false_suspicion():
+    cluster = start(1, metered=DEVICES, behind_nat=DEVICES)
+    driver = cluster.driver
+    for node in DEVICES:
+        driver.nodes[0].detection.accuse(driver.nodes[node].replica.key, driver.now, "a mistake")
+    driver.flush(0)
+    cluster.run(250)
+    assert take_events(cluster, Died) == []
+    assert membership(cluster, 0).suspect_count == 0
+
+
+def time_verdict_beside_stalls(seed):
+    stalling, crashing, *healthy = [(seed + step) % 5 for step in range(5)]
+    fault = {"kind": "starve", "at": 150, "blocked": 8, "running": 1}
+    cluster = start(seed, size=5, faults=[fault | {"nodes": name_nodes([stalling])}])
+    return time_verdict(cluster, crashing, healthy, 150)
+
+
+def test_stalling_node_does_not_hold_up_the_verdict_on_another():
+    assert median_high(map(time_verdict_beside_stalls, range(7))) <= 30
+
+
+def measure_spending_beside_deaf_peer(seed):
+    cluster = start(seed, size=4, metered=[1])
+    cluster.deafen(2)
+    cluster.run(1000)
+    before = cluster.driver.traffic.budget_spent(1)
+    cluster.run(1500)
+    return (cluster.driver.traffic.budget_spent(1) - before) / (BUDGET * 1500 * SECOND / MONTH)
+
+
+def test_peer_that_receives_nothing_does_not_use_up_a_budget():
+    assert measure_spending_beside_deaf_peer(1) <= 1.5
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_nat_mappings_stay_open_at_a_long_period(seed):
+    detection = {"detector": "swim", "suspicion_unit": 3}
+    cluster = start(seed, period=60, behind_nat=DEVICES, detection=detection)
+    for _ in range(8):
+        assert cluster.time_alarm(0) <= 10
+        cluster.run(97)
+    assert take_events(cluster, Died) == []
