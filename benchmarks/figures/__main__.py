@@ -3,6 +3,7 @@
 Name groups or single parts. The default is every group except `peers`, which needs root and the
 other tools. `screenshots` needs Chromium, and `kernel` needs root on Linux, tc and nftables. Real
 agents and processor times need an idle machine. Each part leaves its runs in results/figures.
+`scale` takes over an hour, and resumes. Its last part publishes the sizes that have been measured.
 """
 
 from __future__ import annotations
@@ -16,7 +17,15 @@ import traceback
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from benchmarks.figures import filter_range, filters, guides, live, questions, simulations
+from benchmarks.figures import (
+    filter_range,
+    filters,
+    guides,
+    live,
+    live_scale,
+    questions,
+    simulations,
+)
 from benchmarks.figures.commands import run_python
 from benchmarks.figures.pages import ROOT, publish_text
 
@@ -102,6 +111,10 @@ GROUPS: dict[str, dict[str, Part]] = {
         "live-sweep": live.sweep,
         "live-verdict": table_from("live_verdict"),
         "sockets": live.sockets,
+    },
+    "scale": {
+        **{case.name: case.measure for case in live_scale.CASES},
+        "live-scale": live_scale.publish,
     },
     "kernel": {
         "live-priorities": live.priorities,

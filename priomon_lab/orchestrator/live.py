@@ -62,7 +62,7 @@ from priomon_sim.runner.spike_summary import summarise_spikes
 from priomon_sim.runner.spike_tracker import SpikeTracker
 from priomon_sim.scenario.document import Scenario
 
-# These times are on the clock of the run, which may be slowed. Only the lead is in real time.
+# These times are on the clock of the run, which may be slowed. Only the first lead is not.
 POLL_INTERVAL_SECONDS = 1.0
 AGENT_TIMEOUT_SECONDS = 3.0  # after this long without a response, an agent counts as silent
 # Agents leave the experiment after this long without a request, in case this process has died.
@@ -419,7 +419,7 @@ class LiveRun:
             if elapsed <= lead:
                 self._contact.last_response = [time.monotonic()] * len(self._members)
                 return began_at + lead
-            if (lead := 4 * elapsed) > MAX_LEAD_SECONDS:
+            if (lead := 4 * elapsed) > MAX_LEAD_SECONDS * self._slowdown:
                 raise LiveError(
                     f"distributing the assignments took {elapsed:.0f} s; is the machine overloaded?"
                 )
