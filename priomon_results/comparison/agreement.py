@@ -92,6 +92,12 @@ class ComparisonRow:
             return False
         return not tolerance.accepts(value, value + seconds)
 
+    def is_late_by_at_most(self, seconds: float) -> bool:
+        """Return whether B is a time that is outside, and at most this much too long."""
+        if self.inside is not False or self.accepted is None or self.measure.unit != "s":
+            return False
+        return 0 < self.b.median - self.accepted[1] <= seconds
+
     def cells(self) -> list[str]:
         """Return the row as table cells."""
         difference = PLACEHOLDER

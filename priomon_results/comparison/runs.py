@@ -40,12 +40,17 @@ from priomon_results.measure.headlines import read_figures
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.overload import overload_reason
 from priomon_results.plots.run import draw_comparison
+from priomon_results.slowdown import read_slowdown
 from priomon_results.stats.quantiles import (
     interval_name,
 )
 from priomon_results.store import Store
 
 RANGE_NOTE = "Accepted is the range of the simulations, widened by the measure's tolerance."
+# Agents cannot see how long a datagram waited for its receiver to wake up. On a host that is busy,
+# but not overloaded, that adds up to this multiple of the processing delay that they do measure.
+UNMEASURED_DELAY_RATIO = 2
+SLOWDOWN_FOR_SHORT_WAITS = 4
 _GROUP_JSON_FIELDS = ("scenario", "scenario_hash", "mode", "strategy", "code_version", "nodes")
 
 
@@ -101,6 +106,7 @@ class Comparison:
         parts = []
         if self.outside:
             parts.append(f"outside the tolerance: {', '.join(map(measure_label, self.outside))}")
+            parts += self._suspect_host()
         if self.unsure:
             names = ", ".join(row.measure.label for row in self.unsure)
             seeds = format_seeds(max(row.seeds_needed or 0 for row in self.unsure))
@@ -114,6 +120,18 @@ class Comparison:
         if others := [row.measure.label for row in self._advisory_rows() if row.inside is False]:
             parts.append(f"outside, but counted only with --strict: {', '.join(others)}")
         return "; ".join(parts)
+
+    def _suspect_host(self) -> list[str]:
+        """Name the times that are outside by so little that waiting for a processor explains it."""
+        live = self.groups[1][-1].summary
+        unmeasured = UNMEASURED_DELAY_RATIO * (processing_delay([live]) or 0)
+        labels = [row.measure.label for row in self.rows if row.is_late_by_at_most(unmeasured)]
+        if not labels:
+            return []
+        option = f"--slowdown {SLOWDOWN_FOR_SHORT_WAITS * read_slowdown(live)}"
+        advice = "on idle machines" if live.get("network") else f"with {option}"
+        names = format_names(labels)
+        return [f"short waits for a processor may explain {names}, so repeat the run {advice}"]
 
     def _advisory_rows(self) -> list[ComparisonRow]:
         """Return the rows that `strict` would add to the verdict on live runs."""

@@ -20,6 +20,7 @@ def test_tutorial(clone, kernel_network):
     ):
         commands.leave_out(r"python -m priomon_lab cluster \S+$")  # see test_every_scenario.py
         commands.leave_out(r"python -m \w+ sweep")  # see test_live_sweep.py
+        commands.take("--slowdown")  # ten minutes; see tests/lab/cli/test_cluster.py
         commands.take("live-priorities")  # see test_readme.py
         for line in Commands("README.md").remaining:
             commands.leave_out(f"{re.escape(line)}$")

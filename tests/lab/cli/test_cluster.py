@@ -18,6 +18,7 @@ from click.testing import CliRunner
 from priomon_lab.cli.main import main
 from priomon_lab.orchestrator.forking import CAN_FORK
 from priomon_lab.orchestrator.traces import TraceMerger
+from priomon_results.measure.names import DETECTION_TIME
 from priomon_results.store import Store, StoreError
 from priomon_sim.invariants.check import CheckResult, Violation
 from priomon_sim.runner.experiment import execute
@@ -34,6 +35,20 @@ gossip: {{period: 100 ms, sealed: true}}
 network: {{latency: {{kind: uniform, low: 5 ms, high: 20 ms}}, loss: 10 %}}
 workload: {{kind: trace, path: {TRACE}}}
 measure: {{every: 200 ms, spread_every: 50 ms}}
+"""
+EVENTFUL = """
+nodes: 4
+duration: 9 s
+gossip: {strategy: scuttlebutt, period: 400 ms, sealed: true}
+detection: {detector: swim}
+network: {latency: 80 ms}
+metrics: {cpu: {alarm: 80}}
+workload: {kind: synthetic, every: 400 ms, cpu: {model: constant, value: 20}}
+faults:
+  - {kind: crash, at: 2.1 s, nodes: node1}
+  - {kind: spike, at: 3 s, nodes: node0, metric: cpu, value: 95, lasts: 2 s}
+  - {kind: pause, at: 6.9 s, nodes: node2, lasts: 1.2 s}
+measure: {every: 500 ms, after: 1 s}
 """
 # Runs the command with a short timeout, so that agents exit soon after it is killed. The timeout
 # must outlast the delays of a busy machine, or the agents exit while the command is still running.
@@ -93,6 +108,28 @@ def has_live_rows(path: Path) -> bool:
             store.query("SELECT 1 FROM run JOIN sample ON run = id WHERE mode = 'live' LIMIT 1")
         )
     return False
+
+
+@pytest.mark.essential
+def test_slowed_run_has_its_crash_pause_and_alarm_in_the_scenarios_time(scenario, tmp_path):
+    scenario.write_text(EVENTFUL)
+    command = ["cluster", str(scenario), "--slowdown", "3", "-o", str(tmp_path), "--json"]
+    document = json.loads(CliRunner().invoke(main, command).stdout)
+    live, simulated = (document["runs"][0][mode] for mode in ("live", "simulated"))
+    assert (live["virtual_seconds"], live["slowdown"], live["killed"]) == (9, 3, [])
+    assert live["wall_seconds"] > 27 and live["examination"]["finding"] is None
+    # A clock that kept its speed would be off by a factor of 3, and a busy host by far less.
+    for measure in ("bytes per node", DETECTION_TIME, "critical latency p50"):
+        [row] = [row for row in document["comparison"]["rows"] if row["measure"] == measure]
+        ratio = row["b"]["median"] / row["a"]["median"]
+        assert 0.6 < ratio < 1.7 or document["comparison"]["inconclusive"], row
+    assert live["detection"]["crashes"] == simulated["detection"]["crashes"] == 1
+    with Store(tmp_path / "brief.db", readonly=True) as store:
+        rows = store.rows(1, "sample")
+    running = dict(zip(rows["t"].tolist(), rows["live"].tolist(), strict=True))
+    assert [running[seconds] for seconds in (1, 3, 7.5)] == [4, 3, 2]
+    assert document["comparison"]["b"]["label"] == "live, slowed 3 times"
+    assert "whether a processor keeps up" in (tmp_path / "report.html").read_text("utf-8")
 
 
 def test_live_run_matches_its_simulation(scenario: Path, tmp_path: Path) -> None:
@@ -190,7 +227,8 @@ def test_invariant_violation_is_reported_and_fails_the_command(
         (
             "nodes=201",
             (
-                "error: nodes: found 201, but one machine can run at most 200 agents; "
+                "error: nodes: found 201, but this machine can run at most 200 agents "
+                "with its 0.0 GB of free memory; "
                 "use fewer, or simulate them with `python -m priomon_sim`\n"
             ),
         ),
@@ -202,8 +240,9 @@ def test_invariant_violation_is_reported_and_fails_the_command(
     ],
 )
 def test_unsupported_scenario_is_rejected_in_one_line(
-    scenario: Path, tmp_path: Path, setting: str, message: str
+    scenario: Path, tmp_path: Path, setting: str, message: str, monkeypatch
 ) -> None:
+    monkeypatch.setattr("priomon_lab.orchestrator.fleet.available_memory", lambda: 0)
     result = CliRunner().invoke(
         main, ["cluster", str(scenario), "--set", setting, "-o", str(tmp_path / "out")]
     )

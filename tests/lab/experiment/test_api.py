@@ -25,6 +25,7 @@ from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.peers import Peers
 from priomon_node.network.seal import Seal
 from priomon_node.network.tokens import Permission, Tokens
+from priomon_node.runtime import concurrency
 from priomon_sim.faults.actions import PauseNode, ResumeNode
 from priomon_sim.network.links import LinkModel
 from tests.support.delays import constant
@@ -370,6 +371,15 @@ def test_experiment_times_out_without_requests(node: NodeFactory) -> None:
     agent.wait(10)
     # Ending an experiment cancels its timeout.
     assert agent.log[-2:] == ["experiment begins", "experiment ends"]
+
+
+def test_slowdown_stretches_the_timeouts_and_the_periodic_tasks(node: NodeFactory) -> None:
+    agent = node()
+    agent.request("PUT", body=document(duration=1, patience=3) | {"slowdown": 10})
+    agent.wait(29.9)
+    assert agent.in_experiment and concurrency._tick_slowdown == 10
+    agent.wait(0.2)
+    assert not agent.in_experiment and concurrency._tick_slowdown == 1
 
 
 def test_experiment_times_out_after_its_duration(node: NodeFactory) -> None:

@@ -162,7 +162,6 @@ def test_disagreeing_run_is_repeated_on_request_and_no_attempt_is_hidden(agents)
 
 
 def test_inconclusive_run_is_repeated_with_the_suggested_slowdown(agents):
-    Path("grid.yaml").write_text(SCENARIO + "workload: {kind: synthetic}")
     agents.results = {4: {"timers": LATE["timers"] | {"suggested_slowdown": 5}}}
     assert "with --slowdown 5 --repeat-inconclusive" in invoke().stdout
     agents.results = {}
@@ -257,7 +256,11 @@ def test_real_network_is_measured_once_and_is_another_sweep(agents, monkeypatch)
     [
         ("{nodes: [3, 201], start: [cold, known]}", [], ["at most 200", "nodes=3, start=known"]),
         ("{nodes: [4, 3], gossip.fanout: [1, 3]}", [], ["nodes=3, gossip.fanout=3"]),
-        ("{nodes: [3]}", ["--slowdown", "2"], ["would measure their own machines"]),
+        (
+            "{nodes: [3]}",
+            ["--slowdown=2", "--set=defaults=simulator"],
+            ["would measure their own machines"],
+        ),
         ("{network.loss: [0%, 5%]}", REAL, ["--network real replaces"]),
         ("{gossip.sealed: [true, false]}", REAL, ["encrypt if they have a key"]),
     ],

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from priomon_results.comparison.agreement import compare_summaries
+from priomon_results.comparison.agreement import compare_groups, compare_summaries
 from priomon_results.comparison.runs import Comparison
 from priomon_results.overview import sentences
 
@@ -47,3 +47,17 @@ def test_report_mentions_skipped_snapshots(make_run, count, is_reported):
     text = " ".join(sentences(replace(run, mode="live", summary={**run.summary, "timers": timers})))
     assert ("skipped" in text) is is_reported
     assert ("skipped 2 of their snapshots" in text) is is_reported
+
+
+@pytest.mark.parametrize(("seconds", "is_named"), [(0.026, True), (0.04, False), (0.0001, False)])
+def test_short_waits_are_named_only_where_they_can_explain_a_time(make_run, seconds, is_named):
+    run = make_run().run
+
+    def with_latency(mode, p50, **more):
+        delivery = run.summary["delivery"] | {"p50": p50}
+        return [replace(run, mode=mode, summary={**run.summary, "delivery": delivery, **more})]
+
+    groups = with_latency("sim", 0.001), with_latency("live", seconds, processing_seconds=0.01)
+    found = Comparison(("", ""), (Path(), Path()), groups, compare_groups(*groups), ())
+    assert found.outside == ["latency p50"] and not found.inconclusive
+    assert ("latency p50, so repeat the run with --slowdown 4" in found.verdict) is is_named
