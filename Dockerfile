@@ -18,12 +18,20 @@ RUN cd /opt/priomon/lib/python3.11/site-packages \
  && find . -depth -type d -name tests -exec rm -r {} + \
  && find . -type f -regex '.*\.\(a\|c\|cpp\|h\|hpp\|pxd\|pyi\|pyx\)' -delete \
  && find . -type f -name '*.so*' -not -path '*.libs/*' -exec strip --strip-unneeded {} +
-COPY . .
+COPY LICENSE ./
+COPY priomon priomon
+COPY priomon_core priomon_core
+COPY priomon_lab priomon_lab
+COPY priomon_monitor priomon_monitor
+COPY priomon_node priomon_node
+COPY priomon_results priomon_results
+COPY priomon_sim priomon_sim
 RUN [ -z "$COMPILE" ] || { python -m pip install --no-cache-dir --constraint constraints.txt cython setuptools \
  && PYTHONPATH=/opt/priomon/lib/python3.11/site-packages python -m priomon_sim compile \
  && find . -name __pycache__ -prune -exec rm -r {} +; }
 
-FROM python:3.11-slim
+# Compose builds only this stage and mounts the scenarios, so that editing one rebuilds nothing.
+FROM python:3.11-slim AS program
 
 ENV PATH=/opt/priomon/bin:$PATH \
     PYTHONDONTWRITEBYTECODE=1 \
@@ -40,7 +48,9 @@ WORKDIR /priomon
 COPY --from=libraries /opt/priomon /opt/priomon
 COPY --from=libraries /build .
 # A short run checks that nothing is missing, and fills matplotlib's font cache.
-RUN python -m priomon_sim scenarios/quick.yaml --output /tmp/quick --quiet \
+# The file .image tells the simulator that it cannot be compiled here.
+RUN touch .image && mkdir /tmp/quick && echo '{nodes: 5, duration: 20 s, workload: {kind: synthetic}}' > /tmp/quick/quick.yaml \
+ && python -m priomon_sim /tmp/quick/quick.yaml --output /tmp/quick --quiet \
  && rm -r /tmp/quick && chmod -R a+rwX /var/cache/priomon
 # Keep the bytecode of the health check, and of all that an agent loads, also for experiments.
 # Without it, each start takes several times as long and 2 MB more.
@@ -53,3 +63,6 @@ STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=30s --timeout=5s --retries=3 CMD ["priomon", "healthcheck"]
 ENTRYPOINT ["priomon"]
 CMD ["up"]
+
+FROM program
+COPY scenarios scenarios

@@ -1,5 +1,10 @@
-# `docker-compose up` builds the image, starts ten agents and an orchestrator, runs scenarios/live-alarms.yaml, and shows it at
+# `docker compose up` builds the image, starts ten agents and an orchestrator, runs scenarios/live-alarms.yaml, and shows it at
 # http://localhost:4000. The results are written to ./results. See docs/getting-started/live.md.
+#
+# Lines in a file .env beside this one change the defaults for all commands:
+#   AGENTS=12     the number of agents
+#   SLOWDOWN=4    runs their clock four times slower, for many agents or a busy host
+#   COMPILE=yes   compiles the simulator, which takes several minutes and helps from about 30 agents
 
 services:
   # Creates the cluster's key and the agents' HTTP token on the first start. Each file is
@@ -7,7 +12,7 @@ services:
   key:
     image: priomon
     pull_policy: build  # an image of this name in a registry would be a stranger's
-    build: {context: ., args: {COMPILE: ""}}  # ten nodes need no compiled simulator
+    build: {context: ., target: program, args: {COMPILE: "${COMPILE:-}"}}
     entrypoint: [sh, -ec]
     command:
       - |
@@ -35,8 +40,8 @@ services:
       PRIOMON_KEY_FILE: /etc/priomon/cluster.key
       PRIOMON_LOG_LEVEL: warning  # so that the orchestrator's link to the results is the last line
       PRIOMON_SEEDS: node
-      PRIOMON_TAGS: guest=yes  # no alert when `--scale` removes an agent
-    deploy: {replicas: 10}
+      PRIOMON_TAGS: guest=yes  # no alert when an agent is removed
+    deploy: {replicas: "${AGENTS:-10}"}  # the next `up` or `run` would undo a `--scale`
     healthcheck: {disable: true}  # ten checks at once would delay the timers that a run measures
     depends_on:
       key: {condition: service_completed_successfully}
@@ -52,9 +57,12 @@ services:
     entrypoint:
       - sh
       - -c
-      - &as-owner exec setpriv --reuid "$$(stat -c %u results)" --regid "$$(stat -c %g results)" --clear-groups python -m priomon_lab "$$@"
-      - orchestrator
+      - &as-owner exec setpriv --reuid "$$(stat -c %u results)" --regid "$$(stat -c %g results)" --clear-groups python -m "$$0" "$$@"
+      - priomon_lab
     command: [orchestrate, scenarios/live-alarms.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --all-agents, --strict, --token-file, /etc/priomon/orchestrator.token]
+    environment:
+      PRIOMON_LAB_SLOWDOWN: ${SLOWDOWN:-1}
+      PRIOMON_LAB_SWEEP: scenarios/live-grid.yaml
     user: root
     depends_on:
       node: {condition: service_started}  # it waits for the agents itself, and reports those that are missing
@@ -69,12 +77,23 @@ services:
     cap_add: [SETGID, SETUID]
     security_opt: ["no-new-privileges:true"]
 
-  # `docker compose run --rm sweep [FILE]` runs a sweep on the agents. `up` leaves it out.
+  # `docker compose run --rm sweep [FILE] [OPTIONS]` runs a sweep on the agents. `up` leaves it out.
   sweep:
     <<: *orchestrator
     profiles: [sweep]
-    entrypoint: [sh, -c, *as-owner, sweep, sweep, --agents, "node:7947", --token-file, /etc/priomon/orchestrator.token]
+    entrypoint: [sh, -c, *as-owner, priomon_lab, sweep, --agents, "node:7947", --token-file, /etc/priomon/orchestrator.token]
     command: [scenarios/live-grid.yaml]
+    healthcheck: {disable: true}
+    ports: []
+
+  # `docker compose run --rm priomon ...` runs any `priomon` command on ./results and ./scenarios.
+  priomon:
+    <<: *orchestrator
+    profiles: [priomon]
+    entrypoint: [sh, -c, *as-owner, priomon]
+    command: [--help]
+    environment: {}
+    depends_on: {}
     healthcheck: {disable: true}
     ports: []
 

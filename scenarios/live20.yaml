@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
 # Traffic and lag of agents in containers. They measure their real machine, so there is no workload.
-#   docker-compose up --detach --no-recreate --scale node=20
+#   echo AGENTS=20 >> .env && docker compose up --detach --no-recreate
 description: Twenty nodes, run by real agents that measure their machine.
 seed: 1
 nodes: 20

@@ -28,7 +28,7 @@ def isolate_process() -> None:
 
 @contextmanager
 def noting_interrupts() -> Iterator[Event]:
-    """Yield an event that is set whenever a signal raises `KeyboardInterrupt`.
+    """Yield an event that is set whenever SIGINT or SIGTERM raises `KeyboardInterrupt`.
 
     Python discards the exception if it is raised in a finalizer, and the run would then go on.
     """
@@ -39,14 +39,16 @@ def noting_interrupts() -> Iterator[Event]:
         raise KeyboardInterrupt
 
     candidates = (signal.SIGINT, signal.SIGTERM) if current_thread() is main_thread() else ()
-    numbers = [each for each in candidates if signal.getsignal(each) is signal.default_int_handler]
-    for number in numbers:
-        signal.signal(number, interrupt)
+    previous = {
+        number: signal.signal(number, interrupt)
+        for number in candidates
+        if signal.getsignal(number) in (signal.default_int_handler, signal.SIG_DFL)
+    }
     try:
         yield stop
     finally:
-        for number in numbers:
-            signal.signal(number, signal.default_int_handler)
+        for number, handler in previous.items():
+            signal.signal(number, handler)
 
 
 @contextmanager

@@ -22,12 +22,12 @@ from priomon_sim.cli.options import (
     JSON_OPTION,
     OUTPUT_OPTION,
     QUIET_OPTION,
-    SCENARIO_ARGUMENT,
     SET_OPTION,
     STRICT_OPTION,
     make_folder,
     parse_overrides,
 )
+from priomon_sim.shipped import locate_scenario
 
 
 @click.command(
@@ -37,7 +37,12 @@ Examples:
   python -m priomon_lab sweep scenarios/live-grid.yaml --network real \\
       --agents edge --token-file http.token"""
 )
-@SCENARIO_ARGUMENT
+@click.argument(
+    "scenario",
+    type=click.Path(path_type=Path),
+    callback=lambda _, __, path: locate_scenario(path),
+    envvar="PRIOMON_LAB_SWEEP",  # for Compose, where a user's options replace the file's command
+)
 @SET_OPTION
 @testbed_options
 @SLOWDOWN_OPTION

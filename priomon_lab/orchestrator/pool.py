@@ -59,7 +59,8 @@ class Capacity:
             raise SettingError(
                 f"nodes: found {scenario.nodes}, but only {len(self.agents)} agents respond; "
                 "start more with "
-                f"`docker compose up --detach --no-recreate --scale node={scenario.nodes}`, "
+                f"`echo AGENTS={scenario.nodes} >> .env && "
+                "docker compose up --detach --no-recreate`, "
                 "or without Compose with `python -m priomon_lab agent`"
             )
 

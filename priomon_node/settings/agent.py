@@ -43,12 +43,14 @@ from priomon_node.settings.values import (
 )
 
 PREFIX = "PRIOMON_"
-# Variables that are not settings: keys, options of client subcommands, and build switches.
+# Variables that are not settings: keys, options of other subcommands, and build switches.
 OTHER_VARIABLES = (
     *KEY_VARIABLES,
     "PRIOMON_CONFIG",
     "PRIOMON_URL",
     "PRIOMON_CA_FILE",
+    "PRIOMON_LAB_SLOWDOWN",
+    "PRIOMON_LAB_SWEEP",
     "PRIOMON_PURE",
     "PRIOMON_COMPILE",
     "PRIOMON_AGENT_ONLY",

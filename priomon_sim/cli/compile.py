@@ -87,6 +87,10 @@ def _compile(quiet: bool) -> int:
 
 def _find_obstacle() -> str | None:
     """Return the reason why this installation cannot be compiled, if there is one."""
+    from priomon_sim.runner.plain_python import IMAGE_ADVICE, IMAGE_MARKER
+
+    if IMAGE_MARKER.exists():
+        return f"a container cannot compile the simulator; {IMAGE_ADVICE}"
     if sys.platform == "win32":  # the compiled modules use extensions of GCC and Clang
         return "the simulator cannot be compiled on Windows; it runs as plain Python, or use WSL"
     for library in ("Cython", "setuptools"):

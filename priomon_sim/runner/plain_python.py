@@ -25,6 +25,8 @@ COMPILE_SECONDS = 120
 REPLICA_ROUND_SECONDS = 500e-6  # one round of one compiled node
 LEAN_ROUND_SAVED_SECONDS = 10e-6
 SLOW_MACHINE_FACTOR = 2
+IMAGE_MARKER = ROOT / ".image"  # the Dockerfile creates it; the image has no compiler
+IMAGE_ADVICE = "build the image with COMPILE=yes (on Compose, put that line into .env)"
 
 
 def estimate_slowdown(nodes: int) -> int:
@@ -63,7 +65,9 @@ def warn_if_not_compiled(scenario: Scenario | None = None) -> None:
     elif sys.platform == "win32":
         return
     advice = "Windows cannot compile it, but WSL can."
-    if sys.platform != "win32":
+    if IMAGE_MARKER.exists():
+        advice = f"To compile it, {IMAGE_ADVICE}."
+    elif sys.platform != "win32":
         advice = f"To compile it, run: {compile_command()}"
     _print_once(f"note: the simulator is running as plain Python, {cost}. {advice}")
 

@@ -9,7 +9,7 @@ import shlex
 import shutil
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
@@ -21,6 +21,7 @@ import yaml
 from priomon_lab.orchestrator.validation import RANGE_SEEDS
 from priomon_results.store import Store
 from tests.journeys.reader import Commands
+from tests.lab.cli.test_cluster import has_live_rows
 from tests.support.browser import Visitor
 from tests.support.start_form import fill_in
 
@@ -28,8 +29,10 @@ pytestmark = pytest.mark.containers
 
 ROOT = Path(__file__).parents[2]
 ORCHESTRATOR_URL = "http://127.0.0.1:4000"
+SWEEP_RUNS = "results/live-grid/live-grid-lab-runs.db"
 OWNER = 12345  # the user id that owns the results when the test runs as root
 TIMEOUT_SECONDS = 240.0
+PLUGIN, LEGACY = ("docker", "compose"), ("docker-compose",)  # version 2, and Debian's 1.29
 
 
 def until(probe: Callable[[], Any]) -> Any:
@@ -42,7 +45,9 @@ def until(probe: Callable[[], Any]) -> Any:
 
 
 def run(*words: str, folder: Path = ROOT) -> str:
-    done = subprocess.run(words, cwd=folder, capture_output=True, text=True)
+    # Compose v2 builds with BuildKit. If the others do too, the image is built only once.
+    variables = os.environ | {"DOCKER_BUILDKIT": "1"}
+    done = subprocess.run(words, cwd=folder, env=variables, capture_output=True, text=True)
     assert done.returncode == 0, f"{' '.join(words)}\n{done.stdout[-2000:]}\n{done.stderr[-2000:]}"
     return done.stdout
 
@@ -52,6 +57,7 @@ class Project:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
+        self.program: tuple[str, ...] = PLUGIN
         self.results = folder / "results/live-alarms"
         sent = [
             line[1:]
@@ -81,8 +87,7 @@ class Project:
             os.chown(folder / "results", OWNER, OWNER)
 
     def compose(self, *words: str) -> str:
-        program = ["docker-compose"] if shutil.which("docker-compose") else ["docker", "compose"]
-        return run(*program, "--project-name", "priomon-test", *words, folder=self.folder)
+        return run(*self.program, "--project-name", "priomon-test", *words, folder=self.folder)
 
     def type(self, line: str) -> str:
         """Run a line that begins with `docker compose`."""
@@ -107,7 +112,7 @@ def project(tmp_path: Path) -> Iterator[Project]:
         shutil.which("docker") is None
         or subprocess.run(["docker", "info"], capture_output=True).returncode
     ):
-        pytest.fail("these tests need a Docker engine that runs, and docker-compose or the plugin")
+        pytest.fail("these tests need a Docker engine that runs, docker-compose and the plugin")
     made = Project(tmp_path)
     try:
         yield made
@@ -152,10 +157,13 @@ def last_run_has_full_coverage(database: Path) -> bool:
 def test_compose_from_up_to_down(project: Project, visitor: Visitor) -> None:
     commands = Commands("docs/getting-started/live.md")
     visitor.site = ORCHESTRATOR_URL
-    project.type(commands.take("up") + " --detach --build --scale node=4")
+    (project.folder / ".env").write_text("AGENTS=4\n")
+    project.type(commands.take("up") + " --detach")
     check_the_first_run(project)
     ask_for_too_many_nodes(visitor)
-    project.type(commands.take("--scale").replace("=12", "=6"))
+    run("sh", "-c", commands.take("AGENTS").replace("=12", "=6"), folder=project.folder)
+    project.type(commands.take("--no-recreate"))
+    sweep_and_stop(project, agents=6)
     change_a_priority(visitor)
     raise_an_alarm(visitor)
     kill_a_container(visitor, commands.take("docker kill"))
@@ -165,6 +173,40 @@ def test_compose_from_up_to_down(project: Project, visitor: Visitor) -> None:
     check_that_agents_gossip_between_runs(project)
     kill_the_orchestrator(project)
     assert commands.remaining == ["docker compose down --volumes"]  # the fixture does this
+
+
+def test_older_compose_runs_a_slowed_sweep_with_rootless_ownership(project: Project) -> None:
+    project.program = LEGACY
+    os.chown(project.results.parent, os.geteuid(), -1)  # in rootless Docker, the user is root
+    (project.folder / ".env").write_text("AGENTS=2\nSLOWDOWN=2\n")
+    project.compose("up", "--detach", "--build", "node")
+    assert sweep_and_stop(project, agents=2)["slowdown"] == 2
+    project.type("docker compose run --rm -T priomon sim report --run 1 " + SWEEP_RUNS)
+    assert "slowed 2 times" in (project.folder / SWEEP_RUNS).with_name("report.html").read_text()
+
+
+def sweep_and_stop(project: Project, agents: int) -> Mapping[str, Any]:
+    """Edit the default sweep, start it, and stop its container. Return the live run's summary."""
+    before = {each["Id"] for each in project.containers("node")}
+    scenario, database = project.folder / "scenarios/live-grid.yaml", project.folder / SWEEP_RUNS
+    edits = {"duration": "10 min", "sweep": {"grid": {"nodes": [agents]}, "seeds": 1}, "plots": {}}
+    scenario.write_text(yaml.safe_dump(yaml.safe_load(scenario.read_text()) | edits))
+    name = "priomon-test-sweep"
+    project.compose("run", "--detach", "--name", name, "sweep", "--repeat-disagreeing")
+    try:
+        assert {each["Id"] for each in project.containers("node")} == before
+        assert len(before) == agents
+        until(lambda: has_live_rows(database))
+        run("docker", "stop", "--time", "60", name)
+        assert run("docker", "wait", name) == "130\n"
+    finally:
+        print(log := run("sh", "-c", f"docker logs {name} 2>&1"))
+        run("docker", "rm", "--force", name)
+    assert "COMPILE=yes" in log and "repeat the command to resume" in log
+    with Store(database, readonly=True) as store:
+        [live] = store.runs()
+    assert (live.nodes, live.status) == (agents, "interrupted")
+    return live.summary
 
 
 def check_the_first_run(project: Project) -> None:
@@ -195,7 +237,7 @@ def ask_for_too_many_nodes(visitor: Visitor) -> None:
     visitor.press("Start")
     assert (
         visitor.read("[role=alert] code")
-        == "docker compose up --detach --no-recreate --scale node=6"
+        == "echo AGENTS=6 >> .env && docker compose up --detach --no-recreate"
     )
     visitor.keep("compose-start")
     (complaint,) = visitor.complaints()
@@ -256,9 +298,8 @@ def read_the_report(project: Project, visitor: Visitor) -> None:
 
 
 def plot(project: Project, command: str) -> None:
-    owner = str(project.results.stat().st_uid)
-    project.type(command.replace("$(id -u)", owner).replace("exec", "exec -T"))  # no terminal
-    assert (project.results / "plots/priorities.png").is_file()
+    project.type(command.replace("--rm", "--rm -T"))  # no terminal
+    assert (project.results / "plots/priorities.png").stat().st_uid == project.results.stat().st_uid
 
 
 def check_that_agents_gossip_between_runs(project: Project) -> None:

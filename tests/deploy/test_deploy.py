@@ -98,10 +98,9 @@ def command_lines() -> list[tuple[str, str, list[str]]]:
         for title, service in services(name).items():
             if name == "docker-compose.loss.yml":  # it overrides the main file
                 service = services("docker-compose.yml")[title] | service
-            if "command" in service and title != "key":
-                (program,) = re.findall(
-                    r"-m (\w+)", " ".join(service.get("entrypoint", ["-m priomon"]))
-                )
+            if "command" in service and title not in ("key", "priomon"):
+                entrypoint = " ".join(service.get("entrypoint", ["priomon"]))
+                program = re.findall(r"(?<!/)\bpriomon\w*", entrypoint)[0]
                 fixed = service.get("entrypoint", [])[4:]  # after `sh -c SCRIPT NAME`
                 found.append((f"{name}: {title}", program, fixed + service["command"]))
             if "test" in service.get("healthcheck", {}):
@@ -280,9 +279,11 @@ def test_compose_replicas_match_the_scenario() -> None:
     (scenario,) = (
         word for word in compose["orchestrator"]["command"] if word.startswith("scenarios/")
     )
-    assert compose["node"]["deploy"]["replicas"] == read_yaml(scenario)["nodes"]
+    nodes = read_yaml(scenario)["nodes"]
+    assert compose["node"]["deploy"]["replicas"] == f"${{AGENTS:-{nodes}}}"
+    assert compose["sweep"]["command"] == [compose["sweep"]["environment"]["PRIOMON_LAB_SWEEP"]]
     sizes = read_yaml(*compose["sweep"]["command"])["sweep"]["grid"]["nodes"]
-    assert compose["node"]["deploy"]["replicas"] == max(sizes)
+    assert nodes == max(sizes)
 
 
 def test_compose_agents_have_one_address_to_announce() -> None:
@@ -329,6 +330,11 @@ def test_ports_users_and_images_agree() -> None:
     assert {
         target.partition(":")[2] for each in scrape["static_configs"] for target in each["targets"]
     } == {str(HTTP_PORT)}
+
+
+def test_image_has_every_package() -> None:
+    copied = re.findall(r"(?m)^COPY (priomon\w*) \1$", (ROOT / "Dockerfile").read_text("utf-8"))
+    assert set(copied) == {path.parent.name for path in ROOT.glob("priomon*/__init__.py")}
 
 
 def test_image_installs_the_sim_extra() -> None:
