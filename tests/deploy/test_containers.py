@@ -45,8 +45,8 @@ def until(probe: Callable[[], Any]) -> Any:
 
 
 def run(*words: str, folder: Path = ROOT) -> str:
-    # Compose v2 builds with BuildKit. If the others do too, the image is built only once.
-    variables = os.environ | {"DOCKER_BUILDKIT": "1"}
+    # With one builder for all tools, the image is built only once. BuildKit may not be installed.
+    variables = os.environ | {"DOCKER_BUILDKIT": "0"}
     done = subprocess.run(words, cwd=folder, env=variables, capture_output=True, text=True)
     assert done.returncode == 0, f"{' '.join(words)}\n{done.stdout[-2000:]}\n{done.stderr[-2000:]}"
     return done.stdout
