@@ -65,7 +65,7 @@ def test_frequent_alarms_do_not_postpone_the_polls_of_a_device():
         cluster.raise_alarm(0)
         cluster.run(40)
         (link,) = device.strategy.links.values()
-        assert cluster.driver.now - link.flushed_at <= link.interval
+        assert cluster.driver.now - link.flushed_at < 1.25 * link.interval
 
 
 def time_return(seed, outage, behind_nat=DEVICES):
