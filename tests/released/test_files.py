@@ -128,8 +128,10 @@ def test_released_recording_can_be_replayed(release: Path, tmp_path: Path) -> No
 
 def test_released_agent_settings_keep_their_meaning(release: Path) -> None:
     written = yaml.safe_load((release / "agent.yaml").read_text())
-    with pytest.warns(SettingWarning) if "experiment" in written else nullcontext():
+    without_effect = written.keys() & {"experiment", "suspicion_unit"}  # the period is only 1 s
+    with pytest.warns(SettingWarning) if without_effect else nullcontext():
         settings, _ = load({}, {}, release / "agent.yaml")
+    assert settings.suspicion_unit == (1 if "suspicion_unit" in written else None)
     metrics = {metric.name: metric for metric in settings.declared}
     assert (settings.cluster, metrics["cpu"].bound, metrics["cpu"].alarm) == ("released", 10, 90)
     assert (metrics["depth"].signed, metrics["open_files"].floor, metrics["queue"].alarm) == (
