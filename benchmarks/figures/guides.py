@@ -41,6 +41,8 @@ def values(folder: Path) -> None:
     """Draw the values of one node of the demo."""
     simulate("scenarios/demo.yaml", folder)
     publish_picture(folder / "results/demo/plots/values.svg", "demo-values")
+    simulate("plot results/demo/demo.db --metric memory --to 35s --output memory", folder)
+    publish_picture(folder / "memory/values-memory-to-35s.svg", "demo-memory")
 
 
 def sweeps(folder: Path) -> None:
