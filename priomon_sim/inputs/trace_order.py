@@ -82,8 +82,8 @@ def rank_clock(table: CsvTable, clock: Clock) -> tuple[float, ...]:
     """Return a key that is highest for the clock that should order the rows.
 
     A Unix time comes first, and a row's number last. Other clocks may be the parts of one time,
-    such as `sec` and `ms`, of which the leftmost is the most significant. Of dates under other
-    names, the one that changes most often is the likeliest to be the time of the row.
+    such as `sec` and `ms`, of which the leftmost is the most significant. Dates under other names
+    may be deadlines, so they come after those, starting with the one that changes most often.
     """
     if not clock.times:
         return ()
@@ -91,7 +91,7 @@ def rank_clock(table: CsvTable, clock: Clock) -> tuple[float, ...]:
     is_unix_time, is_named = latest > MIN_UNIX_SECONDS, has_clock_name(table, clock.column)
     is_time = table.keys[clock.column] not in ROW_NUMBER_WORDS
     detail = latest if is_named else len({*clock.times.values()})
-    return is_unix_time, is_time, is_named, detail, -clock.column
+    return is_named and is_unix_time, is_time, is_named, is_unix_time, detail, -clock.column
 
 
 def _parse_times(

@@ -90,6 +90,8 @@ def test_run_warns_of_two_readings_until_the_setting_decides(tmp_path):
         ("Datum;Zeit;cpu\n31.01.2026;10:01;2\n31.01.2026;10:00;1", None, [[1, 2]]),
         ("booted,cpu\n2026-01-31,1\n2026-01-31,2", None, [[1, 2]]),
         ("due,epoch,cpu\n2040-01-02,1800000000,1\n2040-01-01,1800000001,2", None, [[1, 2]]),
+        ("due,elapsed,cpu\n2040-01-02,0,1\n2040-01-01,1,2", None, [[1, 2]]),
+        ("index,when,cpu\n0,2026-01-31,2\n1,2026-01-30,1", None, [[1, 2]]),
         ("T,cpu\n61.5,1\n61.4,2\n60.2,3\n59.8,4", None, [[1, 2, 3, 4]]),
         ("T,cpu\n30.1,4\n20,3\n10,2\n0,1", None, [[1, 2, 3, 4]]),
         ("time left,cpu\n9,1\n8,2", None, [[1, 2]]),
