@@ -88,6 +88,7 @@ def _apply_defaults(graph: nx.Graph, content: bytes) -> None:
         value = text.lower() in ("true", "1") if convert is bool else convert(text)
         for kind, items in holders.items():
             if key.get("for", "all") in (kind, "all"):
+                graph.graph[f"{kind}_default"][name] = value
                 for attributes in items.values():
                     attributes.setdefault(name, value)
 

@@ -15,7 +15,7 @@ from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import numbered_names
 from priomon_sim.network.topology import Edge, Graph, Positions, TopologyError
 from priomon_sim.scenario.units import DURATION, RATE, SHARE
-from priomon_sim.scenario.vertex_attributes import VertexAttributes, read_line_rates
+from priomon_sim.scenario.vertex_attributes import VertexAttributes, excuse_default, read_line_rates
 
 if TYPE_CHECKING:
     import networkx as nx
@@ -66,7 +66,9 @@ def import_graph(
     edges = [(numbers[a], numbers[b], data) for a, b, data in source.edges(data=True) if a != b]
     graph = Graph.from_edges(nodes, ((a, b) for a, b, _ in edges), positions)
     names = _node_names(source, vertices)
-    rates, notes = read_line_rates([source.nodes[v] for v in vertices], names, bandwidths, where)
+    vertex_data = [source.nodes[vertex] for vertex in vertices]
+    defaults = source.graph.get("node_default", {})
+    rates, notes = read_line_rates(vertex_data, names, bandwidths, where, defaults)
     graph = replace(graph, line_rates=rates)
     if loops := source.number_of_edges() - len(edges):
         notes.append(f"self-loops in the topology were ignored: {loops:,}")
@@ -88,9 +90,11 @@ def import_graph(
     conditions: dict[Edge, dict[str, float]] = {}
     for a, b, data in edges:
         if (a, b) not in conditions:
-            conditions[a, b] = _parse_conditions(
-                data, attributes, f"{where}: edge from {names[a]} to {names[b]}"
+            place = f"{where}: edge from {names[a]} to {names[b]}"
+            conditions[a, b], own_notes = _parse_conditions(
+                data, attributes, place, source.graph.get("edge_default", {})
             )
+            notes += [note for note in own_notes if note not in notes]
     if parallel := len(edges) - len(conditions):
         notes.append(
             f"parallel edges were ignored, and the first of each pair was used: {parallel:,}"
@@ -117,18 +121,19 @@ def _ignored_note(attributes: Sequence[str]) -> list[str]:
 
 
 def _parse_conditions(
-    data: Mapping[str, Any], attributes: Mapping[str, str], where: str
-) -> dict[str, float]:
-    """Parse the latency, loss and bandwidth of one edge into base units."""
-    values = {}
+    data: Mapping[str, Any], attributes: Mapping[str, str], where: str, defaults: Mapping[str, Any]
+) -> tuple[dict[str, float], list[str]]:
+    """Parse the latency, loss and bandwidth of one edge into base units. Also return notes."""
+    values, notes = {}, []
     for condition, text in attributes.items():
         attribute, _, unit = text.partition(" ")
         if attribute in data:
             try:
                 values[condition] = QUANTITIES[condition].parse(f"{data[attribute]} {unit}")
             except SettingError as error:
-                raise TopologyError(f"{where}: {attribute}: {error}") from None
-    return values
+                message = f"{where}: {attribute}: {error}"
+                notes.append(excuse_default(attribute, data[attribute], defaults, message))
+    return values, notes
 
 
 def vertex_name(vertex: object) -> str:

@@ -26,13 +26,25 @@ def is_bandwidth(attribute: object) -> bool:
     return attribute in DEFAULT_NAMES or "bandwidth" in str(attribute).lower()
 
 
+def excuse_default(attribute: str, value: Any, defaults: Mapping[str, Any], error: str) -> str:
+    """Return a note for an invalid default, such as -1 for "unknown", or raise `TopologyError`."""
+    if attribute not in defaults or str(value) != str(defaults[attribute]):
+        raise TopologyError(error) from None
+    return f"the graph's default for {attribute} was ignored, because {value} is no valid value"
+
+
 def read_line_rates(
-    vertices: Vertices, names: Sequence[str], setting: VertexAttributes, where: str
+    vertices: Vertices,
+    names: Sequence[str],
+    setting: VertexAttributes,
+    where: str,
+    default_values: Mapping[str, Any],
 ) -> tuple[dict[int, float], list[str]]:
-    """Return `Graph.line_rates`, and a note on the unused bandwidths. Raises `TopologyError`."""
+    """Return `Graph.line_rates`, and notes on the unused bandwidths. Raises `TopologyError`."""
     given = setting if isinstance(setting, dict) else {}
     rates = {}
     used = set()
+    notes = set()
     for direction, defaults in DEFAULT_NAMES.items() if setting else ():
         wanted, _, unit = given.get(direction, "").partition(" ")
         candidates = [wanted] if wanted else defaults
@@ -41,7 +53,11 @@ def read_line_rates(
                 used.add(attribute)
                 place = f"{where}: vertex {names[node]}: {attribute}"
                 line = node if direction == "upload" else ~node
-                rates[line] = _parse_rate(f"{data[attribute]} {unit}", place)
+                try:
+                    rates[line] = _parse_rate(f"{data[attribute]} {unit}")
+                except SettingError as error:
+                    message = f"{place}: {error}"
+                    notes.add(excuse_default(attribute, data[attribute], default_values, message))
         if wanted and wanted not in used:
             raise TopologyError(
                 f"{where}: no vertex has the attribute {wanted!r}, "
@@ -53,15 +69,14 @@ def read_line_rates(
             "topology.vertex_attributes, such as {upload: up Mbit/s, download: down Mbit/s}"
         )
     unused = {str(name) for data in vertices for name in data if is_bandwidth(name)} - used
-    note = f"vertex attributes were ignored: {', '.join(sorted(unused))}"
-    return rates, [f"{note} (see topology.vertex_attributes)"] if unused else []
+    if unused:
+        note = f"vertex attributes were ignored: {', '.join(sorted(unused))}"
+        notes.add(f"{note} (see topology.vertex_attributes)")
+    return rates, sorted(notes)
 
 
-def _parse_rate(text: str, place: str) -> float:
+def _parse_rate(text: str) -> float:
     """Parse a rate. Shadow leaves out the "/s", as in "10 Mbit" and "512 Kibit"."""
     if (match := QUANTITY.fullmatch(text)) and (factor := UNITS.get(f"{match[2]}/s")):
         text = f"{float(match[1]) * factor} B/s"
-    try:
-        return RATE.parse(text)
-    except SettingError as error:
-        raise TopologyError(f"{place}: {error}") from None
+    return RATE.parse(text)

@@ -66,3 +66,19 @@ def test_graphml_default_applies_where_a_value_is_missing(tmp_path, scope, last)
     graph = graph_files.read_graph_file(tmp_path / "g.graphml")
     assert [*graph.edges(data="delay")] == [("a", "b", 0.1), ("b", "c", last)]
     assert graph.nodes["a"] == ({} if scope == "edge" else {"delay": 0.3})
+
+
+@pytest.mark.parametrize("default", ["0", "-1", "NaN"])
+def test_invalid_graphml_default_is_ignored_with_a_note(tmp_path, default):
+    (tmp_path / "g.graphml").write_text(
+        '<graphml xmlns="http://graphml.graphdrawing.org/xmlns">'
+        f'<key id="d" for="all" attr.name="rate" attr.type="double"><default>{default}</default>'
+        '</key><graph edgedefault="undirected"><node id="a"><data key="d">5</data></node>'
+        '<node id="b"/><node id="c"/><edge source="b" target="c"/>'
+        '<edge source="a" target="b"><data key="d">5</data></edge></graph></graphml>'
+    )
+    source = graph_files.read_graph_file(tmp_path / "g.graphml")
+    graph = import_graph(source, 3, "graph", {"bandwidth": "rate MB/s"}, {"upload": "rate MB/s"})
+    assert graph.conditions.keys() == {(0, 1), (1, 0)}
+    assert graph.line_rates.keys() == {0}
+    assert ["default for rate was ignored" in note for note in graph.notes] == [True]
