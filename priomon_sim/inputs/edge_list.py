@@ -216,9 +216,8 @@ def _find_names_with_hashes(texts: Sequence[str]) -> set[str]:
             edges_by_stem[stem].add((first, suffix))
     for stem, edges in edges_by_stem.items():
         firsts, suffixes = map(set, zip(*edges, strict=True))
-        are_numbered = len(suffixes) > 1 and all(map(str.isdecimal, suffixes))
         would_repeat_an_edge = len(firsts) < len(edges)
-        if known_stems or are_numbered or would_repeat_an_edge:
+        if known_stems or would_repeat_an_edge:
             names |= {f"{stem}#{suffix}" for suffix in suffixes}
     return names
 

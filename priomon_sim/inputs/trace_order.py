@@ -30,6 +30,7 @@ MIN_UNIX_SECONDS = 1e9
 MIN_FORWARD_SHARE = 0.8  # of the steps of a clock that sometimes starts over
 MIN_EVEN_SHARE = 0.8  # of the steps of a clock that sometimes misses a row
 MAX_JITTER = 0.1  # of a step that counts as even
+YEAR_OR_TIME = re.compile(r"(19|20)\d\d|\d:\d\d|\d/\d+/\d\d")
 TEMPERATURE_NAME = re.compile(r"T|[Tt]\W*(\N{DEGREE SIGN}|deg)C\W*")
 
 Times = NDArray[np.float64]
@@ -56,7 +57,7 @@ def find_clocks(
     candidates = {
         index: parsed
         for index in range(len(table.names))
-        if index not in used and (has_clock_name(table, index) or table.has_dates(index))
+        if index not in used and (has_clock_name(table, index) or _has_clear_dates(table, index))
         if (parsed := _parse_times(table, index, node, reading))
     }
     has_days = any(
@@ -94,6 +95,12 @@ def rank_clock(table: CsvTable, clock: Clock) -> tuple[float, ...]:
     return is_named and is_unix_time, is_time, is_named, is_unix_time, detail, -clock.column
 
 
+def _has_clear_dates(table: CsvTable, index: int) -> bool:
+    """Return whether a column has dates that cannot be something else, such as versions."""
+    _, cells = table.first_row
+    return bool(YEAR_OR_TIME.search(cells[index])) and table.has_dates(index)
+
+
 def _parse_times(
     table: CsvTable, index: int, node: int | None, reading: Reading
 ) -> tuple[dict[int, float], list[Times]] | None:
@@ -116,7 +123,9 @@ def _is_temperature(table: CsvTable, index: int, first: float, steps: Times) -> 
     """Return whether a column is named like a temperature, and its steps are uneven."""
     if table.has_dates(index) or first > MIN_UNIX_SECONDS:
         return False
-    is_even = np.isclose(steps, median(steps[steps != 0]), rtol=MAX_JITTER)
+    changes = np.flatnonzero(steps)  # a coarse clock has several rows per value
+    per_row = steps[changes] / np.diff(changes, prepend=-1)
+    is_even = np.isclose(per_row, median(per_row), rtol=MAX_JITTER)
     return bool(TEMPERATURE_NAME.fullmatch(table.names[index]) and is_even.mean() < MIN_EVEN_SHARE)
 
 

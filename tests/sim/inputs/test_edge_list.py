@@ -29,11 +29,11 @@ CASES = {
     "number signs": ("a,Room #1\na,Room #2\n", ["a|Room #1", "a|Room #2"]),
     "comments without a space": ("a b#first\nb c#and last\n", PATH),
     "comments on one node": ("a b#fast\nc b#slow\n", PATH),
-    "numbered comments": ("a b#1\nc b#2\nb a\n", PATH),
+    "numbered comments": ("a b#1\nc b#2\n", PATH),
     "hashes": ("r#0 r#1 2#slow\nr#1 db#a # last\n", ["r#0|r#1", "r#1|db#a"]),
     "hashes and comments": ("r#0 a#x\na b#the end\n", ["r#0|a", "a|b"]),
     "hashes in leaves": ("hub r#a\nhub r#b\n", ["hub|r#a", "hub|r#b"]),
-    "numbered leaves": ("a r#1\nb r#2\n", ["a|r#1", "b|r#2"]),
+    "quoted hashes": ('a "r#1"\nb "r#2"\n', ["a|r#1", "b|r#2"]),
     "coordinates": ("0,0 0,1\n0,1 1,1\n", ["0,0|0,1", "0,1|1,1"]),
     "tuples": ("(0, 0) (0, 1) {}\n(0, 1) (1, 1) {}\n", ["(0, 0)|(0, 1)", "(0, 1)|(1, 1)"]),
 }

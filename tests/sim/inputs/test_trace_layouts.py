@@ -94,6 +94,8 @@ def test_run_warns_of_two_readings_until_the_setting_decides(tmp_path):
         ("index,when,cpu\n0,2026-01-31,2\n1,2026-01-30,1", None, [[1, 2]]),
         ("T,cpu\n61.5,1\n61.4,2\n60.2,3\n59.8,4", None, [[1, 2, 3, 4]]),
         ("T,cpu\n30.1,4\n20,3\n10,2\n0,1", None, [[1, 2, 3, 4]]),
+        ("T,cpu\n2,6\n2,5\n1,4\n1,3\n0,2\n0,1", None, [[1, 2, 3, 4, 5, 6]]),
+        ("version,cpu\n1.2.30,1\n1.2.29,2", None, [[1, 2]]),
         ("time left,cpu\n9,1\n8,2", None, [[1, 2]]),
     ],
 )
