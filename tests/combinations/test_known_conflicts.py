@@ -148,3 +148,20 @@ def test_nat_mappings_stay_open_at_a_long_period(seed):
         assert cluster.time_alarm(0) <= 10
         cluster.run(97)
     assert take_events(cluster, Died) == []
+
+
+def test_follow_ups_leave_tokens_to_alarms_beside_a_critical_metric():
+    metrics = {"memory": {"alarm": 80}, "storage": {"priority": "critical", "silence": "1 h"}}
+    cluster = start(1, size=2, period=10, metered=[1], metrics=metrics)
+    driver = cluster.driver
+    server, device = driver.slots
+    for _ in range(20):
+        for memory in (95, 85, 95, 85, 50, 60, 50, 60):  # two crossings with three follow-ups each
+            driver.workload.spikes_of(0).set_value(1, memory, driver.now)
+            driver.nodes[0].sample(driver.workload.sample(0, driver.now), driver.now)
+            driver.flush(0)
+            cluster.run(0.25)
+            known = driver.versions[device, server]
+            assert known >= driver.publications.last_crossing(
+                server, driver.versions[server, server]
+            )

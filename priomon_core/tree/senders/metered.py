@@ -118,9 +118,16 @@ class MeteredSender(Sender):
 
 def _only_follow_up(parts: list[Entries], values: Values) -> bool:
     """Return whether nothing but follow-ups of alarms can have made these updates critical."""
-    if values.has_critical or any(has_crossing(part, values) for part in parts):
+    if any(has_crossing(part, values) for part in parts):
         return False
-    return all(base != INTRODUCED for part in parts for _, _, _, base, _, _ in part)
+    for part in parts:
+        for slot, _, version, base, _, _ in part:
+            if base == INTRODUCED:
+                return False
+            for metric, _ in values.changes(slot, base, version):
+                if values.priority[slot * values.metrics + metric] == _CRITICAL:
+                    return False
+    return True
 
 
 def _only_introduces(push: Push) -> bool:
