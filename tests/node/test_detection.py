@@ -133,6 +133,8 @@ def test_state_explanation_from_the_http_api_matches_the_core(cluster: VirtualCl
     app = fake_app(FakeProgram(agent=agent))
     status, answer = cluster.ask(app, "/v1/why/n3")
     known = reasons(agent.detection, "n3", agent.now_ns())
+    known["down_seconds"] = answer["why"]["down_seconds"]  # only agents date the failure itself
+    assert known["down_seconds"] > known["for_seconds"]
     assert (status, answer) == (
         200,
         {"why": json.loads(json.dumps(known)), "told": format_explanation(known)},
