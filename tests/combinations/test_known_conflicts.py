@@ -150,6 +150,14 @@ def test_nat_mappings_stay_open_at_a_long_period(seed):
     assert take_events(cluster, Died) == []
 
 
+def test_servers_do_not_wait_for_metered_devices_to_confirm_a_suspicion():
+    cluster = start(1, metered=range(3, 6))
+    key = cluster.driver.nodes[2].replica.key
+    time_verdict(cluster, 2, (0, 1), 60)
+    suspicion = membership(cluster, 0).peer_state(key).suspicion
+    assert suspicion.deadline - suspicion.began == suspicion.min_timeout
+
+
 def test_follow_ups_leave_tokens_to_alarms_beside_a_critical_metric():
     metrics = {"memory": {"alarm": 80}, "storage": {"priority": "critical", "silence": "1 h"}}
     cluster = start(1, size=2, period=10, metered=[1], metrics=metrics)
