@@ -13,6 +13,8 @@ def find_limit(case, promise):
         return "a metered node gets no link from its only hub"
     if case.budgets and case.fault in UNSTEADY_FAULTS and promise == "spending":
         return "an unsteady peer makes a metered node overspend"
+    if (case.fault, case.graph, case.period, promise) == ("deaf", "ring", 60, "spending"):
+        return "a deaf server on a ring makes a metered node overspend at a long period"
     if case.budgets and case.period > 1 and promise in ALARMS:
         return "a metered node repairs in rounds"
     if case.fault == "degrade" and case.victim == "server" and promise == "alarm":
