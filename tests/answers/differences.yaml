@@ -4,6 +4,14 @@
 # changelog: words from the release's entry in CHANGELOG.md
 
 0.10.0:
+  - simulations:
+      - "*.start_up.bytes_per_node"
+      - process.node_totals.?.bytes_*
+      - own strategy at a long period.bytes_per_node_per_second
+      - comparison.rows.[89].after
+    reason: A node introduces itself with its release, and "0.10.0" has one more character.
+    changelog: introduction is one byte longer
+
   - simulations: [low priority.*]
     reason: This run lasts 3 min, and its counts now leave out a much shorter warm-up.
     changelog: ends at most 20 rounds after convergence
