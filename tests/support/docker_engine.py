@@ -16,7 +16,7 @@ from tests.support.webhook_server import serving
 
 ENGINE_SOCKET = "/run/docker.sock"
 DOCKERFILE = Path(__file__).parents[2] / "Dockerfile"
-IMAGE = re.findall(r"^FROM (\S+)$", DOCKERFILE.read_text("utf-8"), re.MULTILINE)[0]
+IMAGE = re.findall(r"^FROM (\S+) AS program$", DOCKERFILE.read_text("utf-8"), re.MULTILINE)[0]
 
 
 def docker(*arguments):

@@ -160,17 +160,17 @@ def test_sweep_does_not_say_never_for_a_metric_without_changes(tmp_path):
 
 @pytest.mark.verify
 @pytest.mark.usefixtures("empty_pictures")
-def test_every_view_shows_that_a_crash_was_never_detected(tmp_path):
+def test_every_view_shows_that_a_crash_was_not_detected_yet(tmp_path):
     scenario = SMALL + "faults: [{at: 19.5 s, kind: crash, nodes: 1}]\n"
-    assert re.search("Detection time +never", run(tmp_path, scenario))
+    assert re.search("Detection time +not yet", run(tmp_path, scenario))
     with Store(next(tmp_path.glob("*.db")), readonly=True) as store:
         assert ("detection time", None) in store.each("SELECT measure, value FROM headlines")
     scenario += "sweep: {seeds: 1, grid: {network.loss: [0%, 20%]}}"
     screen = run(tmp_path, scenario, "--on", "serial", command="sweep")
-    assert re.search("The same at every point: .*detection time never", screen)
+    assert re.search("The same at every point: .*detection time not yet", screen)
     scenario = scenario.replace("network.loss: [0%, 20%]", "detection.detector: [none, swim]")
     screen = run(tmp_path, scenario, "--on", "serial", command="sweep")
-    assert "detection time (s)" in screen and "detection time never" not in screen
+    assert "detection time (s)" in screen and "detection time not yet" not in screen
 
 
 def test_sweep_output_shows_percentages_and_reaction_times(tmp_path):
