@@ -115,9 +115,10 @@ def test_root_sends_extra_waves_once_its_updates_fill_datagrams():
 
 
 @pytest.mark.parametrize(
-    ("is_large", "subtree", "copies"), [(False, 1, 0), (False, 2, 2), (True, 3, 0), (True, 4, 1)]
+    ("is_large", "subtree", "rounds_ago", "copies"),
+    [(False, 1, 0, 0), (False, 2, 11, 2), (True, 3, 0, 0), (True, 4, 8, 1), (True, 4, 11, 0)],
 )
-def test_routine_copies_go_only_to_a_child_with_enough_nodes_below_it(is_large, subtree, copies):
+def test_routine_copies_go_only_to_a_child_with_a_subtree(is_large, subtree, rounds_ago, copies):
     count = 40 if is_large else 3
     metrics = [Metric(f"m{number}", "B", 1.0, Priority.HIGH) for number in range(count)]
     node = busy_root(metrics=metrics, datagram_limit=256)
@@ -136,6 +137,8 @@ def test_routine_copies_go_only_to_a_child_with_enough_nodes_below_it(is_large, 
         node.now += 10 * MS
         node.push(CHILD, got=node.tree.links[CHILD].sent, asks=True)
     push_round(entries)
+    for _ in range(rounds_ago):
+        push_round(None)
     sent = [push for push in pushes(node) if push.entries.count]
     assert sum(push is sent[0] for push in sent) == 1 + copies
 
