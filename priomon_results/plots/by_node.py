@@ -8,7 +8,16 @@ from collections.abc import Sequence
 import numpy as np
 
 from priomon_results.formatting import format_bytes, format_number
-from priomon_results.plots.chart import LINE_HEIGHT_PX, PALETTE, Axis, Chart, Floats, Panel, Shape
+from priomon_results.plots.chart import (
+    LINE_HEIGHT_PX,
+    PALETTE,
+    Axis,
+    Chart,
+    Floats,
+    Panel,
+    Shape,
+    create_time_axis,
+)
 from priomon_results.plots.faults import mark_faults
 from priomon_results.plots.groups import Groups, make_chart, totals_after_warmup
 from priomon_results.schema import RunRows
@@ -76,7 +85,7 @@ def plot_lag_by_node(run: RunRows) -> Chart:
     rows_per_label = len(cells) * LINE_HEIGHT_PX / MAP_HEIGHT_PX
     labels = _label_worst_nodes(names.tolist(), excess_lag, nodes_per_row, rows_per_label)
     panel = Panel(
-        Axis("time since the start (s)", low=float(edges[0]), high=float(edges[-1])),
+        create_time_axis(float(edges[0]), float(edges[-1])),
         Axis("nodes", high=float(len(cells)), names=labels),
     )
     _draw_cells(panel, cells, edges)

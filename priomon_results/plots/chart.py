@@ -41,6 +41,8 @@ MIN_PANEL_WIDTH_PX = 260
 LINE_HEIGHT_PX = 18
 TICK_LINE_HEIGHT_PX = 13  # in a wrapped label on the y axis
 CHARACTER_WIDTH_PX = 7
+TIME_UNITS = ((3600, "h"), (60, "min"))
+MIN_TIME_UNITS = 3  # an axis uses the largest unit of which it spans more than this
 
 
 def format_tick(value: float) -> str:
@@ -129,12 +131,27 @@ class Axis:
     names: Mapping[float, str] | None = None
     min_characters: int = 0  # the room for the tick labels of a y axis
     tick_spacing: float = 45.0  # on a y axis: the panel's height per tick, in px
-    tick_unit: float = 1.0  # ticks count in multiples of this, such as 60 for minutes
+    is_time: bool = False  # if so, values are seconds, and a long axis shows minutes or hours
 
     @property
     def end(self) -> float:
         """The upper end of the axis, which is above `low` even if there is no data."""
         return self.low + 1 if self.high is None or self.high == self.low else self.high
+
+    def _choose_unit(self) -> tuple[int, str]:
+        """Return the unit in which the ticks count, and the label that names it."""
+        # A label of the user's own, or named ticks, may rely on seconds.
+        names_unit = self.label.endswith("(s)") or not self.label
+        if self.is_time and names_unit and not self.log and self.names is None:
+            for seconds, name in TIME_UNITS:
+                if self.end - self.low > MIN_TIME_UNITS * seconds:
+                    return seconds, self.label.replace("(s)", f"({name})")
+        return 1, self.label
+
+    @property
+    def shown_label(self) -> str:
+        """The label, with the unit of the ticks."""
+        return self._choose_unit()[1]
 
     def shows(self, value: float) -> bool:
         """Return whether a value lies between the ends of the axis."""
@@ -171,7 +188,8 @@ class Axis:
         """Return up to about `max_count` tick marks at round values, as (value, label) pairs."""
         if self.names is not None:
             return [*self.names.items()]
-        low, high = self.low / self.tick_unit, self.end / self.tick_unit
+        tick_unit, _ = self._choose_unit()
+        low, high = self.low / tick_unit, self.end / tick_unit
         if self.log:
             powers = range(math.floor(math.log10(high)), math.floor(math.log10(low)) - 1, -1)
             factors = (1, 2, 5) if len(powers) < 4 else (1,)
@@ -189,10 +207,13 @@ class Axis:
                 for number in range(math.ceil(low / step), math.floor(high / step) + 1)
             ]
         return [
-            (value * self.tick_unit, self.formatter(value))
-            for value in values
-            if low <= value <= high
+            (value * tick_unit, self.formatter(value)) for value in values if low <= value <= high
         ]
+
+
+def create_time_axis(start: float = 0.0, end: float | None = None, has_label: bool = True) -> Axis:
+    """Return an axis for the time (s) since the start of a run."""
+    return Axis("time since the start (s)" if has_label else "", start, end, is_time=True)
 
 
 @dataclass(slots=True)
@@ -374,7 +395,7 @@ class Panel:
         for row, (text, colour) in enumerate(headings):
             yield Text(area_left, top + 13 + (TICK_LINE_HEIGHT_PX + 1) * row, text, colour=colour)
         centre = min(area_left + area_width / 2, left + width - _text_width(self.x.label) / 2)
-        yield Text(max(centre, left + width / 2), top + height - 3, self.x.label, "middle")
+        yield Text(max(centre, left + width / 2), top + height - 3, self.x.shown_label, "middle")
         yield Text(left + 11, area_top + area_height / 2, self.y.label, "middle", vertical=True)
 
     def _wrap_headings(self, width: float) -> list[tuple[str, str]]:

@@ -72,7 +72,7 @@ def _series_panel(
     example: MeasureCurve, groups: Mapping[str, Sequence[MeasureCurve | None]]
 ) -> Panel:
     """Draw values over time. A run ranks as "never" until its first value, and keeps its last."""
-    panel = Panel(Axis("time (s)"), Axis(with_unit(example.measure, example.unit)))
+    panel = Panel(Axis("time (s)", is_time=True), Axis(with_unit(example.measure, example.unit)))
     is_counter = example.kind == "counter"
     missing = example._replace(y=np.full(len(example.x), 0.0 if is_counter else np.nan))
     for label, colour in assign_colours(groups).items():

@@ -8,7 +8,15 @@ from collections.abc import Iterable, Sequence
 import numpy as np
 
 from priomon_results.formatting import format_count
-from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel, format_percent_tick
+from priomon_results.plots.chart import (
+    PALETTE,
+    TEXT,
+    Axis,
+    Chart,
+    Panel,
+    create_time_axis,
+    format_percent_tick,
+)
 from priomon_results.plots.groups import cumulative_curve, make_chart
 from priomon_results.schema import RunRows
 from priomon_results.stats.quantiles import median
@@ -67,7 +75,7 @@ def plot_alive(run: RunRows) -> Chart:
     if not len(sample["t"]):
         return make_chart(title, {"": [run]}, reason="No samples of the nodes were stored.")
     panel = Panel(
-        Axis("time since the start (s)", high=float(sample["t"][-1]) or None),
+        create_time_axis(end=float(sample["t"][-1]) or None),
         Axis("nodes", high=run.run.nodes * 1.05),
     )
     draw_alive(panel, run)

@@ -9,7 +9,7 @@ from itertools import chain
 import numpy as np
 
 from priomon_results.formatting import format_bytes
-from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel
+from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel, create_time_axis
 from priomon_results.plots.faults import draw_alive, mark_faults
 from priomon_results.plots.groups import (
     Groups,
@@ -18,7 +18,7 @@ from priomon_results.plots.groups import (
     make_chart,
     quartile_curves,
 )
-from priomon_results.plots.traffic import TIME_LABEL, traffic_curve
+from priomon_results.plots.traffic import traffic_curve
 from priomon_results.schema import RunRows
 
 TITLE = "Timeline of the faults"
@@ -39,9 +39,7 @@ def plot_timeline(groups: Groups) -> Chart:
     runs = [*chain(*sampled.values())]
     alive = Panel(y=Axis(high=1.05 * max(run.run.nodes for run in runs)), title="Nodes")
     lag = Panel(title="Lag of the node that is furthest behind (s)")
-    traffic = Panel(
-        Axis(TIME_LABEL), Axis(formatter=format_bytes), "Mean traffic per node and second"
-    )
+    traffic = Panel(y=Axis(formatter=format_bytes), title="Mean traffic per node and second")
     if len(runs) == 1:
         sampled = {"": runs}
         draw_alive(alive, runs[0])
@@ -55,8 +53,9 @@ def plot_timeline(groups: Groups) -> Chart:
 
     has_lag = all(np.isfinite(run.rows("sample")["lag_max"]).any() for run in runs)
     panels = [alive, lag, traffic] if has_lag else [alive, traffic]
+    end = max(float(run.rows("sample")["t"][-1]) for run in runs)
     for panel in panels:
-        panel.x.high = max(float(run.rows("sample")["t"][-1]) for run in runs)
+        panel.x = create_time_axis(end=end, has_label=panel is traffic)
         panel.y.min_characters = TICK_CHARACTERS
         mark_faults(panel, *sampled.values())
         _mark_agreement(panel, runs)

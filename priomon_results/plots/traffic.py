@@ -19,6 +19,7 @@ from priomon_results.plots.chart import (
     Chart,
     Floats,
     Panel,
+    create_time_axis,
     format_percent_tick,
 )
 from priomon_results.plots.colours import assign_colours
@@ -46,7 +47,6 @@ PUBLISHED_COLOUR = PALETTE[1]
 FILTERED_COLOUR = "#BFD3E6"
 LOG_AXIS_FACTOR = 20  # use a log axis if the traffic differs by more than this factor
 BAR_HALF_HEIGHT = 0.3  # in rows
-TIME_LABEL = "time since the start (s)"
 MAX_PANELS = 8  # more panels would be too small to read
 MAX_SHARE_STEPS = 300  # in a longer run, a step covers several probes
 
@@ -123,7 +123,7 @@ def plot_convergence(groups: Groups) -> Chart:
     if not sampled:
         return make_chart(title, groups, reason="No samples of the coverage were stored.")
     panel = Panel(
-        Axis(TIME_LABEL),
+        create_time_axis(),
         Axis("pairs that know each other (coverage)", high=1.02, formatter=format_percent_tick),
     )
     curves: dict[str, list[Curve]] = {}
@@ -153,7 +153,7 @@ def plot_traffic(groups: Groups) -> Chart:
         return make_chart(
             title, groups, reason="Fewer than two samples of the traffic were stored."
         )
-    panel = Panel(Axis(TIME_LABEL), Axis("sent per node and second", formatter=format_bytes))
+    panel = Panel(create_time_axis(), Axis("sent per node and second", formatter=format_bytes))
     curves = {label: [traffic_curve(run) for run in members] for label, members in sampled.items()}
     draw_bands(panel, curves)
     if len(sampled) == 1:
@@ -192,7 +192,7 @@ def plot_published_over_time(run: RunRows) -> Chart:
             np.diff(rows[column][indexes], prepend=0) for column in ("published", "filtered")
         )
         panel = Panel(
-            Axis(TIME_LABEL),
+            create_time_axis(),
             Axis(high=1.0, formatter=format_percent_tick),
             (
                 f"{name}: {total_published / max(total_published + total_filtered, 1) * 100:.1f}% "

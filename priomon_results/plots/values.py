@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from itertools import chain
 
 from priomon_core.errors import SettingError
-from priomon_results.plots.chart import Axis, Chart, share_axes
+from priomon_results.plots.chart import Chart, create_time_axis, share_axes
 from priomon_results.plots.groups import Groups, filter_groups, make_chart
 from priomon_results.plots.value_panel import ValuePanel
 from priomon_results.schema import RunRows
@@ -17,8 +17,6 @@ from priomon_results.values.series import NO_VALUES, Series, has_values, read_se
 MAX_COLUMNS = 3
 PANEL_HEIGHT_PX = 175
 SINGLE_PANEL_HEIGHT_PX = 320
-TIME_UNITS = ((3600, "h"), (60, "min"))
-MIN_TIME_UNITS = 3  # an axis uses the largest unit of which it spans more than this
 THINNED_NOTE = "some values were not stored, but the lowest and highest of every interval were"
 REFRESH_NOTE = "alarms and periodic refreshes are published even within the bound"
 CROWDED_NOTE = "choose a shorter time range to see single samples"
@@ -47,7 +45,7 @@ def plot_values(
     for name in metrics:
         row = [ValuePanel(each[name], peer, start, end, len(columns)) for each in columns.values()]
         for label, each in zip(columns, row, strict=True):
-            each.panel.x = _create_time_axis(start, end, name == metrics[-1])
+            each.panel.x = create_time_axis(start, end, name == metrics[-1])
             if len(groups) > 1:
                 each.panel.title = f"{label}\n{each.panel.title}"
         share_axes([each.panel for each in row])
@@ -113,14 +111,3 @@ def _limit_range(start: float, end: float, runs: Sequence[RunRows]) -> float:
             f"the range ends at {end:g} s, expected more than its start, {start:g} s"
         )
     return min(end, duration)
-
-
-def _create_time_axis(start: float, end: float, has_label: bool) -> Axis:
-    fitting = (each for each in TIME_UNITS if end - start > MIN_TIME_UNITS * each[0])
-    seconds, unit = next(fitting, (1, "s"))
-    return Axis(
-        f"time since the start ({unit})" if has_label else "",
-        start,
-        end,
-        tick_unit=seconds,
-    )
