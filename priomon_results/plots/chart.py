@@ -41,6 +41,8 @@ MIN_PANEL_WIDTH_PX = 260
 LINE_HEIGHT_PX = 18
 TICK_LINE_HEIGHT_PX = 13  # in a wrapped label on the y axis
 CHARACTER_WIDTH_PX = 7
+ANCHOR_SHIFTS = {"start": 0, "middle": -0.5, "end": -1}  # where a text begins, in its widths
+TIME_LABEL = "time since the start (s)"
 TIME_UNITS = ((3600, "h"), (60, "min"))
 MIN_TIME_UNITS = 3  # an axis uses the largest unit of which it spans more than this
 
@@ -213,7 +215,7 @@ class Axis:
 
 def create_time_axis(start: float = 0.0, end: float | None = None, has_label: bool = True) -> Axis:
     """Return an axis for the time (s) since the start of a run."""
-    return Axis("time since the start (s)" if has_label else "", start, end, is_time=True)
+    return Axis(TIME_LABEL if has_label else "", start, end, is_time=True)
 
 
 @dataclass(slots=True)

@@ -6,6 +6,7 @@ import re
 from functools import lru_cache
 from typing import NamedTuple
 
+from priomon_results.plots.chart import Chart, Text
 from priomon_results.plots.defaults import matplotlib_defaults
 from priomon_results.plots.fonts import FONT
 
@@ -19,6 +20,11 @@ class Outline(NamedTuple):
 
     path: str
     width: float
+
+
+def find_formula(chart: Chart, text: Text) -> Outline | None:
+    """Return the outline of a chart's text, if it is to be typeset as a formula."""
+    return typeset_formula(text.text, text.size) if chart.has_formulas else None
 
 
 @lru_cache(maxsize=64)

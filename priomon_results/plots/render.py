@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import io
 import re
-import warnings
 from dataclasses import replace
 from html import escape, unescape
 from itertools import groupby
@@ -14,10 +12,10 @@ import numpy as np
 
 from priomon_core.errors import SettingError
 from priomon_results.files import replace_file
-from priomon_results.plots.chart import Box, Chart, Shape, Text
+from priomon_results.plots.chart import ANCHOR_SHIFTS, Box, Chart, Shape, Text
 from priomon_results.plots.defaults import matplotlib_defaults
-from priomon_results.plots.fonts import FONT, choose_fonts
-from priomon_results.plots.formulas import Outline, typeset_formula
+from priomon_results.plots.fonts import FONT
+from priomon_results.plots.formulas import find_formula
 
 WIDTH_PATTERN = re.compile(r"(\d+(?:\.\d+)?)\s*(mm|cm|in)")
 
@@ -96,15 +94,11 @@ def parse_width(width: str) -> float:
     return inches
 
 
-def _find_formula(chart: Chart, text: Text) -> Outline | None:
-    return typeset_formula(text.text, text.size) if chart.has_formulas else None
-
-
 def _svg_text(chart: Chart, text: Text) -> str:
     if not text.text:
         return ""
-    if outline := _find_formula(chart, text):
-        shift = outline.width * {"start": 0, "middle": -0.5, "end": -1}[text.anchor]
+    if outline := find_formula(chart, text):
+        shift = outline.width * ANCHOR_SHIFTS[text.anchor]
         return (
             f'<path transform="translate({text.x:.1f} {text.y:.1f}) rotate({-90 * text.vertical}) '
             f'translate({shift:.1f})" d="{outline.path}" fill="{text.colour}" '
@@ -143,84 +137,9 @@ def _svg_path(shape: Shape, box: Box) -> str:
     return f'<svg {viewport}><path d="{path}" {style} opacity="{shape.opacity:g}"/></svg>'
 
 
-def _fonts_for(path: Path, text: str) -> list[str]:
-    """Return the fonts for the text of a PNG or PDF file, and warn if they do not cover it."""
-    fonts, missing = choose_fonts(text)
-    if missing:
-        warnings.warn(
-            f"{path}: no installed font has {missing}, so the plot shows boxes; use the SVG file, "
-            "or install a font such as Noto Sans and delete matplotlib's font cache",
-            stacklevel=2,
-        )
-    return fonts
-
-
 @matplotlib_defaults()
 def _save_with_matplotlib(chart: Chart, path: Path, dpi: int, pixels_per_inch: int) -> None:
     """Save a chart as PNG or PDF. Raises `OutputError`."""
-    from matplotlib import rc_context
-    from matplotlib.figure import Figure
-    from matplotlib.patches import PathPatch
-    from matplotlib.path import Path as Lines
-    from matplotlib.transforms import Affine2D, Bbox, TransformedBbox
+    from priomon_results.plots.png_and_pdf import render_png_or_pdf
 
-    height, marks = chart.marks()
-    figure = Figure((chart.width / pixels_per_inch, height / pixels_per_inch), dpi=dpi)
-    from_pixels = (
-        Affine2D()
-        .scale(1 / pixels_per_inch, -1 / pixels_per_inch)
-        .translate(0, height / pixels_per_inch)
-        + figure.dpi_scale_trans
-    )
-    fonts = _fonts_for(path, "".join(mark.text for mark in marks if isinstance(mark, Text)))
-    points_per_pixel = 72 / pixels_per_inch
-    for mark in marks:
-        if isinstance(mark, Text):
-            figure.text(
-                mark.x,
-                mark.y,
-                mark.text,
-                transform=from_pixels,
-                ha={"start": "left", "middle": "center", "end": "right"}[mark.anchor],
-                fontsize=points_per_pixel * mark.size,
-                fontfamily=fonts,
-                color=mark.colour,
-                rotation=90 * mark.vertical,
-                rotation_mode="anchor",
-                parse_math=bool(_find_formula(chart, mark)),
-            )
-            continue
-        shape, (left, top, width, box_height) = mark
-        x, y = np.atleast_2d(shape.x), np.atleast_2d(shape.y)
-        codes = np.full(x.shape, Lines.LINETO)
-        codes[:, 0] = Lines.MOVETO
-        x[:, -1] += 0.1  # matplotlib skips lines of zero length
-        lines = Lines(np.column_stack([x.ravel(), y.ravel()]), codes.ravel())
-        patch = PathPatch(
-            lines,
-            transform=from_pixels,
-            color=shape.colour,
-            fill=not shape.width,
-            alpha=shape.opacity,
-            linewidth=points_per_pixel * shape.width,
-        )
-        if shape.dash:
-            patch.set_linestyle((0, [float(part) / shape.width for part in shape.dash.split()]))
-        else:
-            patch.set_capstyle("round")
-        patch.set_snap(False)  # snapping to pixels would make dots disappear
-        figure.add_artist(patch)
-        patch.set_clip_box(
-            TransformedBbox(Bbox([[left, top], [left + width, top + box_height]]), from_pixels)
-        )
-    drawn = io.BytesIO()
-    # Type 42 embeds TrueType fonts, which journals require.
-    with warnings.catch_warnings(), rc_context({"pdf.fonttype": 42}):
-        warnings.filterwarnings("ignore", "Glyph .* missing")  # `_fonts_for` warns once for all
-        if path.suffix.lower() == ".pdf":
-            figure.savefig(drawn, format="pdf", metadata={"CreationDate": None})
-        else:
-            figure.savefig(
-                drawn, format="png", metadata={"Software": None}, pil_kwargs={"compress_level": 2}
-            )
-    replace_file(path, drawn.getvalue())
+    replace_file(path, render_png_or_pdf(chart, path, dpi, pixels_per_inch))
