@@ -26,8 +26,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import fields, replace
 from datetime import UTC, datetime
-from functools import cache, partial
-from itertools import chain
+from functools import cache, lru_cache, partial
+from itertools import chain, islice
 from pathlib import Path
 from types import TracebackType
 from typing import Any, NamedTuple, Self
@@ -52,6 +52,7 @@ BUSY_TIMEOUT_SECONDS = 5.0
 LOCK_TIMEOUT_SECONDS = 0.1  # long enough to outwait a reader that is checking the lock
 BATCH_ROWS = 20_000
 BATCH_SECONDS = 1.0
+ROWS_PER_INSERT = 50  # one statement for many rows takes half the time
 JSON_COLUMNS = ("parameters", "machine", "notes", "inputs", "summary")
 DTYPES = {"INTEGER": np.int64, "REAL": np.float64, "TEXT": np.object_}
 
@@ -86,10 +87,12 @@ def to_arrays(columns: Mapping[str, str], rows: Iterable[tuple[Any, ...]]) -> Ro
     """Convert rows to column arrays. `columns` has the SQL type of each column, by name."""
     # Stream the rows, because a list of all tuples would take ten times the memory.
     records = np.fromiter(rows, [(name, DTYPES[kind]) for name, kind in columns.items()])
-    return {
-        name: records[name].astype(np.str_) if kind == "TEXT" else records[name]
-        for name, kind in columns.items()
-    }
+    arrays = {name: records[name] for name in columns}
+    for name, kind in columns.items():
+        if kind == "TEXT":
+            arrays[name] = records[name].astype(np.str_)
+            records[name] = None  # the other columns would keep a string for every row alive
+    return arrays
 
 
 @cache
@@ -367,7 +370,12 @@ class Store:
     def load(self, number: int | None = None) -> RunRows:
         """Return a run by id (default: the latest complete run), with lazily loaded tables."""
         run = self.run(number)
-        return RunRows(run, cache(partial(self.rows, run.id)))
+        read_table = cache(partial(self.rows, run.id))
+        # Columns are selected from large tables, which a long run cannot keep all at once.
+        read_columns = lru_cache(maxsize=1)(partial(self.rows, run.id))
+        return RunRows(
+            run, lambda table, *only: read_columns(table, *only) if only else read_table(table)
+        )
 
     def snapshot(self, path: Path | str) -> None:
         """Back up the database to the new file `path`. This is safe while a run is writing."""
@@ -460,11 +468,13 @@ class RunWriter:
         """
         if table not in self._pending:
             self._store.columns(table)  # raises for an unknown table
-        self._pending.setdefault(table, []).extend(rows)
-        if (
-            sum(map(len, self._pending.values())) >= BATCH_ROWS
-            or self._clock() - self._last_commit >= BATCH_SECONDS
-        ):
+            self._pending[table] = []
+        remaining = iter(rows)  # all at once could take hundreds of MB
+        while batch := [*islice(remaining, BATCH_ROWS)]:
+            self._pending.setdefault(table, []).extend(batch)
+            if sum(map(len, self._pending.values())) >= BATCH_ROWS:
+                self.flush()
+        if self._clock() - self._last_commit >= BATCH_SECONDS:
             self.flush()
 
     def keep(self, recording: bytes) -> None:
@@ -483,10 +493,7 @@ class RunWriter:
             connection.execute("BEGIN IMMEDIATE")
             try:
                 for table, rows in self._pending.items():
-                    placeholders = ", ".join("?" * len(self._store.columns(table)))
-                    connection.executemany(
-                        f"INSERT INTO {table} VALUES ({self.run}, {placeholders})", rows
-                    )
+                    self._insert(table, rows)
                 connection.execute("COMMIT")
             finally:
                 # Ctrl-C can arrive before or after COMMIT, so ask SQLite whether the rows were
@@ -497,6 +504,19 @@ class RunWriter:
                     self._pending.clear()
         self.commits += 1
         self._last_commit = self._clock()
+
+    def _insert(self, table: str, rows: list[tuple[Any, ...]]) -> None:
+        connection, width = self._store.connection, len(self._store.columns(table))
+        placeholders = f"({self.run}{', ?' * width})"
+        # Rows of a wrong width could cancel out in a group. Alone, they raise an error.
+        grouped = len(rows) - len(rows) % ROWS_PER_INSERT if {*map(len, rows)} == {width} else 0
+        if grouped:
+            starts = range(0, grouped, ROWS_PER_INSERT)
+            connection.executemany(
+                f"INSERT INTO {table} VALUES {', '.join([placeholders] * ROWS_PER_INSERT)}",
+                ([*chain(*rows[start : start + ROWS_PER_INSERT])] for start in starts),
+            )
+        connection.executemany(f"INSERT INTO {table} VALUES {placeholders}", rows[grouped:])
 
     def add_note(self, note: str) -> None:
         """Add a note to those that the run started with."""

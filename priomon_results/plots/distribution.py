@@ -119,7 +119,9 @@ def plot_dissemination(groups: Groups) -> Chart:
     """Plot the distribution of the time that updates take to reach 50%, 99% and all nodes."""
     title = "Dissemination time: how long an update takes to reach the nodes"
     updates = {
-        label: [rows_after_warmup(run, "update_spread", "published_t") for run in members]
+        label: [
+            rows_after_warmup(run, "update_spread", "published_t", *SHARE_LABELS) for run in members
+        ]
         for label, members in groups.items()
     }
     runs = list(chain(*updates.values()))

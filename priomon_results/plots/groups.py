@@ -74,9 +74,9 @@ def _warmup_seconds(run: RunRows) -> float:
     return float((run.run.summary.get("start_up") or {"seconds": 0.0})["seconds"])
 
 
-def rows_after_warmup(run: RunRows, table: str, time: str = "t") -> Rows:
-    """Return the rows of a table whose column `time` is after the warm-up."""
-    rows = run.rows(table)
+def rows_after_warmup(run: RunRows, table: str, time: str = "t", *only: str) -> Rows:
+    """Return the rows of a table whose column `time` is after the warm-up; see `RunRows`."""
+    rows = run.rows(table, time, *only) if only else run.rows(table)
     return {name: column[rows[time] >= _warmup_seconds(run)] for name, column in rows.items()}
 
 
@@ -162,7 +162,7 @@ def quartile_curves(curves: Sequence[Curve], shares: Sequence[float] = QUARTILES
     The result is the x values, shaped [k], and the quantiles at those values, shaped [3, k].
     """
     if len(curves) == 1:
-        return curves[0][0], np.tile(curves[0][1], (3, 1))
+        return curves[0][0], np.broadcast_to(curves[0][1], (3, len(curves[0][1])))
     end = min(x[-1] for x, _ in curves)
     x_values = [x[x <= end] for x, _ in curves]
     # Add a point just before each jump, so that interpolation keeps the jump vertical.

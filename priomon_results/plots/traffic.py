@@ -33,14 +33,14 @@ from priomon_results.plots.groups import (
     make_chart,
     totals_after_warmup,
 )
-from priomon_results.schema import RunRows
+from priomon_results.schema import Rows, RunRows
 from priomon_results.stats.quantiles import (
     Estimate,
     finite_or_none,
     interval_name,
     median,
     median_interval,
-    quantiles_of_groups,
+    quantiles,
 )
 
 PUBLISHED_COLOUR = PALETTE[1]
@@ -102,7 +102,7 @@ def plot_traffic_by_strategy(groups: Groups) -> Chart:
 def plot_published_filtered(run: RunRows) -> Chart:
     """Plot how many samples of each metric were published and how many were filtered."""
     title = "Published and filtered samples"
-    rows = totals_after_warmup(run, run.rows("metric_sample"), "published", "filtered")
+    rows = totals_after_warmup(run, _read_sample_counts(run), "published", "filtered")
     totals = (rows["published"] + rows["filtered"]).tolist()
     if not any(totals):
         return make_chart(title, {"": [run]}, reason="No count of published samples was stored.")
@@ -174,11 +174,11 @@ def plot_published_over_time(run: RunRows) -> Chart:
     The overall share in each panel's title excludes the warm-up.
     """
     title = "Share of the samples published, over time"
-    rows = run.rows("metric_sample")
-    names = list(dict.fromkeys(rows["metric"].tolist()))
+    rows = _read_sample_counts(run)
+    names = list(map(str, dict.fromkeys(rows["metric"])))
     if not names:
         return make_chart(title, {"": [run]}, reason="No samples of the filter were stored.")
-    totals = totals_after_warmup(run, run.rows("metric_sample"), "published", "filtered")
+    totals = totals_after_warmup(run, rows, "published", "filtered")
     panels = []
     for name in names[:MAX_PANELS]:
         is_metric = totals["metric"] == name
@@ -208,6 +208,10 @@ def plot_published_over_time(run: RunRows) -> Chart:
         f"{len(names) - MAX_PANELS} more metrics are not shown" if len(names) > MAX_PANELS else ""
     )
     return make_chart(title, {"": [run]}, panels, note, columns=min(len(panels), 2), height=180)
+
+
+def _read_sample_counts(run: RunRows) -> Rows:
+    return run.rows("metric_sample", "t", "metric", "published", "filtered")
 
 
 def _coverage_curve(run: RunRows) -> Curve:
@@ -264,13 +268,14 @@ def _draw_node_range(panel: Panel, run: RunRows) -> None:
     if len(times) < 2 or len(set(counts.tolist())) > 1:
         return
     ends = _step_ends(times)
-    sent, lags = (rows[column].reshape(len(times), -1)[ends] for column in ("bytes_sent", "lag"))
-    is_running = np.isfinite(lags)  # only running nodes have a lag
-    amounts = np.sort(np.where(is_running, np.diff(sent, axis=0, prepend=0), np.inf))
-    amounts = amounts[np.isfinite(amounts)]
-    edges = np.append(0, is_running.sum(axis=1).cumsum())
-    ones = np.ones(len(amounts), np.int64)
-    ranges = np.nan_to_num(quantiles_of_groups(amounts, [0.5, 1.0], ones, edges))
+    sent, lags = (rows[column].reshape(len(times), -1) for column in ("bytes_sent", "lag"))
+    is_running = np.isfinite(lags)[ends]  # only running nodes have a lag
+    amounts = np.where(is_running, np.diff(sent[ends], axis=0, prepend=0), np.inf)
+    amounts.sort()
+    running = is_running.sum(axis=1)
+    ranges = np.zeros((len(ends), 2))
+    for count in np.unique(running[running > 0]):
+        ranges[running == count] = quantiles(amounts[running == count, :count].T, [0.5, 1.0]).T
     steps, low = _rate_curve(times[ends], ranges[:, 0])
     _, high = _rate_curve(times[ends], ranges[:, 1])
     panel.area(steps, low, high, MUTED, "from the median node to the busiest")

@@ -367,7 +367,7 @@ def test_comparison_plot_without_data_explains_why_it_is_empty(
 ) -> None:
     full = groups["after"][0]
     empty = RunRows(
-        full.run, lambda table: {name: values[:0] for name, values in full.rows(table).items()}
+        full.run, lambda table, *_: {name: values[:0] for name, values in full.rows(table).items()}
     )
     chart = draw({label: [empty, empty] for label in groups})
     assert not chart.panels
