@@ -16,6 +16,7 @@ can see, so uncertain cases are not counted as violations:
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
@@ -211,8 +212,5 @@ class History:
 
 def count_published(publications: PublicationLog, now: int) -> Rows:
     """Return the number of updates that each generation had published by `now` (ns)."""
-    versions = np.arange(1, publications.depth)
-    counts: Rows = (
-        (versions <= np.array(publications.newest)[:, None]) & (publications.times[:, 1:] <= now)
-    ).sum(axis=1)
-    return counts
+    rows = zip(publications.times, publications.newest.tolist(), strict=True)
+    return np.array([bisect_right(times, now, 1, newest + 1) - 1 for times, newest in rows])

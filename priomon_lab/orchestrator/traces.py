@@ -34,6 +34,7 @@ from priomon_lab.kernel.schedule import Schedule
 from priomon_lab.orchestrator.arrivals import ArrivalLog
 from priomon_lab.orchestrator.history import History, count_published
 from priomon_node.runtime.logs import EVENT_TYPES
+from priomon_results.measure.arrays import CappedCells
 from priomon_results.measure.intervals import Sample
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.overload import MAX_LATE_SHARE
@@ -326,7 +327,7 @@ class TraceMerger:
         published[slots] = np.where(probed, versions.diagonal(), published[slots])
         self._newest = np.maximum(self._newest, published)
         # An update published between the scheduled and the actual probe time has age zero.
-        times = np.minimum(log.times, instant)
+        times = CappedCells(log.times, instant)
         history = Publications(self._newest, times, log.last_change, log.levels)
         publications = history.select(slots)
         # A node has its own updates, even those published since its previous probe.

@@ -18,13 +18,36 @@ MAX_CELLS_PER_KEY = 8  # up to this, a table of all possible keys is faster than
 class SelectedRows:
     """Stands for `table[rows]`, but copies only the cells that are read."""
 
-    def __init__(self, table: NDArray[Any] | SelectedRows, rows: Integers) -> None:
+    def __init__(self, table: NDArray[Any] | SelectedRows | CappedCells, rows: Integers) -> None:
         self._table = table
         self._rows = rows
 
     def __getitem__(self, index: Any) -> Any:
         rows, *others = index if isinstance(index, tuple) else (index,)
         return self._table[self._rows[rows], *others]
+
+
+class CappedCells:
+    """Stands for `np.minimum(table, limit)`, but computes only the cells that are read."""
+
+    def __init__(self, table: NDArray[Any], limit: int) -> None:
+        self._table = table
+        self._limit = limit
+
+    def __getitem__(self, index: Any) -> Any:
+        return np.minimum(self._table[index], self._limit)
+
+
+def are_identical(first: NDArray[Any], second: NDArray[Any]) -> bool:
+    """Compare two arrays of one type and shape. On small ones, `np.array_equal` is much slower."""
+    return first.tobytes() == second.tobytes()
+
+
+def to_cells(values: Floats) -> Any:
+    """Return an array as nested lists, with None for the values that are not finite."""
+    cells = values.astype(object)
+    cells[~np.isfinite(values)] = None
+    return cells.tolist()
 
 
 def number_distinct(keys: Integers) -> tuple[Integers, Integers]:

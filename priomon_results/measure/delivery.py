@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Sequence
 from enum import Enum, auto
+from itertools import compress
 
 import numpy as np
 
@@ -99,7 +100,8 @@ class DeliveryTracker:
         """Add the deliveries that have ended in an interval."""
         for deliveries, histograms in ((completed, self._complete), (abandoned, self._abandoned)):
             if len(deliveries.indexes):
-                for timing, histogram in histograms.items():
+                is_used = (deliveries.starts != NEVER).any(axis=0)
+                for timing, histogram in compress(histograms.items(), is_used):
                     histogram.add(*self._time(deliveries, timing))
 
     def _time(self, deliveries: Deliveries, timing: Timing) -> tuple[Integers, Floats, Integers]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from itertools import repeat
 from typing import NamedTuple
 
 import numpy as np
@@ -20,8 +21,9 @@ from priomon_results.measure.arrays import (
     Records,
     expand_ranges,
     stable_order,
+    to_cells,
 )
-from priomon_results.measure.intervals import Interval
+from priomon_results.measure.intervals import Arrivals, Interval
 from priomon_results.measure.staleness import Publications
 from priomon_results.stats.histogram import Histogram
 from priomon_results.stats.quantiles import (
@@ -33,6 +35,7 @@ from priomon_results.stats.quantiles import (
 
 SHARES = (0.5, 0.99, 1.0)
 ALARM_SHARE = SHARES.index(0.99)
+BLOCK_UPDATES = 2048  # this many are set aside, or copied, at a time
 
 UPDATE = np.dtype(
     [
@@ -73,10 +76,22 @@ class Deliveries(NamedTuple):
     counts: Integers
 
 
+class _Block(NamedTuple):
+    """Updates under way that are set aside, with their starts and the nodes that lack them."""
+
+    updates: Records
+    starts: Integers
+    lacks: Booleans
+    newest: Integers  # by node: the highest version in this block and in all older ones
+
+
 class DisseminationTracker:
     """Follows each update until all live nodes have it, or its origin restarts.
 
     `first_contact` has the seconds that the first update of node 0 took to reach each node.
+
+    During a partition, updates pile up. The oldest are set aside, and cost no time until one of
+    them arrives somewhere or the live nodes change.
     """
 
     def __init__(self, nodes: int, metrics: Sequence[Metric], timings: int) -> None:
@@ -92,6 +107,7 @@ class DisseminationTracker:
         self._updates: Records = np.zeros(0, UPDATE)
         self._starts: Integers = np.zeros((0, timings), np.int64)
         self._lacks: Booleans = np.zeros((0, nodes), np.bool_)
+        self._set_aside: list[_Block] = []  # oldest first
 
     def find_new(self, interval: Interval) -> Records:
         """Return the updates of the next interval that are to be followed, by node and version."""
@@ -116,13 +132,20 @@ class DisseminationTracker:
         """
         self._live, self._now = interval.live, interval.end
         self._add(new, starts)
+        self._take_back(interval.arrivals)
         self._note_first_contacts(interval)
         completed = self._deliver(interval)
 
         goes_on = interval.live & interval.live_next & ~interval.restarts
-        is_obsolete = interval.restarts[self._updates["node"]]
-        abandoned = self.pending(~goes_on | is_obsolete[:, None])
-        self._finish(is_obsolete | ~np.isnan(self._updates["reached"][:, -1]))
+        if not interval.restarts.any() and np.array_equal(interval.live, interval.live_next):
+            abandoned = self._select_pending(False)
+            self._finish(self._has_reached_all())
+            self._set_oldest_aside()
+        else:
+            self._take_back()
+            is_obsolete = interval.restarts[self._updates["node"]]
+            abandoned = self._select_pending(~goes_on | is_obsolete[:, None])
+            self._finish(is_obsolete | self._has_reached_all())
         self._lacks[:, interval.restarts] = True
         self._newest = np.where(interval.restarts, 0, interval.newest)
         self._live = interval.live_next
@@ -130,17 +153,48 @@ class DisseminationTracker:
         return completed, abandoned
 
     def _add(self, new: Records, starts: Integers) -> None:
-        updates = np.concatenate([self._updates, new])
-        order = stable_order(updates["node"])
         lacks = new["node"][:, None] != np.arange(len(self._live))
-        self._updates = updates.take(order)
-        self._starts = np.concatenate([self._starts, starts])[order]
-        self._lacks = np.concatenate([self._lacks, lacks])[order]
+        self._join([(self._updates, self._starts, self._lacks), (new, starts, lacks)])
+
+    def _join(self, parts: Sequence[tuple[Records, Integers, Booleans]]) -> None:
+        """Make these parts, given oldest first, the updates under way."""
+        self._updates, self._starts, self._lacks = map(np.concatenate, zip(*parts, strict=True))
+        self._keep(stable_order(self._updates["node"]))
+
+    def _keep(self, rows: Integers) -> None:
+        self._updates = self._updates.take(rows)
+        self._starts, self._lacks = self._starts[rows], self._lacks[rows]
+
+    def _set_oldest_aside(self) -> None:
+        if len(self._updates) < 2 * BLOCK_UPDATES:
+            return
+        by_age = self._updates["published_at"].argsort(kind="stable")
+        *blocks, recent = np.array_split(by_age, len(by_age) // BLOCK_UPDATES)
+        newest = self._set_aside[-1].newest if self._set_aside else np.zeros_like(self._newest)
+        for rows in blocks:
+            updates, newest = self._updates.take(rows), newest.copy()
+            np.maximum.at(newest, updates["node"], updates["version"])
+            self._set_aside.append(_Block(updates, self._starts[rows], self._lacks[rows], newest))
+        self._keep(np.sort(recent))
+
+    def _take_back(self, arrivals: Arrivals | None = None) -> None:
+        """Take back the blocks whose updates these arrivals may deliver, or else all blocks."""
+        parts = [(self._updates, self._starts, self._lacks)]
+        while self._set_aside:
+            if arrivals is not None:
+                _, _, origins, before, _ = arrivals.T
+                if (before >= self._set_aside[-1].newest[origins]).all():
+                    break
+            parts.append(self._set_aside.pop()[:3])
+        if len(parts) > 1:
+            self._join(parts[::-1])
+
+    def _has_reached_all(self) -> Booleans:
+        return np.asarray(~np.isnan(self._updates["reached"][:, -1]))
 
     def _finish(self, is_done: Booleans) -> None:
         self._finished += self._updates.compress(is_done).tobytes()
-        self._updates = self._updates.compress(~is_done)
-        self._starts, self._lacks = self._starts[~is_done], self._lacks[~is_done]
+        self._keep(np.flatnonzero(~is_done))
 
     def _note_first_contacts(self, interval: Interval) -> None:
         if not interval.newest[0] or not np.isnan(self.first_contact).any():
@@ -191,7 +245,12 @@ class DisseminationTracker:
         elapsed = np.append(start, times)[nth] - updates["published_at"][:, None]
         updates["reached"][is_reached] = elapsed[is_reached].clip(0) / 1e9
 
-    def pending(self, selected: Booleans | bool = True) -> Deliveries:
+    def pending(self) -> Deliveries:
+        """Return the deliveries that are still due."""
+        self._take_back()
+        return self._select_pending(True)
+
+    def _select_pending(self, selected: Booleans | bool) -> Deliveries:
         """Return the deliveries that are still due, among the `selected` [updates, nodes]."""
         is_due = self._live & (self._live_since <= self._updates["published_at"][:, None])
         counts = (self._lacks & is_due & selected).sum(axis=1)
@@ -201,19 +260,29 @@ class DisseminationTracker:
 
     def updates(self, since: int = 0, flag: str = "is_tracked") -> Records:
         """Return the updates from `since` (ns) on that have a flag, as `UPDATE` records."""
-        updates = np.concatenate([np.frombuffer(self._finished, UPDATE), self._updates])
-        return updates.compress(updates[flag] & (updates["published_at"] >= since))
+        self._take_back()
+        selected = bytearray()  # filled in blocks, so that a long run is copied only once
+        for updates in (np.frombuffer(self._finished, UPDATE), self._updates):
+            for first in range(0, len(updates), BLOCK_UPDATES):
+                block = updates[first : first + BLOCK_UPDATES]
+                selected += block.compress(block[flag] & (block["published_at"] >= since)).tobytes()
+        return np.frombuffer(selected, UPDATE)
 
     def rows(self) -> Iterator[TrackedUpdate]:
         """Yield the updates of the tracked origins."""
         updates = self.updates()
         for node in np.flatnonzero(np.bincount(updates["node"])).tolist():
-            own = updates[updates["node"] == node]
-            columns = own["published_at"] / 1e9, own["reached"], own["is_alarm"]
-            rows = zip(*(column.tolist() for column in columns), strict=True)
-            for version, (published, reached, is_alarm) in enumerate(rows, 1):
-                t50, t99, t100 = map(finite_or_none, reached)
-                yield TrackedUpdate(node, version, published, t50, t99, t100, is_alarm)
+            own = np.flatnonzero(updates["node"] == node)
+            for first in range(0, len(own), BLOCK_UPDATES):
+                block = updates.take(own[first : first + BLOCK_UPDATES])
+                yield from map(
+                    TrackedUpdate,
+                    repeat(node),
+                    range(first + 1, len(own) + 1),
+                    (block["published_at"] / 1e9).tolist(),
+                    *to_cells(block["reached"].T),
+                    block["is_alarm"].tolist(),
+                )
 
     def histogram(self, share: float, since: int = 0) -> Histogram:
         """Return a histogram of the times that updates took to reach `share` of the nodes.

@@ -21,6 +21,7 @@ from priomon_core.encoding import NEGATIVE_FLAG
 from priomon_core.metrics import Metric
 from priomon_results.measure.staleness import Publications
 
+BLOCK_VERSIONS = 512  # are sized at a time, to bound the memory of a long run
 ORIGIN_BYTES = 1  # identifies the next origin in a sorted sequence
 AGE_BYTES = 1
 MAX_PAYLOAD_BYTES = 1200
@@ -43,24 +44,26 @@ def every_update_once(
 
     The result covers the `seconds` that follow `since` (ns).
     """
-    newest = publications.newest
-    depth = int(newest.max(initial=0)) + 1
-    versions = np.arange(depth)
-    counted = (
-        (versions > 0) & (versions <= newest[:, None]) & (publications.times[:, :depth] > since)
+    depth = int(publications.newest.max(initial=0)) + 1
+    total = sum(
+        _sum_sizes(publications, len(metrics), first, min(first + BLOCK_VERSIONS, depth), since)
+        for first in range(1, depth, BLOCK_VERSIONS)
     )
-    sizes = (
-        ORIGIN_BYTES
-        + AGE_BYTES
-        + mask_size(len(metrics))
-        + varint_sizes(np.broadcast_to(versions, counted.shape))
-    )
-    for index in range(len(metrics)):
-        levels = publications.levels[:, :depth, index]
-        changed = publications.last_change[:, :depth, index] == versions
-        sizes = sizes + np.where(changed, level_sizes(levels), 0)
-    total = float(np.where(counted, sizes, 0).sum())
     return total * WIRE_OVERHEAD_FACTOR * (nodes - 1) / nodes / seconds
+
+
+def _sum_sizes(publications: Publications, metrics: int, first: int, end: int, since: int) -> int:
+    """Return the bytes of the updates after `since` (ns), in a range of every origin's versions."""
+    versions = np.arange(first, end)
+    counted = (versions <= publications.newest[:, None]) & (
+        publications.times[:, first:end] > since
+    )
+    sizes = ORIGIN_BYTES + AGE_BYTES + mask_size(metrics) + varint_sizes(versions)
+    for index in range(metrics):
+        levels = publications.levels[:, first:end, index]
+        changed = publications.last_change[:, first:end, index] == versions
+        sizes = sizes + np.where(changed, level_sizes(levels), 0)
+    return int(np.where(counted, sizes, 0).sum())
 
 
 def mask_size(metrics: int) -> int:

@@ -28,7 +28,7 @@ class Holders:
         live, origins = interval.live, interval.origins
         arrivals = interval.arrivals
         counts = (live & (interval.tracks >= 0))[arrivals[:, 2]] & live[arrivals[:, 1]]
-        times, _, nodes, before, after = arrivals.compress(counts, axis=0).T
+        times, _, nodes, before, after = arrivals.T if counts.all() else arrivals.T[:, counts]
         tracks = interval.tracks[nodes]
         is_pair = live[:, None] & live[origins]
         is_pair[origins, np.arange(len(origins))] = False

@@ -16,7 +16,7 @@ from functools import cached_property
 
 import numpy as np
 
-from priomon_results.measure.arrays import Booleans, Integers
+from priomon_results.measure.arrays import Booleans, Integers, are_identical
 from priomon_results.measure.staleness import Publications, Versions
 
 MAX_ARRIVALS = 30_000
@@ -60,7 +60,9 @@ class ClusterSnapshot:
 
     def has_same_nodes(self, other: ClusterSnapshot) -> bool:
         """Return whether the same generations of the same nodes are live in both snapshots."""
-        return np.array_equal(self.live, other.live) and np.array_equal(self.slots, other.slots)
+        return are_identical(self.live, other.live) and (
+            self.instances is other.instances or are_identical(self.slots, other.slots)
+        )
 
     def live_only(self) -> ClusterSnapshot:
         """Return the snapshot without the nodes that are down."""
@@ -108,14 +110,18 @@ class IntervalBuffer:
         self._origins: Integers = np.array(origins, np.int64)
         self._tracks: Integers = np.full(nodes, -1)
         self._tracks[self._origins] = np.arange(len(origins))
+        self._tracked = set(origins)
         self._is_pair = np.arange(nodes)[:, None] != self._origins
         self._step = step
         self._start = 0
         self._live: Booleans = np.ones(nodes, np.bool_)
         self._slots: Integers | None = None
-        self._held: Versions = np.zeros((nodes, len(origins)), np.uint32)
-        self._held_at_start = self._held.copy()
+        # The track -1 of the other origins lands in a spare column, which saves filtering them out.
+        self._cells = np.zeros((nodes, len(origins) + 1), np.uint32)
+        self._held: Versions = self._cells[:, :-1]
+        self._held_at_start: Versions = self._held.copy()
         self._arrivals: list[Arrivals] = []
+        self._arrival_count = 0
         self._samples: list[Sample] = []
         self._latest: ClusterSnapshot | None = None
 
@@ -130,40 +136,41 @@ class IntervalBuffer:
             self._slots = snapshot.slots
             self._live[:] = snapshot.now > 0  # what nodes know at time 0 needed no delivery
         self._latest = snapshot
-        self._samples += [sample for sample in samples if self._tracks[sample[1]] >= 0]
+        self._samples += [sample for sample in samples if sample[1] in self._tracked]
         if arrivals is not None and len(arrivals):
             self._add_arrivals(arrivals)
 
-        restarts = snapshot.slots != self._slots
-        has_restarts = restarts.any()
+        has_restarts = not are_identical(snapshot.slots, self._slots)
         versions = snapshot.versions.take(self._origins, axis=1)
         differs = (versions != self._held) & self._is_pair
         if has_restarts:
+            restarts = snapshot.slots != self._slots
             differs[restarts] = differs[:, restarts[self._origins]] = False
-        if differs.any():
+        if np.count_nonzero(differs):
             nodes, tracks = np.nonzero(differs)
             times = np.full(len(nodes), snapshot.now)
             columns = times, nodes, self._origins[tracks], self._held[differs], versions[differs]
             self._add_arrivals(np.column_stack(columns))
 
         rows = len(self._samples) + len(self._origins) * (snapshot.now - self._start) // self._step
-        is_large = rows > MAX_VALUE_ROWS or sum(map(len, self._arrivals)) > MAX_ARRIVALS
-        return bool(is_large or has_restarts or (snapshot.live != self._live).any())
+        is_large = rows > MAX_VALUE_ROWS or self._arrival_count > MAX_ARRIVALS
+        return is_large or has_restarts or not are_identical(snapshot.live, self._live)
 
     def _add_arrivals(self, arrivals: Arrivals) -> None:
         arrivals = arrivals.compress(arrivals[:, 1] != arrivals[:, 2], axis=0)
         self._arrivals.append(arrivals)
-        _, observers, origins, _, versions = arrivals.T
-        tracks = self._tracks[origins]
-        is_tracked = tracks >= 0
-        cells = observers * len(self._origins) + tracks
-        self._held.put(cells[is_tracked], versions[is_tracked])
+        self._arrival_count += len(arrivals)
+        cells = arrivals[:, 1] * self._cells.shape[1] + self._tracks[arrivals[:, 2]]
+        self._cells.put(cells, arrivals[:, 4])
 
     def take(self) -> Interval | None:
         """End the interval at the latest snapshot, and return it, or None if it has no snapshot."""
         snapshot, self._latest = self._latest, None
         if snapshot is None or self._slots is None:
             return None
+        arrivals = np.empty((self._arrival_count, 5), np.int64, order="F")  # measures read columns
+        if self._arrivals:
+            np.concatenate(self._arrivals, out=arrivals)
         interval = Interval(
             start=self._start,
             end=snapshot.now,
@@ -172,7 +179,7 @@ class IntervalBuffer:
             live=self._live,
             slots=self._slots,
             held=self._held_at_start,
-            arrivals=np.concatenate([np.zeros((0, 5), np.int64), *self._arrivals]),
+            arrivals=arrivals,
             samples=self._samples,
             publications=snapshot.history or snapshot.publications,
             live_next=snapshot.live,
@@ -181,5 +188,5 @@ class IntervalBuffer:
         self._start, self._live, self._slots = snapshot.now, snapshot.live, snapshot.slots
         self._held[interval.restarts] = self._held[:, interval.restarts[self._origins]] = 0
         self._held_at_start = self._held.copy()
-        self._arrivals, self._samples = [], []
+        self._arrivals, self._arrival_count, self._samples = [], 0, []
         return interval

@@ -8,8 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from itertools import count, groupby, pairwise
-from operator import attrgetter
+from itertools import count, pairwise
 from random import Random
 from typing import Any
 
@@ -32,7 +31,14 @@ from priomon_results.measure.staleness import (
     Publications,
 )
 from priomon_results.measure.tracking import Tracking, uninterrupted
-from priomon_results.measure.warmup import SampleCounts, Traffic, WarmupSplit, Window, Windows
+from priomon_results.measure.warmup import (
+    UNMEASURED,
+    SampleCounts,
+    Traffic,
+    WarmupSplit,
+    Window,
+    Windows,
+)
 from priomon_results.stats.histogram import Histogram
 from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.store import RunWriter
@@ -147,8 +153,7 @@ class Observer:
         if self.detection is not None:
             downtime = self.detection.downtime(snapshot.now)
             has_unaware_observers = self.detection.has_unaware_observers()
-        unmeasured = Distributions.empty(len(self.metrics))
-        self.windows.add(Window(snapshot.now, unmeasured, traffic, downtime), self.converged_at)
+        self.windows.add(Window(snapshot.now, UNMEASURED, traffic, downtime), self.converged_at)
         self._probes.append(Probe(snapshot, truth, traffic, has_unaware_observers))
         if len(self._probes) >= self.batch_size:
             self.flush_probes()
@@ -218,8 +223,7 @@ class Observer:
         self._writer.add("metric_count", counts)
         self._write_distributions()
         dissemination = self.tracking.dissemination
-        for _, rows in groupby(dissemination.rows(), key=attrgetter("origin")):
-            self._writer.add("update_spread", rows)  # all at once could take hundreds of MB
+        self._writer.add("update_spread", dissemination.rows())
         alarms = [
             (number, at / 1e9, node, self.metrics[metric].name, outcome, finite_or_none(seconds))
             for number, (at, node, metric, outcome, seconds) in enumerate(

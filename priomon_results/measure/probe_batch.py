@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from priomon_core.metrics import Metric
-from priomon_results.measure.arrays import Floats
+from priomon_results.measure.arrays import Floats, to_cells
 from priomon_results.measure.intervals import ClusterSnapshot
 from priomon_results.measure.staleness import Staleness, Views, count_known
 from priomon_results.measure.warmup import Traffic
@@ -73,8 +73,8 @@ class ProbeBatch:
     def sample_rows(self) -> Iterator[Row]:
         """Yield the rows of the table `sample`."""
         coverages = self.staleness.coverage.tolist()
-        lags = _to_cells(self.staleness.lag_quantiles(0.5, 0.99, 1.0))
-        ages = _to_cells(self.staleness.age_quantiles(0.5, 0.99))
+        lags = to_cells(self.staleness.lag_quantiles(0.5, 0.99, 1.0))
+        ages = to_cells(self.staleness.age_quantiles(0.5, 0.99))
         for index, probe in enumerate(self.probes):
             yield (
                 self._seconds[index],
@@ -95,7 +95,7 @@ class ProbeBatch:
         known = count_known(self._versions.reshape(probes * nodes, nodes)).reshape(probes, nodes)
         lags = np.full((probes, nodes), np.nan)
         lags[:, self.live] = self.staleness.lag_by_observer
-        by_probe = zip(self._seconds, self.probes, known.tolist(), _to_cells(lags), strict=True)
+        by_probe = zip(self._seconds, self.probes, known.tolist(), to_cells(lags), strict=True)
         for seconds, probe, *measures in by_probe:
             traffic = probe.traffic
             counters = traffic.bytes_sent, traffic.datagrams_sent, traffic.bytes_received
@@ -103,7 +103,7 @@ class ProbeBatch:
 
     def metric_rows(self) -> Iterator[Row]:
         """Yield the rows of the table `metric_sample`."""
-        errors = _to_cells(self.staleness.error_quantiles(0.5, 0.99, 1.0))
+        errors = to_cells(self.staleness.error_quantiles(0.5, 0.99, 1.0))
         for seconds, probe, by_metric in zip(self._seconds, self.probes, errors, strict=True):
             for metric, cells in zip(self._metrics, by_metric, strict=True):
                 yield seconds, metric.name, *probe.traffic.samples[metric.name], *cells
@@ -114,10 +114,3 @@ class ProbeBatch:
             counts = quantiles(self.believed_alive.T, [0.0, 0.5, 1.0]).tolist()
             for seconds, fewest, median, most in zip(self._seconds, *counts, strict=True):
                 yield seconds, int(fewest), median, int(most)
-
-
-def _to_cells(values: Floats) -> Any:
-    """Return an array as nested lists, with None for the values that are not finite."""
-    cells = values.astype(object)
-    cells[~np.isfinite(values)] = None
-    return cells.tolist()

@@ -11,19 +11,20 @@ A small cluster's probes are measured many at a time, because numpy is slow on s
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.metrics import ABSENT, STEPS_PER_BOUND, Metric, Priority
-from priomon_results.measure.arrays import Floats, Integers, SelectedRows
+from priomon_results.measure.arrays import CappedCells, Floats, Integers, SelectedRows
 from priomon_results.stats.histogram import Histogram, histogram_quantiles
 
 Versions = NDArray[np.unsignedinteger | np.int64]
 CHUNK_PAIRS = 1 << 17  # pairs per counting step, sized to fit the processor's caches
 CHUNK_OBSERVERS = 128  # rows of versions that are copied at a time
+MIN_COUNTED_NODES = 64  # the pairs of fewer nodes are sorted, for all probes at once
 SAMPLED_OBSERVERS = 9  # observers sampled to guess the most common version of an origin
 
 
@@ -40,7 +41,7 @@ class Publications:
     """
 
     newest: NDArray[np.int64]
-    times: NDArray[np.int64] | SelectedRows
+    times: NDArray[np.int64] | SelectedRows | CappedCells
     last_change: NDArray[np.unsignedinteger | np.int64] | SelectedRows
     levels: NDArray[np.int64] | SelectedRows
 
@@ -218,15 +219,25 @@ class _Groups(NamedTuple):
     pairs: Integers
 
 
+def _count_pairs(views: Views, publications: Publications) -> tuple[_Groups, Floats]:
+    """Return the same as `_group_pairs`, by counting the holders at each probe."""
+    groups, mean_lags = [], []
+    for probe, (now, versions, newest, _) in enumerate(zip(*views, strict=True)):
+        holders, lags = count_holders(versions, replace(publications, newest=newest), now)
+        origins, behind = np.nonzero(holders)
+        probes = np.full_like(origins, probe)
+        groups.append(_Groups(probes, origins, newest[origins] - behind, holders[origins, behind]))
+        mean_lags.append(lags)
+    return _Groups(*map(np.concatenate, zip(*groups, strict=True))), np.array(mean_lags)
+
+
 def _group_pairs(views: Views, publications: Publications) -> tuple[_Groups, Floats]:
     """Group the pairs by version, and return each observer's mean lag (s) at each probe too."""
     count, nodes = views.newest.shape
     # Counting is faster than sorting for a large cluster, but needs a cell per missing version.
-    if count == 1 and nodes and (views.newest - views.versions.min(axis=1)).max() < nodes:
-        holders, mean_lags = count_holders(views.versions[0], publications, views.times[0])
-        origins, behind = np.nonzero(holders)
-        versions, pairs = views.newest[0, origins] - behind, holders[origins, behind]
-        return _Groups(np.zeros_like(origins), origins, versions, pairs), mean_lags[None]
+    is_large = nodes >= MIN_COUNTED_NODES or (count == 1 and nodes > 0)
+    if is_large and (views.newest - views.versions.min(axis=1)).max() < nodes:
+        return _count_pairs(views, publications)
 
     others = max(nodes - 1, 0)
     by_origin = views.versions.transpose(0, 2, 1)[:, ~np.eye(nodes, dtype=np.bool_)]
@@ -328,11 +339,12 @@ class Staleness:
             error_in_units=[next(histograms) for _ in self._metrics],
             lag=next(histograms),
             lag_by_priority=dict(zip(self._lag_by_priority, histograms, strict=True)),
-            lag_by_observer=self.lag_by_observer[end - 1],
+            lag_by_observer=self.lag_by_observer[end - 1].copy(),
             within_bound=self._within_bound[part].sum(axis=1).tolist(),
             beyond_by_filter=int(self._beyond_by_filter[part].sum()),
         )
         result.age.add(self._age.values[part], self._age.weights[part])
+        result.age.compact()
         return result
 
 

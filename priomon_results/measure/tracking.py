@@ -106,9 +106,11 @@ class Tracking:
     def _integrate(self, interval: Interval, stages: Stages, edges: Integers) -> None:
         holders = Holders(interval)
         self.accuracy.add(holders, stages, interval.publications)
+        parts = []
         for start, lags in holders.lags(edges):
             values, weights = lags.representatives()
-            self.lags.add(np.full(len(values), start), values, weights)
+            parts.append((np.full(len(values), start), values, weights))
+        self.lags.add(*map(np.concatenate, zip(*parts, strict=True)))
 
     def latencies(self, start: Start, since: int) -> dict[int, Latencies]:
         """Return the durations of the deliveries from `since` (ns) on, by priority or metric.

@@ -37,6 +37,9 @@ MAX_DRIFT = 0.2  # the share by which traffic may still change in the steady sta
 EPSILON = 1e-12
 MAX_WINDOWS = 64  # not counting those with which the warm-up can end
 
+# Stands in for the distributions of a window until `Windows.fill`. It is shared, and never changes.
+UNMEASURED = Distributions()
+
 SampleCounts = tuple[int, int]  # published and filtered samples
 
 
@@ -97,9 +100,17 @@ class Window:
     traffic: Traffic
     downtime: int
 
+    def include(self, later: Distributions) -> None:
+        """Add the distributions of later probes, which the caller must not use again."""
+        if self.distributions is UNMEASURED:
+            self.distributions = later
+        elif later is not UNMEASURED:
+            self.distributions.add(later)
+            self.distributions.compact()
+
     def extend(self, later: Window) -> None:
         """Merge the following window into this one."""
-        self.distributions.add(later.distributions)
+        self.include(later.distributions)
         self.end = later.end
         self.traffic = later.traffic
         self.downtime = later.downtime
@@ -171,8 +182,7 @@ class Windows:
         if windows and start < (self._fixed_warmup or 0):
             windows[-1].extend(window)
             return
-        if windows:
-            windows[-1].distributions.compact()
+        window.distributions.compact()
         windows.append(window)
         if len(windows) > MAX_WINDOWS + len(self._warmup_edges):
             self._merge_windows()
@@ -199,7 +209,6 @@ class Windows:
         merged = self._windows[:1]
         for window in self._windows[1:]:
             if merged[-1].end in kept:
-                merged[-1].distributions.compact()
                 merged.append(window)
             else:
                 merged[-1].extend(window)
@@ -211,8 +220,7 @@ class Windows:
         ends = times.searchsorted([window.end for window in self._windows], "right").tolist()
         for window, end in zip(self._windows, ends, strict=True):
             if first < end:
-                window.distributions.add(measured.combine(first, end))
-                window.distributions.compact()
+                window.include(measured.combine(first, end))
             first = end
 
     def edges(self) -> list[int]:

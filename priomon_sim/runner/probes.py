@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Generator
-from dataclasses import replace
 from typing import Any, TypeVar
 
 import numpy as np
 import simpy
 from numpy.typing import NDArray
 
+from priomon_results.measure.arrays import Integers
 from priomon_results.measure.bottleneck import Bandwidth, Line
 from priomon_results.measure.intervals import Sample
 from priomon_results.measure.observer import ClusterSnapshot, Observer
@@ -136,9 +136,8 @@ class Prober:
         self._hooks.measure()
         if driver.clock.is_stopped or driver.now == simulation.scenario.duration:
             self._hooks.end()
-        snapshot = self._track_updates()
+        snapshot = self._track_updates(live_counts(driver))
         _flush_queries_and_events(simulation, self.observer)
-        snapshot = replace(snapshot, believed_alive=live_counts(driver))
         self.observer.probe(snapshot, driver.true_values(), _total_traffic(simulation))
         self._writer.add("custom_sample", driver.measures.take_rows(driver.now))
         self._progress()
@@ -147,12 +146,12 @@ class Prober:
         driver = self._simulation.driver
         self.observer.windows.record_bytes_sent(driver.now, sum(driver.traffic.bytes_sent))
 
-    def _track_updates(self) -> ClusterSnapshot:
+    def _track_updates(self, believed_alive: Integers | None = None) -> ClusterSnapshot:
         """Pass a new cluster snapshot to the observer for update tracking, and return the snapshot.
 
         The observer also receives the deliveries and the samples since the previous snapshot.
         """
-        snapshot = take_snapshot(self._simulation)
+        snapshot = take_snapshot(self._simulation, believed_alive)
         self.observer.track_updates(snapshot, self._arrivals.take(snapshot), self._samples)
         if self._simulation.plan.spikes:
             self.spikes.add(snapshot, self._spike_arrivals.take(), self._samples)
@@ -316,18 +315,22 @@ def _spreads_metrics(simulation: Simulation) -> bool:
     )
 
 
-def take_snapshot(simulation: Simulation) -> ClusterSnapshot:
+def take_snapshot(
+    simulation: Simulation, believed_alive: Integers | None = None
+) -> ClusterSnapshot:
     """Return a snapshot of which version each node currently has of every node's data."""
     driver = simulation.driver
     log = driver.publications
     publications = Publications(log.newest.copy(), log.times, log.last_change, log.levels)
     awake = driver.awake_mask()
     if not driver.generations.has_restarts:
-        return ClusterSnapshot(driver.now, driver.versions, publications, awake)
+        return ClusterSnapshot(
+            driver.now, driver.versions, publications, awake, None, believed_alive
+        )
     slots = np.array(driver.slots)
     versions = driver.versions[np.ix_(slots, slots)]
     return ClusterSnapshot(
-        driver.now, versions, publications.select(slots), awake, slots, history=publications
+        driver.now, versions, publications.select(slots), awake, slots, believed_alive, publications
     )
 
 
