@@ -13,7 +13,7 @@ import shlex
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import AbstractContextManager, ExitStack, nullcontext
+from contextlib import AbstractContextManager, ExitStack, closing, nullcontext
 from dataclasses import replace
 from functools import cache, partial
 from hashlib import blake2b
@@ -39,7 +39,7 @@ from priomon_sim.engine.workload import find_implied_step
 from priomon_sim.network.topology import layout
 from priomon_sim.planning.default_notes import note_simulator_defaults
 from priomon_sim.runner import probes
-from priomon_sim.runner.build import Series, Simulation, build_simulation
+from priomon_sim.runner.build import Series, Simulation, build_simulation, count_values
 from priomon_sim.runner.garbage import gc_disabled, watch_for_garbage
 from priomon_sim.runner.global_state import LeftoverWatch, apply_shared_state
 from priomon_sim.runner.inputs import InputCopies
@@ -58,6 +58,7 @@ if TYPE_CHECKING:
 
 PACKAGES = ("priomon_core", "priomon_sim", "priomon_results")  # the code that results depend on
 LIBRARIES = ("numpy", "simpy", "networkx")
+LONG_RUN_VALUES = 500_000  # of all nodes; they take about 50 MB, which is worth the time to free
 # A scenario and its baseline must have the same values for these settings.
 BASELINE_SETTINGS = (
     "nodes",
@@ -126,8 +127,14 @@ def run_all(
                     "notes": notes,
                 }
                 summaries.append(summary | outputs)
+        if _has_long_history(scenarios[-1]):
+            gc.collect(1)  # frees the last run, so that the plots can use its memory
         write_outputs(store, runs, folder, command)
     return summaries
+
+
+def _has_long_history(scenario: Scenario) -> bool:
+    return scenario.level == "replica" and scenario.nodes * count_values(scenario) > LONG_RUN_VALUES
 
 
 def _execute_in_turn(store: Store, display: ProgressDisplay, runs: int) -> Execute:
@@ -143,8 +150,8 @@ def _execute_in_turn(store: Store, display: ProgressDisplay, runs: int) -> Execu
             leftovers.watch(scenario) if runs else nullcontext(),
             display(scenario) as progress,
             apply_shared_state(scenario),
+            closing(ReplayRecorder()) as recorder,
         ):
-            recorder = ReplayRecorder()
             return execute(scenario, store, progress, baseline, begun=begun, recorder=recorder)
 
     return execute_next

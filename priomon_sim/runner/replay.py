@@ -105,6 +105,10 @@ class ReplayRecorder:
         interval = snapshot_interval(scenario.duration, scenario.nodes, len(plan.metrics))
         driver.clock.process(self._take_snapshots(interval))
 
+    def close(self) -> None:
+        """Let go of the run. This object is older, so it would keep `execute` from freeing that."""
+        vars(self).clear()
+
     def _record_arrivals(self, rows: NDArray[np.int64]) -> None:
         self.recorder.record_arrivals(rows)
         self._record_peers(rows)

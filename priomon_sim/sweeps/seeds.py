@@ -152,8 +152,13 @@ class _Worker:
 
         path = self.path_of(point.number)
         path.parent.mkdir()
-        with _sendable_errors(point.seed), Store(path) as store, self._watch(scenario) as progress:
-            execute(scenario, store, report, recorder=ReplayRecorder())
+        with (
+            _sendable_errors(point.seed),
+            Store(path) as store,
+            self._watch(scenario) as progress,
+            closing(ReplayRecorder()) as recorder,
+        ):
+            execute(scenario, store, report, recorder=recorder)
         self._shares_done[point.number] = 1
         return Outcome(point.id, "complete")
 

@@ -1,7 +1,9 @@
 """Measuring a long run takes work in proportion to what happened, and changes no result."""
 
 import tracemalloc
+from contextlib import nullcontext
 from unittest.mock import Mock
+from weakref import WeakSet
 
 import numpy as np
 import pytest
@@ -10,12 +12,16 @@ import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_core.metrics import CPU, STORAGE
 from priomon_results.measure import observer, probe_batch
+from priomon_results.measure.dissemination import DisseminationTracker
 from priomon_results.measure.holders import Holders
 from priomon_results.measure.intervals import ClusterSnapshot, IntervalBuffer
 from priomon_results.measure.staleness import Publications
-from priomon_results.plots.chart import Shape
+from priomon_results.plots.chart import Axis, Chart, Panel, Shape
+from priomon_results.plots.render import render_svg
+from priomon_results.recording import Recorder, unpack
 from priomon_results.store import Store
 from priomon_sim.planning.probe_notes import note_frequent_probes
+from priomon_sim.runner import experiment
 from priomon_sim.runner.experiment import execute
 
 FAULTS = """faults=[
@@ -37,6 +43,8 @@ def test_probes_are_measured_in_few_batches_with_the_same_results(scenario, tmp_
         return batches.call_count, [summary | {"wall_seconds": 0}, *rows]
 
     few, together = run()
+    monkeypatch.setattr("priomon_results.measure.staleness.MIN_COUNTED_NODES", 2)
+    np.testing.assert_equal(run(), (few, together))
     monkeypatch.setattr(probe_batch, "MAX_BATCH_PROBES", 1)
     many, singly = run()
     assert (few, many) == (3, 130)
@@ -97,3 +105,80 @@ def test_run_that_fails_early_has_given_the_note_and_keeps_its_probes(capsys, tm
     assert "4,000 probes; `measure.every: 54 s`" in capsys.readouterr().err
     with Store(next(tmp_path.glob("*.db"))) as store:
         assert store.rows(1, "sample")["t"].tolist() == [0.9, 1.8]
+
+
+def test_updates_behind_a_partition_are_set_aside_with_the_same_results(
+    scenario, tmp_path, monkeypatch
+):
+    faults = """faults=[
+        {kind: partition, at: 2 s, nodes: 2, lasts: 25 s},
+        {kind: crash, at: 12 s, nodes: 1, back_after: 4 s},
+        {kind: partition, at: 50 s, nodes: 1}
+    ]"""
+    chosen = scenario(faults, "nodes=6", "duration=90 s", "measure.every=2 s")
+    monkeypatch.setattr("priomon_results.measure.intervals.MAX_VALUE_ROWS", 1)
+    deliver = DisseminationTracker._deliver
+
+    def run():
+        handled = []
+
+        def count_updates(tracker, interval):
+            deliveries = deliver(tracker, interval)
+            handled.append(len(deliveries.updates))
+            return deliveries
+
+        monkeypatch.setattr(DisseminationTracker, "_deliver", count_updates)
+        with Store(tmp_path / "run.db") as store:
+            number, summary = execute(chosen, store, lambda now: None)
+            rows = [store.rows(number, table) for table in ("update_spread", "distribution")]
+        return handled[-1], [summary | {"wall_seconds": 0}, *rows]
+
+    many, expected = run()
+    monkeypatch.setattr("priomon_results.measure.dissemination.BLOCK_UPDATES", 4)
+    few, results = run()
+    assert few < many / 4
+    np.testing.assert_equal(results, expected)
+
+
+def test_long_runs_are_freed_before_their_plots_are_drawn(scenario, tmp_path, monkeypatch):
+    workloads, build = WeakSet(), experiment.build_simulation
+
+    def build_and_watch(*arguments):
+        simulation = build(*arguments)
+        workloads.add(simulation.driver.workload)
+        return simulation
+
+    alive = []
+    monkeypatch.setattr(experiment, "build_simulation", build_and_watch)
+    monkeypatch.setattr(experiment, "write_outputs", lambda *_: alive.append(len(workloads)))
+    monkeypatch.setattr(experiment, "LONG_RUN_VALUES", 1)
+    experiment.run_all(
+        [scenario("duration=2 s")] * 2, [], tmp_path, lambda _: nullcontext(Mock()), []
+    )
+    assert alive == [0]
+
+
+@pytest.mark.parametrize(("version", "cell_bytes"), [(65_535, 2), (65_536, 4)])
+def test_replay_keeps_high_versions(version, cell_bytes):
+    recorder = Recorder([CPU], [0, 1], [0])
+    recorder.record_arrivals(np.array([[SECOND, 1, 0, version, 0]]))
+    history = np.arange(version), np.zeros((version, 1))
+    _, columns = unpack(recorder.finish({"duration": SECOND}, [history], [], []))
+    assert columns["learned"].T.tolist() == [[1000, 1, 0, version]]
+    assert columns["learned"].itemsize == cell_bytes
+
+
+@pytest.mark.parametrize(
+    ("label", "seconds", "shown", "tick"),
+    [
+        ("time (s)", 60, "time (s)", (20, "20")),
+        ("time (s)", 1800, "time (min)", (600, "10")),
+        ("time (s)", 86_400, "time (h)", (18_000, "5")),
+        ("elapsed seconds", 1800, "elapsed seconds", (500, "500")),
+    ],
+)
+def test_long_time_axis_counts_in_the_unit_that_its_label_names(label, seconds, shown, tick):
+    panel = Panel(Axis(label, is_time=True))
+    panel.line([0, seconds], [0, 1], "black")
+    assert f">{shown}<" in render_svg(Chart("", "", [panel]))
+    assert panel.x.ticks(5)[1] == tick
