@@ -6,8 +6,10 @@ import networkx as nx
 import pytest
 
 from priomon_core.config import SECOND
+from priomon_core.congestion.echoes import Echo
 from priomon_core.data_budget import MONTH
 from priomon_core.events import Died, Suspected
+from priomon_core.tree.links import IDLE_PULSE_PERIODS
 from tests.combinations.story import name_nodes
 from tests.support.long_periods import AlarmCluster
 
@@ -105,6 +107,12 @@ def test_server_that_was_cut_off_kills_no_dormant_device_and_corrects_its_view()
     assert take_events(cluster, Died, observers=(1, 2)) == []
 
 
+def test_dormant_device_with_an_ample_budget_gets_the_time_between_idle_pulses():
+    cluster = start(1, period=60, metered=DEVICES, behind_nat=DEVICES)
+    key = cluster.driver.nodes[2].replica.key
+    assert membership(cluster, 0).time_to_reach(key) > IDLE_PULSE_PERIODS * 60 * SECOND
+
+
 def test_dormant_device_outlives_a_false_suspicion():
     cluster = start(1, metered=DEVICES, behind_nat=DEVICES)
     driver = cluster.driver
@@ -125,6 +133,21 @@ def time_verdict_beside_stalls(seed):
 
 def test_stalling_node_does_not_hold_up_the_verdict_on_another():
     assert median_high(map(time_verdict_beside_stalls, range(7))) <= 30
+
+
+def test_echoes_that_waited_during_a_stall_get_no_answer_even_if_the_timer_fires_first():
+    node, peer = AlarmCluster(2, 1, 1, is_idle=True).driver.nodes
+
+    def answers(now):
+        node.outbox.clear()
+        node.receive(Echo(peer.replica.key, 1, False, 0, ()), 1, now)
+        return any(isinstance(message, Echo) for _, message in node.outbox)
+
+    resumed_at = node.deadline + 8 * SECOND
+    assert not answers(resumed_at)
+    node.wake(resumed_at)
+    assert not answers(resumed_at + SECOND // 100)
+    assert answers(resumed_at + SECOND // 10)
 
 
 def measure_spending_beside_deaf_peer(seed):
