@@ -3,8 +3,8 @@
 from cpython.buffer cimport (
     PyBUF_ANY_CONTIGUOUS, PyBUF_WRITABLE, PyBuffer_Release, PyObject_GetBuffer,
 )
+from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc
 from libc.math cimport exp, llrint, log
-from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy
 
 ctypedef long long wide
@@ -20,6 +20,11 @@ cdef inline wide truncate(double number) noexcept:
 
 cdef inline wide round_nearest(double number) noexcept:
     return llrint(number)
+
+cdef inline tuple as_tuple(object record):
+    if isinstance(record, tuple):
+        return <tuple>record
+    return tuple(record)
 
 cdef extern from *:
     int __builtin_ctzll(unsigned long long bits) noexcept
@@ -56,7 +61,7 @@ cdef inline void* memory_of(object memory) except NULL:
     return start
 
 cdef inline void* zeros(Py_ssize_t length, Py_ssize_t size) except NULL:
-    cdef void* cells = calloc(length + 1, size)  # so that a row of length 0 has memory too
+    cdef void* cells = PyMem_Calloc(length + 1, size)  # so that a row of length 0 has memory too
     if cells == NULL:
         raise MemoryError()
     return cells
@@ -65,7 +70,7 @@ cdef inline int* alloc_ints(Py_ssize_t length) except NULL:
     return <int*>zeros(length, sizeof(int))
 
 cdef inline int* alloc_uninitialized(Py_ssize_t length) except NULL:
-    cdef void* cells = malloc((length + 1) * sizeof(int))
+    cdef void* cells = PyMem_Malloc((length + 1) * sizeof(int))
     if cells == NULL:
         raise MemoryError()
     return <int*>cells
@@ -93,4 +98,4 @@ cdef inline void copy_longs(
     memcpy(to + at, cells + start, count * sizeof(wide))
 
 cdef inline void free_cells(void* cells) noexcept:
-    free(cells)
+    PyMem_Free(cells)

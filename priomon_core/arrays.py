@@ -9,7 +9,9 @@ from __future__ import annotations
 import math
 from array import array
 from bisect import bisect_right
-from typing import Any
+from typing import Any, TypeVar
+
+_Record = TypeVar("_Record", bound=tuple[Any, ...])
 
 logarithm = math.log
 exponential = math.exp
@@ -20,6 +22,11 @@ bit_length = int.bit_length  # the C version takes only positive numbers
 def round_nearest(number: float) -> int:
     """Round to the nearest integer. Ties go to the even integer."""
     return round(number)
+
+
+def as_tuple(record: _Record) -> _Record:
+    """Return a named tuple itself. Compiled code then unpacks it directly, without an iterator."""
+    return record
 
 
 def lowest_set_bit(bits: int) -> int:

@@ -72,7 +72,7 @@ VECTORISED_MODULES = ("table", "update_log")  # only these modules gain from mor
 VECTOR_FLAGS = ["-O3", "-msse4.2"] if platform.machine() == "x86_64" else ["-O3"]
 # A run spends little time in these modules, so they are built for a short compile time.
 COLD_MODULES = (
-    *("detection", "partners", "reconnect", "swim", "phi"),
+    *("partners", "reconnect", "swim", "phi"),
     *("data_budget", "intervals", "metered", "relays", "sites", "throttled", "rumor"),
     *("generations", "publications"),
 )

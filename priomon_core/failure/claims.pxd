@@ -6,14 +6,21 @@ from priomon_core.state.messages cimport claim_size
 
 cdef int _COUNT_BYTES
 
+cdef class _Entry:
+    cdef readonly object claim
+    cdef int size, times_sent
+
 cdef class ClaimQueue:
     cdef readonly int count
     cdef int _factor
     cdef list _tiers
-    cdef dict _times_sent
+    cdef dict _entries
 
-    @cython.locals(limit=int, times_sent=int, tier=dict, taken=list)
+    @cython.locals(entry=_Entry)
+    cpdef add(self, claim)
+    @cython.locals(limit=int, entry=_Entry)
     cpdef list take(self, long long room, long long nodes)
-    @cython.locals(old_tier=dict, new_tier=dict)
-    cdef _move_up(self, claim, int times_sent)
-    cdef _remove(self, claim)
+    @cython.locals(tier=dict, entry=_Entry)
+    cdef list _select(self, long long room)
+    cdef _move_up(self, _Entry entry)
+    cdef _remove(self, _Entry entry)

@@ -15,6 +15,15 @@ MAX_CLAIMS = 4096  # when the queue is full, the claim that was sent most often 
 _COUNT_BYTES = 2  # for the number of claims in a message
 
 
+class _Entry:
+    """A queued claim. Unlike the claim, it is hashed by its identity, which takes no time."""
+
+    def __init__(self, claim: Claim) -> None:
+        self.claim = claim
+        self.size = claim_size(claim)
+        self.times_sent = 0
+
+
 class ClaimQueue:
     """The membership claims that one node still has to send.
 
@@ -26,72 +35,77 @@ class ClaimQueue:
         self.count = 0
         self._factor = factor
         # At index i are the claims that were sent i times. Each dict serves as an ordered set.
-        self._tiers: list[dict[Claim, None]] = [{}]
-        self._times_sent: dict[int, dict[Claim, int]] = {}  # by the key of the claim's subject
+        self._tiers: list[dict[_Entry, None]] = [{}]
+        self._entries: dict[int, list[_Entry]] = {}  # by the key of the claim's subject
 
     def add(self, claim: Claim) -> None:
         """Queue a claim unless it is a duplicate, and drop weaker claims about the same node."""
-        queued = self._times_sent.get(claim.key, {})
-        for other in list(queued):
-            if (other.incarnation, other.state) < (claim.incarnation, claim.state):
-                self._remove(other)
-        if claim in queued:
+        precedence = claim.incarnation, claim.state
+        is_duplicate = False
+        for entry in list(self._entries.get(claim.key, ())):
+            if entry.claim == claim:
+                is_duplicate = True
+            elif (entry.claim.incarnation, entry.claim.state) < precedence:
+                self._remove(entry)
+        if is_duplicate:
             return
         if self.count >= MAX_CLAIMS:
-            most_sent = next(tier for tier in reversed(self._tiers) if tier)
+            most_sent = [tier for tier in self._tiers if tier][-1]
             self._remove(next(iter(most_sent)))
-        self._tiers[0][claim] = None
-        self._times_sent.setdefault(claim.key, {})[claim] = 0
+        entry = _Entry(claim)
+        self._tiers[0][entry] = None
+        self._entries.setdefault(claim.key, []).append(entry)
         self.count += 1
 
     def drop(self, key: int) -> None:
         """Drop all claims about a node."""
-        for claim in list(self._times_sent.get(key, ())):
-            self._remove(claim)
+        for entry in list(self._entries.get(key, ())):
+            self._remove(entry)
 
     def drop_accusations(self) -> None:
         """Drop all claims that a node is suspect or dead."""
         for tier in self._tiers:
-            for claim in list(tier):
-                if claim.accuser:
-                    self._remove(claim)
+            for entry in list(tier):
+                if entry.claim.accuser:
+                    self._remove(entry)
 
     def take(self, room: int, nodes: int) -> list[Claim]:
         """Return the claims for a message with `room` free bytes, and count them as sent.
 
         `nodes` is the size of the cluster.
         """
-        room -= _COUNT_BYTES
-        taken: list[tuple[Claim, int]] = []
-        for times_sent, tier in enumerate(self._tiers):
-            for claim in tier:
-                room -= claim_size(claim)
-                if room < 0:
-                    break
-                taken.append((claim, times_sent))
-            if room < 0:
-                break
         limit = self._factor * ceil(log10(nodes + 1))
-        for claim, times_sent in taken:
-            if times_sent + 1 < limit:
-                self._move_up(claim, times_sent)
+        claims = []
+        for entry in self._select(room - _COUNT_BYTES):
+            claims.append(entry.claim)
+            if entry.times_sent + 1 < limit:
+                self._move_up(entry)
             else:
-                self._remove(claim)
-        return [claim for claim, _ in taken]
+                self._remove(entry)
+        return claims
 
-    def _move_up(self, claim: Claim, times_sent: int) -> None:
-        if times_sent + 1 == len(self._tiers):
+    def _select(self, room: int) -> list[_Entry]:
+        """Return the first entries, up to the one that no longer fits in `room` bytes."""
+        selected: list[_Entry] = []
+        for tier in self._tiers:
+            for entry in tier:
+                room -= entry.size
+                if room < 0:
+                    return selected
+                selected.append(entry)
+        return selected
+
+    def _move_up(self, entry: _Entry) -> None:
+        del self._tiers[entry.times_sent][entry]
+        entry.times_sent += 1
+        if entry.times_sent == len(self._tiers):
             self._tiers.append({})
-        old_tier = self._tiers[times_sent]
-        new_tier = self._tiers[times_sent + 1]
-        del old_tier[claim]
-        new_tier[claim] = None
-        self._times_sent[claim.key][claim] = times_sent + 1
+        self._tiers[entry.times_sent][entry] = None
 
-    def _remove(self, claim: Claim) -> None:
-        queued = self._times_sent[claim.key]
-        times_sent = queued.pop(claim)
-        del self._tiers[times_sent][claim]
+    def _remove(self, entry: _Entry) -> None:
+        del self._tiers[entry.times_sent][entry]
         self.count -= 1
-        if not queued:
-            del self._times_sent[claim.key]
+        key = entry.claim.key
+        self._entries[key].remove(entry)
+        if not self._entries[key]:
+            del self._entries[key]

@@ -37,6 +37,8 @@ WITNESS_PROBES = 2  # per round; they carry claims, and restore the node's healt
 WITNESS_PERIODS = 10  # a witness has been heard within this time
 LINGER_PERIODS = 5  # a roll call lasts this long after its last cause
 
+_ALIVE = State.ALIVE  # looking up a member of an enum is slow
+
 
 class RollCall:
     """Decides whether one node holds a roll call, and which nodes it probes. Times are in ns."""
@@ -116,13 +118,14 @@ class RollCall:
             return {}
         began_at = min(self._heard_since, now - membership.period)
         self._heard_since = max(began_at, now - WITNESS_PERIODS * membership.period)
-        recent = (key for key, at in heard_at.items() if self.is_recent(at))
+        recent = [key for key, at in heard_at.items() if at >= self._heard_since]
         return dict.fromkeys(filter(self._is_live_peer, recent))
 
     def _is_live_peer(self, key: int) -> bool:
+        if self._membership.state(key) != _ALIVE:
+            return False
         replica = self._membership.replica
-        is_peer = key != replica.key and replica.known(key) is not None
-        return is_peer and self._membership.state(key) == State.ALIVE
+        return key != replica.key and replica.known(key) is not None
 
     def _has_cause(self, now: int) -> bool:
         """Return whether many nodes seem to be missing."""

@@ -11,3 +11,4 @@ cdef class Suspicion:
     cpdef bint confirm(self, accuser, now) except -1
     cpdef allow_for(self, int possible)
     cpdef extend(self, double factor)
+    cdef _timeout(self)

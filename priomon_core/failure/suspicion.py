@@ -88,6 +88,8 @@ class Suspicion:
     def _timeout(self) -> int:
         if not self.needed:
             return self.wait + round(self.min_timeout * self.factor)
-        progress = log(self.confirmations + 1) / log(self.needed + 1)
+        if len(self.accusers) == 1:
+            return self.wait + round(self.max_timeout * self.factor)
+        progress = log(len(self.accusers)) / log(self.needed + 1)
         reduction = round((self.max_timeout - self.min_timeout) * progress)
         return self.wait + round((self.max_timeout - reduction) * self.factor)

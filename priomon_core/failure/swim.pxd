@@ -29,3 +29,5 @@ cdef class Swim:
     cpdef heard(self, long long key, long long now)
     @cython.locals(probe=Probe)
     cpdef wake(self, long long now)
+    @cython.locals(probe=Probe)
+    cdef bint _awaits(self, long long key) except -1

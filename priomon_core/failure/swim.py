@@ -175,6 +175,15 @@ class Swim:
         self._open[key] = probe
         self.deadline = min(self.deadline, probe.ping_at)
 
+    def _awaits(self, key: int) -> bool:
+        """Return whether an answer from a node can affect an open probe."""
+        if self.deadline == NEVER:
+            return False
+        for probe in self._open.values():
+            if key in probe.helpers:
+                return True
+        return key in self._open or type(self) is not Swim  # a subclass may use any answer
+
     def heard(self, key: int, now: int) -> None:
         """Close the probe of a node that replied, and mark it as a responsive helper in others."""
         if self.deadline == NEVER:  # no probe is open

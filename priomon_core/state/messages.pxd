@@ -3,7 +3,7 @@
 
 cimport cython
 
-from priomon_core.arrays cimport logarithm, round_nearest
+from priomon_core.arrays cimport as_tuple, logarithm, round_nearest
 from priomon_core.state.table cimport Row, varint_size
 from priomon_core.state.update_log cimport Entries
 
@@ -78,6 +78,8 @@ cdef class Summary(Message):
     cdef public object checksum
     cdef public Pulse pulse
     cdef public bint asks, forced
+    @cython.locals(twin=Summary)
+    cpdef Message twin(self)
 
 cdef class Buckets(Message):
     cdef public int bits

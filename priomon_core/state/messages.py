@@ -38,7 +38,7 @@ except ImportError:
     cython = SimpleNamespace(compiled=False)
 
 if not cython.compiled:
-    from priomon_core.arrays import logarithm, round_nearest
+    from priomon_core.arrays import as_tuple, logarithm, round_nearest
 
 HEADER_BYTES = 1 + 2 + KEY_BYTES  # kind, cluster tag, sender
 DIGEST_HEADER_BYTES = HEADER_BYTES + 1  # with flags
@@ -107,7 +107,7 @@ def claims_size(claims: Sequence[Claim]) -> int:
 
 def claim_size(claim: Claim) -> int:
     """Return the size of one claim in bytes."""
-    _, state, incarnation, _ = claim
+    _, state, incarnation, _ = as_tuple(claim)
     size = 1 + _KEY_BYTES + varint_size(incarnation)
     if _SUSPECT <= state <= _DEAD:
         size += _KEY_BYTES  # the accuser
@@ -362,6 +362,21 @@ class Summary(Message):
         self.pulse = pulse
         self.asks = asks
         self.forced = forced
+
+    def twin(self) -> Summary:
+        """Return a shallow copy, faster than `Message.twin`."""
+        if type(self) is not Summary:  # a user's subclass may have more attributes
+            return Message.twin(self)
+        twin = Summary.__new__(Summary)
+        twin.sender = self.sender
+        twin.size = self.size
+        twin.probe = self.probe
+        twin.claims = self.claims
+        twin.checksum = self.checksum
+        twin.pulse = self.pulse
+        twin.asks = self.asks
+        twin.forced = self.forced
+        return twin
 
 
 class Buckets(Message):

@@ -12,6 +12,7 @@ from priomon_core import arrays
     [
         (arrays.round_nearest, (2.5,), 2),
         (arrays.round_nearest, (-2.6,), -3),
+        (arrays.as_tuple, ((1, 2),), (1, 2)),
         (arrays.lowest_set_bit, (1,), 0),
         (arrays.lowest_set_bit, (0b101000,), 3),
         (arrays.alloc_ints, (8,), array("i", [0] * 8)),
