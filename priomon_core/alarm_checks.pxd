@@ -9,8 +9,10 @@ cdef class AlarmChecks:
     cdef long long _second_ends
     cdef tuple _gates
     cdef dict _recovered_at, _samples_left
-    @cython.locals(gate=MetricGate, ends_second=bint, crosses=bint, is_due=bint, is_admitted=bint)
+    @cython.locals(index=cython.Py_ssize_t, gate=MetricGate, ends_second=bint, crosses=bint, is_due=bint, is_admitted=bint)
     cpdef list select(self, object readings, long long now)
+    @cython.locals(gate=MetricGate)
+    cpdef bint is_calm(self, object readings) except -1
     cdef bint _locate(self, MetricGate gate, double value) except -1
     cdef bint _admit(self, MetricGate gate, object index, long long now) except -1
     @cython.locals(gate=MetricGate)

@@ -95,6 +95,14 @@ class AlarmChecks:
                     self._samples_left[index] = FOLLOWED_SAMPLES
         return changes
 
+    def is_calm(self, readings: Mapping[int, Reading]) -> bool:
+        """Return whether readings can be left out until one of these crosses its threshold."""
+        for index, value in readings.items():
+            gate = self._gates[index]
+            if self._samples_left[index] or gate.crosses(value):
+                return False
+        return True
+
     def _locate(self, gate: MetricGate, value: float) -> bool:
         """Give a gate the position of a reading, and return whether the reading is valid."""
         try:

@@ -69,3 +69,5 @@ cdef class Transfer:
     cdef long long _period, _retry_timeout, _asked_at, _progress_at, _awaited
     cdef dict lacking
     cpdef list next(self, int came, long long now)
+    @cython.locals(asked_at=cython.longlong)
+    cdef list _request_batch(self, long long now)

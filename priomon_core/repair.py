@@ -615,9 +615,9 @@ class Transfer:
     def _request_batch(self, now: int) -> list[int]:
         """Stop waiting for the nodes that have arrived, and return the next batch's indexes."""
         batch: list[int] = []
-        for key, asked_at in list(self.lacking.items()):
+        for key, asked_at in self.lacking.copy().items():
             slot = self._replica.values.find(key)
-            if slot is None or self._replica.versions[slot]:
+            if slot is None or self._replica.versions.cells[slot]:
                 del self.lacking[key]
             elif len(batch) < self.portion and now - asked_at >= self._retry_timeout:
                 self.lacking[key] = now

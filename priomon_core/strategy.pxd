@@ -13,7 +13,7 @@ cdef class Strategy(Receiver):
     cdef public object settings, choose, departed
     cdef public Activity _core_congestion
     cdef readonly list silent
-    cdef public long long deadline
+    cdef public long long deadline, _core_forward_due
     cdef public int guests, _core_throttle_factor
 
     cpdef bint needs_peers(self, long long now) except -1

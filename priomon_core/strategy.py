@@ -67,7 +67,6 @@ class Strategy(Receiver):
 
     streams = False
     adapts_rate = False
-    _core_forward_due = NEVER  # when to call `_core_forward`; a message can change this
 
     congestion_control = alias("_core_congestion")
     throttle_factor = alias("_core_throttle_factor")
@@ -83,6 +82,7 @@ class Strategy(Receiver):
         self.departed: Container[int] = ()
         self.guests = 0
         self._core_throttle_factor = 1
+        self._core_forward_due = NEVER  # when to call `_core_forward`; a message can change this
 
     def _core_adapt(self) -> Strategy:
         """Return the object that the node works with. Raises `SettingError` if it is incomplete."""

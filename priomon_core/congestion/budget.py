@@ -147,9 +147,9 @@ class ControlBudget:
         delay = max(measured, min(waited - self._paths.base_to(key), MAX_DELAY_NS))
         return int(_rate_at(delay)) if delay > LONG_DELAY_NS else 0
 
-    def measured_keys(self) -> list[int]:
+    def measured_keys(self) -> set[int]:
         """Return the peers that are `local`, or may be exempt from a budget that binds others."""
-        return [*self.local, *self._prompt] if self.delay else [*self.local]
+        return {*self.local, *self._prompt} if self.delay else {*self.local}
 
     def is_free(self, key: int, now: int) -> bool:
         """Return whether messages to the node `key` are exempt from the budget."""

@@ -171,6 +171,8 @@ class Controller:
 
     def _is_queue_likely(self) -> bool:
         """Return whether the link has been busy, and a tree neighbour already needs a limit."""
+        if not self.reports.limited:
+            return False
         has_slow_neighbour = any(map(self.sharing.rate_of, self.sharing.neighbours))
         return has_slow_neighbour and self.capacity.is_confirmed
 
@@ -491,7 +493,7 @@ class Controller:
         That happens behind a long, full queue, where the first answer may take many seconds. Until
         that answer confirms or rules out congestion, the node sends only what is necessary.
         """
-        if self.state is State.OPEN or not self._unconfirmed:
+        if not self._unconfirmed or self.state is State.OPEN:
             return False
         if self.capacity.received_at < max(self._unconfirmed[0] + SECOND, now - MAX_SILENCE_NS):
             return False  # the node is cut off altogether

@@ -27,6 +27,8 @@ class Congestion(Activity):
         controller: The state behind the answers, for this package and for `GossipNode` only.
     """
 
+    __slots__ = ("_budget", "_replica", "_sharing", "controller")
+
     def __init__(self, replica: Replica) -> None:
         super().__init__()
         self.controller = Controller(replica, self)

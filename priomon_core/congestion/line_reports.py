@@ -148,7 +148,7 @@ class LineReports:
 
     def count_hearsay(self) -> int:
         """Return the number of nodes for which there is only hearsay."""
-        return sum(report.number == HEARSAY for report in self.limited.values())
+        return [report.number for report in self.limited.values()].count(HEARSAY)
 
     def add(self, report: LineReport, now: int) -> bool:
         """Store a report, and return whether it is newer than the stored one.

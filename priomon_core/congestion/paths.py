@@ -201,7 +201,7 @@ class Paths:
     @property
     def longest_delay(self) -> int:
         """The longest recent queueing delay on any path."""
-        return max((path.delay for path in self.slow.values()), default=0)
+        return max([path.delay for path in self.slow.values()]) if self.slow else 0
 
     def peak_delay(self, now: int) -> int:
         """Return the longest queueing delay so far, which fades slowly after its queue has drained.
@@ -222,11 +222,11 @@ class Paths:
     @property
     def longest_round_trip(self) -> int:
         """The longest recent round trip on any path, or 0 if all are short."""
-        return max((path.latest for path in self.slow.values()), default=0)
+        return max([path.latest for path in self.slow.values()]) if self.slow else 0
 
-    def measured_keys(self) -> list[int]:
+    def measured_keys(self) -> set[int]:
         """Return the peers whose `expected_round_trip` may differ from that of a stranger."""
-        return [*self._paths, *self.slow]
+        return {*self._paths, *self.slow}
 
     def nearest_first(self) -> list[int]:
         """Return the keys of the measured peers, sorted by their shortest round trip."""

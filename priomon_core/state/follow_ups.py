@@ -78,4 +78,7 @@ def has_crossing(entries: Entries, values: Values) -> bool:
 
 def only_follows_up(message: Message, values: Values) -> bool:
     """Return whether a message that spreads like an alarm is known to have only follow-ups."""
-    return isinstance(message, Push) and not has_crossing(message.entries, values)
+    if not isinstance(message, Push):
+        return False
+    push = message
+    return not has_crossing(push.entries, values)

@@ -150,6 +150,7 @@ cdef class Values:
     cpdef set_level(self, Py_ssize_t cell, long long level, int version)
     @cython.locals(first=cython.Py_ssize_t, changed="int*", metric=int)
     cpdef tuple changes(self, Py_ssize_t slot, long long since, Py_ssize_t version)
+    cpdef int last_crossing(self, Py_ssize_t slot, int version) except -1
     cpdef find(self, long long key)
     cpdef int budget_rank(self, long long key) except -1
     cpdef long long time(self, long long now) except -1

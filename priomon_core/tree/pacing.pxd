@@ -2,7 +2,7 @@
 
 cimport cython
 
-cdef long long _STEPS_PER_WINDOW
+cdef long long FREE_SENDS, _STEPS_PER_WINDOW
 
 cdef class Pacer:
     cdef long long _window, _window_ends, _sends, _pause_ends

@@ -3,6 +3,7 @@
 cimport cython
 
 cdef double ONE_COPY_LOSS_RATE, TWO_COPIES_LOSS_RATE, HIGH_FAILURE_RATE, MIN_EXCESS_LOSSES, MAX_EXCESS_LOSSES
+cdef double WINDOW
 
 cdef class Redundancy:
     cdef double _low_excess, _high_excess, _excess_failures, _critical_failure_rate

@@ -49,6 +49,10 @@ IDLE_BACKLOG_NS = SECOND // 30  # a network link with a shorter backlog counts a
 PEER_BURST_NS = SECOND // 2  # idle time of the peer's link that critical updates may use as credit
 MIN_RETRY_NS = 2 * SECOND
 
+# Looking up a member of an enum is slow.
+_CRITICAL = Priority.CRITICAL
+_HIGH = Priority.HIGH
+
 
 class Throttle:
     """A rate limiter for the broadcast tree link to the neighbour `key`. All times are in ns.
@@ -107,7 +111,7 @@ class Throttle:
         self._filled_at = now
         if self.critical_since != NEVER or group.unsent.count == self._scanned_length:
             return
-        critical = group.pending(self._replica.withheld, Priority.CRITICAL, now, NEVER, False)
+        critical = group.pending(self._replica.withheld, _CRITICAL, now, NEVER, False)
         self._scanned_length = group.unsent.count
         if any(base > 0 and source != self._link for _, _, _, base, _, source in critical):
             self.critical_since = now
@@ -209,12 +213,12 @@ class Throttle:
                 continue  # the peer sent this itself, and `Flow.build_pushes` leaves it out
             key = values.keys[slot]
             # New origins have no base version. They are large, and may contain nothing urgent.
-            if classes[position] == Priority.CRITICAL and base > 0:
+            if classes[position] == _CRITICAL and base > 0:
                 since = self._critical_since.setdefault(key, noticed_at)
                 critical.append(_Candidate(since, position, key, sizes[position]))
             else:
                 since = self._waiting_since.get(key, now)
-                order = max(classes[position], Priority.HIGH) + since / self._ageing
+                order = max(classes[position], _HIGH) + since / self._ageing
                 ordinary.append(_Candidate(order, position, key, sizes[position]))
         return critical, ordinary
 

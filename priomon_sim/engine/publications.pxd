@@ -11,12 +11,15 @@ cdef class PublicationLog(Values):
     cdef readonly tuple identities, declared
     cdef readonly object newest, times, last_change, levels
     cdef public object on_alarm
-    cdef object _widths, _crossings, _follow_ups
-    cdef list _metrics_with_alarm, _crossing_versions
+    cdef object _widths, _crossings, _alarms, _follow_ups
+    cdef list _metrics_with_alarm
+    cdef Row _last_alarm
     cdef LongRow _newest
     cdef EventQueue _event_queue
     cdef dict _slots
     cdef bint _may_be_uniform
+    @cython.locals(crossing=int)
+    cpdef int last_crossing(self, Py_ssize_t slot, int version) except -1
     cpdef find(self, long long key)
     cpdef long long time(self, long long now) except -1
     @cython.locals(

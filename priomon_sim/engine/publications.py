@@ -8,7 +8,6 @@ loops share this memory.
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -81,7 +80,7 @@ class PublicationLog(Values):
         self.levels: Any = np.zeros((count, 0, self.metrics), np.int64)
         self._crossings: Any = np.zeros((count, 0), np.int32)
         self._follow_ups = FollowUps()
-        self._crossing_versions = [[0] for _ in identities]  # by slot, without follow-ups
+        self._alarms: Any = np.zeros((count, 0), np.int32)  # `_crossings` without follow-ups
         self._metrics_with_alarm = [None if metric.alarm is None else metric for metric in metrics]
         self._widths: Any = np.zeros((count, 0, self.metrics), np.int32)
         self.recent = Row(16 * count)
@@ -111,6 +110,7 @@ class PublicationLog(Values):
             width[cell] = width[cell - self.metrics]
             levels[cell] = levels[cell - self.metrics]
         self.crossed.cells[row] = self.crossed.cells[row - 1]
+        self._last_alarm.cells[row] = self._last_alarm.cells[row - 1]
 
         total = 0
         for metric, level in changes:
@@ -131,7 +131,7 @@ class PublicationLog(Values):
         key, at = self.keys[slot], self.published[row]
         if metric.is_above(old) != metric.is_above(new):
             self._follow_ups.note_crossing(key, metric, new, at)
-            self._crossing_versions[slot].append(version)
+            self._last_alarm[row] = version
             self.crossed[row] = version
             self.has_crossed = True
             if self.on_alarm is not None:
@@ -141,8 +141,8 @@ class PublicationLog(Values):
 
     def last_crossing(self, slot: int, version: int) -> int:
         """See `Values.last_crossing`."""
-        versions = self._crossing_versions[slot]
-        return versions[bisect_right(versions, version) - 1]
+        crossing: int = self._last_alarm.cells[slot * self.depth + version]
+        return crossing
 
     def set_period(self, period: int) -> None:
         """See `Values.set_period`."""
@@ -162,11 +162,13 @@ class PublicationLog(Values):
         padding = (0, extra)
         self.times = np.pad(self.times, ((0, 0), padding))
         self._crossings = np.pad(self._crossings, ((0, 0), padding))
+        self._alarms = np.pad(self._alarms, ((0, 0), padding))
         self.last_change = np.pad(self.last_change, ((0, 0), padding, (0, 0)))
         self.levels = np.pad(self.levels, ((0, 0), padding, (0, 0)))
         self._widths = np.pad(self._widths, ((0, 0), padding, (0, 0)))
         self.published = LongRow(self.times.size, self.times)
         self.crossed = Row(self._crossings.size, self._crossings)
+        self._last_alarm = Row(self._alarms.size, self._alarms)
         self.changed = Row(self.last_change.size, self.last_change)
         self.width = Row(self._widths.size, self._widths)
         self.level = LongRow(self.levels.size, self.levels)

@@ -18,6 +18,8 @@ class Echo(Message):
     recipient has been waiting, encoded with `encode_age`, or 0 if none is waiting.
     """
 
+    __slots__ = ("backlog", "is_answer", "number", "reports")
+
     def __init__(
         self,
         sender: int,

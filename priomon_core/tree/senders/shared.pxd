@@ -11,6 +11,7 @@ from priomon_core.state.update_log cimport Entries, PeerGroup, has_alarm, has_cr
 from priomon_core.state.table cimport Values
 
 cdef int KEEPALIVE_PERIODS, SUBTREE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS, SLACK_DIVISOR, _HIGH
+cdef int LARGE_SUBTREE_UPDATES, LARGE_SUBTREE_PERIODS
 cdef long long NEVER, NO_LIMIT
 
 cdef class SharedSender(Sender):
@@ -23,7 +24,7 @@ cdef class SharedSender(Sender):
     @cython.locals(neighbours=Neighbours, flow=Flow, slack=int, parts=list, usual_periods=int, needs_keepalive=bint)
     cdef push_up(self, Link link, int lowest, long long now)
     cdef push_down(self, Link link, list parts, bint has_pulse, long long now)
-    @cython.locals(neighbours=Neighbours, is_request=bint, is_unacked=bint, is_lost=bint)
+    @cython.locals(neighbours=Neighbours, periods=int, is_request=bint, is_unacked=bint, is_lost=bint)
     cdef acknowledge(self, Push push, Link link, long long now)
     @cython.locals(is_old=bint)
     cdef resend_unconfirmed(self, Link link, long long now)

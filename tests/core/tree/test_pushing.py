@@ -317,6 +317,27 @@ def test_link_reports_missing_pushes() -> None:
     assert link.mark_received(13, 15, 0) and link.expected == 18
 
 
+@given(st.lists(st.tuples(st.integers(0, 12), st.integers(1, 3))))
+@example([(5, 3), (2, 1), (5, 1), (0, 2), (3, 2)])
+def test_link_misses_exactly_the_pushes_that_have_not_arrived(spans: list[tuple[int, int]]) -> None:
+    link = Link(1, "peer", 2, sent=0, now=0, expected=1)
+    arrived: set[int] = set()
+    for since, count in spans:
+        link.mark_received(since, since + count, 0)
+        arrived.update(range(since + 1, since + count + 1))
+        lost = set(range(1, max(arrived))) - arrived
+        assert link.expected == min(lost, default=max(arrived) + 1)
+        assert link.missing() == sum(1 << number - link.expected for number in lost)
+        assert link.has_gap == bool(lost)
+
+
+def test_link_remembers_a_limited_number_of_early_pushes() -> None:
+    link = Link(1, "peer", 2, sent=0, now=0, expected=1)
+    for since in [*range(1, 100), 0]:
+        link.mark_received(since, since + 1, 0)
+    assert link.expected == 2 + 64
+
+
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_failures_are_detected_over_any_strategy(strategy: Factory) -> None:
     cluster = CoreCluster(10, loss=0.1, strategy=strategy)
