@@ -3,7 +3,7 @@
 cimport cython
 
 from priomon_core.filter cimport MetricGate
-from priomon_core.state.messages cimport Message
+from priomon_core.state.messages cimport Message, Push
 from priomon_core.node cimport GossipNode
 from priomon_core.state.table cimport LongRow
 from priomon_sim.engine.clock cimport Scheduled
@@ -14,6 +14,7 @@ from priomon_sim.engine.transport cimport Packet
 
 cdef class Driver(EventDriver)
 cdef class Timer(Scheduled)
+cdef long long NEVER
 cdef int MAX_WAKES_AT_ONCE
 
 cdef class Envelope:
@@ -26,6 +27,7 @@ cdef class ReplicaNode(Node):
     cdef GossipNode core
     cdef readonly object adapter
     cdef Timer timer
+    cdef bint _is_tree
     cdef long long _idle_until
     cpdef start_timer(self)
     cpdef resume_ticks(self)
@@ -33,7 +35,9 @@ cdef class ReplicaNode(Node):
     cdef long long next_wake(self) except -1
     @cython.locals(core=GossipNode, traffic=Traffic, local=cython.longlong, idle_until=cython.longlong, version=int, is_due=bint)
     cdef wake(self, long long now)
-    @cython.locals(log=DeliveryLog)
+    @cython.locals(log=DeliveryLog, push=Push, keeps_origins=bint)
+    cdef _log_delivery(self, int source, object content, long long now)
+    @cython.locals(due=cython.longlong)
     cpdef receive(self, int source, object content, long long now)
     @cython.locals(outbox=list, message=Message, is_stream=cython.bint)
     cpdef flush(self)
@@ -66,11 +70,15 @@ cdef class Driver(EventDriver):
     cdef object nat_groups, legacy_nodes, _is_sparse
     cdef object _metrics, _strategy, _reads, _peers, _seed, _past_sample_counts
     cdef list indexes, _latest_samples, _membership_events
+    cdef dict _spikes
+    cdef LongRow _calm_until
     cdef long long _past_deliveries
     @cython.locals(node=GossipNode)
     cdef sample(self, int index, long long now)
     @cython.locals(node=GossipNode, published=dict)
     cdef check(self, int index, long long now)
+    @cython.locals(gate=MetricGate, has_spikes=bint)
+    cdef dict _read_checked(self, GossipNode node, int index)
     cdef _record_sample(self, int index, list values, int new_versions)
     @cython.locals(gate=MetricGate, offset=cython.Py_ssize_t)
     cdef _count_samples(self, GossipNode node, int index, LongRow counts)

@@ -18,6 +18,7 @@ from priomon_sim.faults.spikes import Spike, Spikes
 from priomon_sim.inputs.row_means import Averaging, RowMeans
 
 GOLDEN_FRACTION = (math.sqrt(5) - 1) / 2
+LOOK_AHEAD_ROWS = 256  # see `TrueValues.calm_until`
 
 
 def draw_phases(nodes: int, step: int, seed: int) -> list[int]:
@@ -61,6 +62,7 @@ class TrueValues:
         self.phases = [step // 2] * len(series) if phases is None else phases
         self.is_sampled = is_sampled
         self._means = [RowMeans(rows, averaging) for rows in self.series] if averaging else []
+        self._averaged = averaging.metrics if averaging else ()
         self.spikes: dict[int, Spikes] = {}
         for node, spike in spikes:
             self.spikes_of(node).add(spike)
@@ -94,6 +96,16 @@ class TrueValues:
         if node in self.spikes:
             self.spikes[node].apply_to_check(readings, now)
         return readings
+
+    def calm_until(self, node: int, metric: int, threshold: float, now: int) -> int:
+        """Return a time before which only a spike can take a reading across a threshold."""
+        if metric in self._averaged:  # a mean also depends on earlier rows
+            return now
+        rows, row = self.series[node], (now + self.phases[node]) // self.step
+        ahead = rows[row % len(rows) :, metric][:LOOK_AHEAD_ROWS]
+        is_calm = np.isfinite(ahead) & ((ahead >= threshold) == (ahead[0] >= threshold))
+        calm_rows = len(ahead) if is_calm.all() else int(is_calm.argmin())
+        return (row + calm_rows) * self.step - self.phases[node]
 
     def note_sample(self, node: int, now: int) -> None:
         """Record that a real agent has taken a sample; see `Spikes`."""
