@@ -62,8 +62,6 @@ cdef class Entries:
     cdef void put_from(self, Entries other, int index) noexcept
     @cython.locals(index=int, size=cython.longlong, previous_rank=int, skipped=int)
     cdef void update_size(self) noexcept
-    @cython.locals(index=cython.Py_ssize_t)
-    cpdef bint has_slot_between(self, int lowest, int highest) noexcept
     @cython.locals(column=int, part=Entries)
     cpdef Entries part(self, int begin, int count)
     @cython.locals(count=int, index=int, rest=Entries)

@@ -496,11 +496,6 @@ class Entries:
             previous_rank = self.ranks[index]
         self.size = (_DENSE_HEADER_BITS + size + 7) >> 3 if self.slack else size
 
-    def has_slot_between(self, lowest: int, highest: int) -> bool:
-        """Return whether any entry has a slot from `lowest` to `highest`."""
-        index = first_above(self.slots, self.count, lowest - 1)
-        return index < self.count and self.slots[index] <= highest
-
     def part(self, begin: int, count: int) -> Entries:
         """Return a copy of `count` entries from index `begin` on."""
         part = self._new_like(count)

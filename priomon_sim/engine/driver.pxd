@@ -5,7 +5,7 @@ cimport cython
 from priomon_core.filter cimport MetricGate
 from priomon_core.state.messages cimport Message, Push
 from priomon_core.node cimport GossipNode
-from priomon_core.state.table cimport LongRow
+from priomon_core.state.table cimport LongRow, Row
 from priomon_sim.engine.clock cimport Scheduled
 from priomon_sim.engine.lifecycle cimport EventDriver, Node
 from priomon_sim.engine.publications cimport PublicationLog
@@ -35,8 +35,10 @@ cdef class ReplicaNode(Node):
     cdef long long next_wake(self) except -1
     @cython.locals(core=GossipNode, traffic=Traffic, local=cython.longlong, idle_until=cython.longlong, version=int, is_due=bint)
     cdef wake(self, long long now)
-    @cython.locals(log=DeliveryLog, push=Push, keeps_origins=bint)
+    @cython.locals(log=DeliveryLog, marks=Row, keeps_origins=bint)
     cdef _log_delivery(self, int source, object content, long long now)
+    @cython.locals(index=cython.Py_ssize_t)
+    cdef Row _mark_origins(self, Push push, int mark)
     @cython.locals(due=cython.longlong)
     cpdef receive(self, int source, object content, long long now)
     @cython.locals(outbox=list, message=Message, is_stream=cython.bint)
@@ -70,6 +72,7 @@ cdef class Driver(EventDriver):
     cdef object nat_groups, legacy_nodes, _is_sparse
     cdef object _metrics, _strategy, _reads, _peers, _seed, _past_sample_counts
     cdef list indexes, _latest_samples, _membership_events
+    cdef Row marks
     cdef dict _spikes
     cdef LongRow _calm_until
     cdef long long _past_deliveries

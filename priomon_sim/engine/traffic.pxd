@@ -3,7 +3,6 @@
 cimport cython
 
 from priomon_core.state.table cimport LongRow, Row
-from priomon_core.state.update_log cimport Entries
 
 cdef int TRACE_BUFFER_WORDS, LOG_BUFFER_ROWS
 
@@ -23,7 +22,6 @@ cdef class DeliveryLog:
     cdef object _consume, _buffer
     cdef Row _tracks, _held
     cdef LongRow _cells
-    cdef int _count, _lowest, _highest
-    cdef bint may_track(self, Entries entries, Py_ssize_t own) except -1
+    cdef int _count
     @cython.locals(first=cython.Py_ssize_t, track=cython.Py_ssize_t, offset=cython.Py_ssize_t)
-    cdef record(self, long long now, int observer, int source, Row versions)
+    cdef record(self, long long now, int observer, int source, Row versions, Row marks)

@@ -11,7 +11,6 @@ from numpy.typing import NDArray
 
 from priomon_core.data_budget import ETHERNET_HEADER_BYTES, MONTH, throttle_factor
 from priomon_core.state.table import LongRow, Row, row_of
-from priomon_core.state.update_log import Entries
 
 TRACE_BUFFER_WORDS = 1 << 12  # 64-bit words that are hashed at a time
 LOG_BUFFER_ROWS = 1 << 14
@@ -129,24 +128,24 @@ class DeliveryLog:
         consume: Callable[[NDArray[np.int64]], None],
     ) -> None:
         self._tracks = row_of(tracks)
-        self._lowest, self._highest = min(tracks, default=0), max(tracks, default=-1)
         self._held = Row(held.size, held)
         self._consume = consume
         self._buffer = np.zeros((min(max(held.size, 256), LOG_BUFFER_ROWS), 6), np.int64)
         self._cells = LongRow(self._buffer.size, self._buffer)
         self._count = 0
 
-    def may_track(self, entries: Entries, own: int) -> bool:
-        """Return whether an origin in a push, or its recipient in slot `own`, may be tracked."""
-        if self._lowest <= own <= self._highest:
-            return True
-        return entries.has_slot_between(self._lowest, self._highest)
+    def record(
+        self, now: int, observer: int, source: int, versions: Row, marks: Row | None
+    ) -> None:
+        """Log the updates of tracked nodes that a message has just delivered to `observer`.
 
-    def record(self, now: int, observer: int, source: int, versions: Row) -> None:
-        """Log the updates of tracked nodes that a message has just delivered to `observer`."""
+        With `marks`, only the slots whose mark is not 0 can have changed.
+        """
         tracks, held, cells = self._tracks.cells, self._held.cells, self._cells.cells
         first = observer * self._tracks.length
         for track in range(self._tracks.length):
+            if marks is not None and not marks.cells[tracks[track]]:
+                continue
             version = versions.cells[tracks[track]]
             previous = held[first + track]
             if version != previous:

@@ -7,6 +7,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.config import SECOND
+from priomon_core.tree.strategy import Tree
 from priomon_sim.engine.traffic import DeliveryLog
 from priomon_sim.runner.build import build_simulation
 
@@ -16,12 +17,12 @@ RESTART = {"kind": "crash", "at": 21.3, "nodes": 2, "back_after": 9}
 SPIKE = {"kind": "spike", "at": 30.2, "nodes": 4, "metric": "memory", "value": 95, "lasts": 2}
 
 
-def build_driver(period=1, average=False, **settings):
+def build_driver(period=1, average=False, strategy="tree", **settings):
     """Return a driver whose nodes have bursts of memory, and gaps in their readings."""
     scenario = sim.load(
         nodes=NODES,
         duration=130,
-        gossip={"period": period},
+        gossip={"period": period, "strategy": strategy},
         network={"latency": "20 ms", "loss": "10%"},
         metrics={"memory": {"alarm": 80}, "cpu": {"alarm": 35, "average": True} if average else {}},
         workload={"kind": "synthetic", "every": "1 s"},
@@ -57,19 +58,24 @@ def test_value_that_stays_below_its_threshold_is_read_once():
     assert driver.workload.check.call_count == NODES
 
 
-@pytest.mark.parametrize("faults", [[], [RESTART]])
-@pytest.mark.parametrize("tracks", [[3], [5, 2]])
-def test_log_of_few_origins_has_their_rows_in_a_log_of_all(tracks, faults):
-    driver = build_driver(faults=faults)
+class ScannedTree(Tree):
+    """The driver scans all versions of a user's strategy."""
 
-    def attach(slots):
-        rows = []
-        held = np.zeros((NODES, len(slots)), np.int32)
-        driver.delivery_logs.append(DeliveryLog(slots, held, lambda new: rows.extend(new.tolist())))
-        return rows
 
-    few, every = attach(tracks), attach([*tracks, *range(len(driver.versions))])
+def log_deliveries(strategy, **settings):
+    driver = build_driver(strategy=strategy, **settings)
+    rows = []
+    tracks = range(len(driver.versions))[::-1]
+    held = np.zeros((NODES, len(tracks)), np.int32)
+    log = DeliveryLog(tracks, held, lambda new: rows.extend(new.tolist()))
+    driver.delivery_logs.append(log)
     driver.clock.run_to(60 * SECOND)
-    for log in driver.delivery_logs:
-        log.flush()
-    assert few and few == [row for row in every if row[4] < len(tracks)]
+    log.flush()
+    return rows
+
+
+@pytest.mark.parametrize("faults", [[], [RESTART], [{"kind": "leave", "at": 9, "nodes": 1}]])
+def test_deliveries_from_pushes_are_those_that_a_scan_finds(faults):
+    settings = {"faults": faults, "detection": {"detector": "swim", "tombstone": "20 s"}}
+    rows = log_deliveries("tree", **settings)
+    assert rows and rows == log_deliveries(ScannedTree, **settings)
