@@ -260,38 +260,46 @@ class DisseminationTracker:
 
     def updates(self, since: int = 0, flag: str = "is_tracked") -> Records:
         """Return the updates from `since` (ns) on that have a flag, as `UPDATE` records."""
-        self._take_back()
-        selected = bytearray()  # filled in blocks, so that a long run is copied only once
-        for updates in (np.frombuffer(self._finished, UPDATE), self._updates):
-            for first in range(0, len(updates), BLOCK_UPDATES):
-                block = updates[first : first + BLOCK_UPDATES]
-                selected += block.compress(block[flag] & (block["published_at"] >= since)).tobytes()
+        selected = bytearray()
+        for block in self._read_blocks():
+            selected += block.compress(block[flag] & (block["published_at"] >= since)).tobytes()
         return np.frombuffer(selected, UPDATE)
 
+    def _read_blocks(self) -> Iterator[Records]:
+        """Yield all updates in parts, because a copy of a long run's updates is large."""
+        self._take_back()
+        for updates in (np.frombuffer(self._finished, UPDATE), self._updates):
+            for first in range(0, len(updates), BLOCK_UPDATES):
+                yield updates[first : first + BLOCK_UPDATES]
+
     def rows(self) -> Iterator[TrackedUpdate]:
-        """Yield the updates of the tracked origins."""
-        updates = self.updates()
-        for node in np.flatnonzero(np.bincount(updates["node"])).tolist():
-            own = np.flatnonzero(updates["node"] == node)
-            for first in range(0, len(own), BLOCK_UPDATES):
-                block = updates.take(own[first : first + BLOCK_UPDATES])
+        """Yield the updates of the tracked origins, in the order of the table's key."""
+        blocks = [*self._read_blocks()]
+        origins = {node for each in blocks for node in each["node"][each["is_tracked"]].tolist()}
+        for node in sorted(origins):
+            earlier = 0
+            for block in blocks:
+                own = block.compress(block["node"] == node)
                 yield from map(
                     TrackedUpdate,
                     repeat(node),
-                    range(first + 1, len(own) + 1),
-                    (block["published_at"] / 1e9).tolist(),
-                    *to_cells(block["reached"].T),
-                    block["is_alarm"].tolist(),
+                    range(earlier + 1, earlier + len(own) + 1),
+                    (own["published_at"] / 1e9).tolist(),
+                    *to_cells(own["reached"].T),
+                    own["is_alarm"].tolist(),
                 )
+                earlier += len(own)
 
     def histogram(self, share: float, since: int = 0) -> Histogram:
         """Return a histogram of the times that updates took to reach `share` of the nodes.
 
         Updates that never reached that many nodes are omitted.
         """
-        times = self.updates(since)["reached"][:, SHARES.index(share)]
         result = Histogram()
-        result.add(times, np.isfinite(times).astype(np.int64))
+        for block in self._read_blocks():
+            times = block["reached"][:, SHARES.index(share)]
+            counts = np.isfinite(times) & block["is_tracked"] & (block["published_at"] >= since)
+            result.add(times, counts.astype(np.int64))
         return result
 
 
@@ -326,10 +334,12 @@ def priorities_of_updates(
     return priorities
 
 
-def median_dissemination(updates: Records) -> dict[str, float | None]:
+def median_dissemination(
+    updates: Records, selected: Booleans | slice = np.s_[:]
+) -> dict[str, float | None]:
     """Return the median seconds to each share of the nodes, or None if half never got there."""
     return {
-        f"t{share * 100:g}": finite_or_none(median(times))
+        f"t{share * 100:g}": finite_or_none(median(times[selected]))
         for share, times in zip(SHARES, updates["reached"].T, strict=True)
     }
 
@@ -339,7 +349,7 @@ def dissemination_by_priority(
 ) -> dict[str, dict[str, float | None]]:
     """Return the median dissemination times, in seconds, for each priority."""
     return {
-        priority.name.lower(): median_dissemination(updates[updates["priority"] == priority])
+        priority.name.lower(): median_dissemination(updates, updates["priority"] == priority)
         for priority in priorities_of(metrics)
     }
 

@@ -182,7 +182,8 @@ class Windows:
         if windows and start < (self._fixed_warmup or 0):
             windows[-1].extend(window)
             return
-        window.distributions.compact()
+        if window.distributions is not UNMEASURED:
+            window.distributions.compact()
         windows.append(window)
         if len(windows) > MAX_WINDOWS + len(self._warmup_edges):
             self._merge_windows()

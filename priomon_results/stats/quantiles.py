@@ -38,14 +38,15 @@ def quantiles(
     The result has one row per share. `counts` gives optional weights, which need not be integers.
     """
     values = np.asarray(values, np.float64)
-    order = np.argsort(values, axis=0)
     if counts is None:
-        cumulative: NDArray[Any] = np.arange(1, len(values) + 1)
+        ordered = np.sort(values, axis=0)
+        cumulative: NDArray[Any] = np.arange(1.0, len(values) + 1)
     else:
+        order = np.argsort(values, axis=0)
+        ordered = np.take_along_axis(values, order, axis=0)
         cumulative = _snap_to_integers(np.cumsum(np.asarray(counts, np.float64)[order]))
     if not len(cumulative) or not cumulative[-1]:
         return np.full((len(shares), *values.shape[1:]), math.nan)
-    ordered = np.take_along_axis(values, order, axis=0)
     ranks = _snap_to_integers(np.multiply(shares, cumulative[-1] - 1.0))
     low = ordered[np.searchsorted(cumulative, np.floor(ranks), side="right")]
     high = ordered[np.searchsorted(cumulative, np.ceil(ranks), side="right")]

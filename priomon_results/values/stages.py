@@ -51,7 +51,6 @@ class Stages:
     def __init__(self, run: FinishedRun, node: int) -> None:
         self.node, self.peer = node, run.log.peers[node]
         self._run = run
-        self._steps = None if run.workload is None else run.workload.steps(node, 0, run.end)
         self._downtime = find_downtime(run.faults, node)
         self._peer_downtime = find_downtime(run.faults, self.peer)
 
@@ -85,9 +84,9 @@ class Stages:
 
     def true(self, metric: int) -> Points:
         """Return the steps of the machine's value, or no points if it is not known."""
-        if self._steps is None:
+        if self._run.workload is None:
             return Points(np.empty(0), np.empty(0))
-        times, values = self._steps
+        times, values = self._run.workload.steps(self.node, 0, self._run.end)
         return Points(times / 1e9, values[:, metric]).without(self._downtime)
 
     def skipped(self, metric: int) -> Points:
