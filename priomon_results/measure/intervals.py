@@ -16,7 +16,7 @@ from functools import cached_property
 
 import numpy as np
 
-from priomon_results.measure.arrays import Booleans, Integers, are_identical
+from priomon_results.measure.arrays import Booleans, Integers, are_identical, stable_order
 from priomon_results.measure.staleness import Publications, Versions
 
 MAX_ARRIVALS = 30_000
@@ -28,6 +28,8 @@ Arrivals = Integers
 The rows of the tracked origins are in time order, and so are those of each other origin. When a
 node restarts, its versions and the other nodes' versions of it become 0 without a row.
 """
+
+NO_ARRIVALS: Arrivals = np.zeros((0, 5), np.int64)
 
 Sample = tuple[int, int, int, Sequence[float]]
 """The time (ns), the node, its newest version before the sample, and one value per metric."""
@@ -116,12 +118,13 @@ class IntervalBuffer:
         self._start = 0
         self._live: Booleans = np.ones(nodes, np.bool_)
         self._slots: Integers | None = None
-        # The track -1 of the other origins lands in a spare column, which saves filtering them out.
-        self._cells = np.zeros((nodes, len(origins) + 1), np.uint32)
-        self._held: Versions = self._cells[:, :-1]
+        self._held: Versions = np.zeros((nodes, len(origins)), np.uint32)
         self._held_at_start: Versions = self._held.copy()
         self._arrivals: list[Arrivals] = []
         self._arrival_count = 0
+        # The time, the tracked versions and the arrivals of each snapshot that awaits `_reconcile`.
+        self._waiting: list[tuple[int, Versions, Arrivals]] = []
+        self._most_waiting = 0  # the number of arrivals that those snapshots can add
         self._samples: list[Sample] = []
         self._latest: ClusterSnapshot | None = None
 
@@ -137,40 +140,60 @@ class IntervalBuffer:
             self._live[:] = snapshot.now > 0  # what nodes know at time 0 needed no delivery
         self._latest = snapshot
         self._samples += [sample for sample in samples if sample[1] in self._tracked]
-        if arrivals is not None and len(arrivals):
-            self._add_arrivals(arrivals)
-
-        has_restarts = not are_identical(snapshot.slots, self._slots)
+        arrivals = NO_ARRIVALS if arrivals is None else arrivals
         versions = snapshot.versions.take(self._origins, axis=1)
-        differs = (versions != self._held) & self._is_pair
-        if has_restarts:
-            restarts = snapshot.slots != self._slots
-            differs[restarts] = differs[:, restarts[self._origins]] = False
-        if np.count_nonzero(differs):
-            nodes, tracks = np.nonzero(differs)
-            times = np.full(len(nodes), snapshot.now)
-            columns = times, nodes, self._origins[tracks], self._held[differs], versions[differs]
-            self._add_arrivals(np.column_stack(columns))
+        self._waiting.append((snapshot.now, versions, arrivals))
+        self._most_waiting += len(arrivals) + versions.size
+        if self._arrival_count + self._most_waiting > MAX_ARRIVALS:
+            self._reconcile(snapshot.slots != self._slots)
 
         rows = len(self._samples) + len(self._origins) * (snapshot.now - self._start) // self._step
-        is_large = rows > MAX_VALUE_ROWS or self._arrival_count > MAX_ARRIVALS
-        return is_large or has_restarts or not are_identical(snapshot.live, self._live)
+        return (
+            rows > MAX_VALUE_ROWS
+            or self._arrival_count > MAX_ARRIVALS
+            or not are_identical(snapshot.live, self._live)
+            or not are_identical(snapshot.slots, self._slots)
+        )
 
-    def _add_arrivals(self, arrivals: Arrivals) -> None:
-        arrivals = arrivals.compress(arrivals[:, 1] != arrivals[:, 2], axis=0)
+    def _reconcile(self, restarts: Booleans) -> None:
+        """Add the waiting snapshots' arrivals, and one for each version that they do not explain.
+
+        `restarts` are the nodes that have a new generation in the last of those snapshots.
+        """
+        if not self._waiting:
+            return
+        times, versions, parts = zip(*self._waiting, strict=True)
+        arrivals = parts[0] if len(parts) == 1 else np.concatenate(parts)
+        snapshots = np.arange(len(parts)).repeat([*map(len, parts)])  # of each arrival
+        is_remote = arrivals[:, 1] != arrivals[:, 2]
+        arrivals, snapshots = arrivals.compress(is_remote, axis=0), snapshots[is_remote]
+
+        # Apply the arrivals of each snapshot to the versions of the one before.
+        actual, expected = np.array(versions), np.array([self._held, *versions[:-1]])
+        tracks = self._tracks[arrivals[:, 2]]
+        cells = snapshots * self._held.size + arrivals[:, 1] * len(self._origins) + tracks
+        expected.put(cells[tracks >= 0], arrivals[:, 4][tracks >= 0])
+        differs = (actual != expected) & self._is_pair
+        differs[-1, restarts] = differs[-1, :, restarts[self._origins]] = False
+        if differs.any():
+            found_in, nodes, tracks = np.nonzero(differs)
+            pairs = np.take(times, found_in), nodes, self._origins[tracks]
+            unexplained = np.column_stack([*pairs, expected[differs], actual[differs]])
+            order = stable_order(np.concatenate([snapshots, found_in]))
+            arrivals = np.concatenate([arrivals, unexplained])[order]
+        self._held, self._waiting, self._most_waiting = versions[-1], [], 0
         self._arrivals.append(arrivals)
         self._arrival_count += len(arrivals)
-        cells = arrivals[:, 1] * self._cells.shape[1] + self._tracks[arrivals[:, 2]]
-        self._cells.put(cells, arrivals[:, 4])
 
     def take(self) -> Interval | None:
         """End the interval at the latest snapshot, and return it, or None if it has no snapshot."""
         snapshot, self._latest = self._latest, None
         if snapshot is None or self._slots is None:
             return None
+        restarts = snapshot.slots != self._slots
+        self._reconcile(restarts)
         arrivals = np.empty((self._arrival_count, 5), np.int64, order="F")  # measures read columns
-        if self._arrivals:
-            np.concatenate(self._arrivals, out=arrivals)
+        np.concatenate(self._arrivals, out=arrivals)
         interval = Interval(
             start=self._start,
             end=snapshot.now,
@@ -183,7 +206,7 @@ class IntervalBuffer:
             samples=self._samples,
             publications=snapshot.history or snapshot.publications,
             live_next=snapshot.live,
-            restarts=snapshot.slots != self._slots,
+            restarts=restarts,
         )
         self._start, self._live, self._slots = snapshot.now, snapshot.live, snapshot.slots
         self._held[interval.restarts] = self._held[:, interval.restarts[self._origins]] = 0

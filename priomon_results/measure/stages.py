@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import Protocol
 
 import numpy as np
@@ -149,13 +150,12 @@ class StageTracker:
     ) -> tuple[Integers, Integers, Floats]:
         track_of = dict(zip(interval.origins[active].tolist(), active.tolist(), strict=True))
         samples = [sample for sample in interval.samples if sample[1] in track_of]
+        times, nodes, _, rows = zip(*samples, strict=True) if samples else [()] * 4
+        values = np.fromiter(chain.from_iterable(rows), np.float64).reshape(-1, len(self._metrics))
         return (
-            np.array([*active, *(track_of[sample[1]] for sample in samples)], np.int64),
-            np.array([*self._sampled_at[active], *(sample[0] for sample in samples)], np.int64),
-            np.reshape(
-                [*self._samples[active], *(sample[3] for sample in samples)],
-                (-1, len(self._metrics)),
-            ),
+            np.append(active, np.fromiter(map(track_of.get, nodes), np.int64)),
+            np.append(self._sampled_at[active], np.fromiter(times, np.int64)),
+            np.concatenate([self._samples[active], values]),
         )
 
     def _list_true_values(

@@ -344,7 +344,6 @@ class Staleness:
             beyond_by_filter=int(self._beyond_by_filter[part].sum()),
         )
         result.age.add(self._age.values[part], self._age.weights[part])
-        result.age.compact()
         return result
 
 

@@ -106,6 +106,10 @@ class Window:
             self.distributions = later
         elif later is not UNMEASURED:
             self.distributions.add(later)
+
+    def compact(self) -> None:
+        """Free the memory of the distributions' empty bins."""
+        if self.distributions is not UNMEASURED:
             self.distributions.compact()
 
     def extend(self, later: Window) -> None:
@@ -182,8 +186,8 @@ class Windows:
         if windows and start < (self._fixed_warmup or 0):
             windows[-1].extend(window)
             return
-        if window.distributions is not UNMEASURED:
-            window.distributions.compact()
+        if windows:
+            windows[-1].compact()
         windows.append(window)
         if len(windows) > MAX_WINDOWS + len(self._warmup_edges):
             self._merge_windows()
@@ -210,6 +214,7 @@ class Windows:
         merged = self._windows[:1]
         for window in self._windows[1:]:
             if merged[-1].end in kept:
+                merged[-1].compact()
                 merged.append(window)
             else:
                 merged[-1].extend(window)
@@ -222,11 +227,12 @@ class Windows:
         for window, end in zip(self._windows, ends, strict=True):
             if first < end:
                 window.include(measured.combine(first, end))
+                window.compact()
             first = end
 
     def edges(self) -> list[int]:
         """Return the times (ns) at which the windows start, including the one under way."""
-        return [0, *(window.end for window in self._windows)]
+        return [0] + [window.end for window in self._windows]
 
     def periods(self, since: int, length: float) -> Iterator[tuple[int, int, Traffic]]:
         """Yield the start, end and traffic of each shortest run of windows that lasts `length` ns.

@@ -49,7 +49,7 @@ class _Windowed(ABC):
     def _combine_chunks(self, chunks: list[Columns]) -> Columns:
         times, *others = _concatenate(chunks)
         # The latest time may yet become an edge.
-        edges = np.sort([*self._windows.edges(), times.max()])
+        edges = np.array(sorted([*self._windows.edges(), int(times.max())]))
         edges = edges[edges.searchsorted(times.min(), "right") - 1 :]
         window, *others = self._combine(edges[1:].searchsorted(times, "right"), tuple(others))
         return edges[window], *others

@@ -126,11 +126,14 @@ class DeliveryLog:
         tracks: Sequence[int],
         held: NDArray[np.int32],
         consume: Callable[[NDArray[np.int64]], None],
+        min_buffer_rows: int = 256,
     ) -> None:
         self._tracks = row_of(tracks)
         self._held = Row(held.size, held)
         self._consume = consume
-        self._buffer = np.zeros((min(max(held.size, 256), LOG_BUFFER_ROWS), 6), np.int64)
+        self._buffer = np.zeros(
+            (min(max(held.size, min_buffer_rows), LOG_BUFFER_ROWS), 6), np.int64
+        )
         self._cells = LongRow(self._buffer.size, self._buffer)
         self._count = 0
 

@@ -7,11 +7,12 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_results.measure.intervals import Arrivals, ClusterSnapshot
+from priomon_results.measure.intervals import NO_ARRIVALS, Arrivals, ClusterSnapshot
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.traffic import DeliveryLog
 
-ARRIVAL_COLUMNS = (0, 1, 4, 5, 3)  # of a `DeliveryLog`: time, observer, track, old and new version
+# Of a `DeliveryLog`: time, observer, track, old and new version.
+ARRIVAL_COLUMNS = np.array([0, 1, 4, 5, 3])
 MAX_ALARM_ORIGINS = 1000  # at a time; each makes the delivery of every message slower
 
 
@@ -21,7 +22,7 @@ class OriginLog:
     def __init__(self, driver: Driver, origins: Sequence[int], output: list[Arrivals]) -> None:
         self.slots = [driver.slots[origin] for origin in origins]
         self._driver = driver
-        self._origins = np.array(origins)
+        self._origins, self._slots = np.array(origins), np.array(self.slots)
         self._output = output
         self._held = np.zeros((len(driver.slots), len(origins)), np.int32)
         self._log = DeliveryLog(self.slots, self._held, self._convert)
@@ -30,14 +31,15 @@ class OriginLog:
 
     def _convert(self, rows: NDArray[np.int64]) -> None:
         arrivals = rows.take(ARRIVAL_COLUMNS, axis=1)
-        arrivals[:, 2] = self._origins[arrivals[:, 2]]  # from the track to its node
+        arrivals[:, 2] = self._origins.take(rows[:, 4])  # from the track to its node
         self._output.append(arrivals)
 
     def flush(self) -> None:
         """Pass on the arrivals so far."""
         self._log.flush()
         # A node loses its versions when it restarts, and the delivery log does not see that.
-        self._held[:] = self._driver.versions.take(self.slots, axis=1)[self._driver.slots]
+        held = self._driver.versions.take(self._slots, axis=1)
+        self._held[:] = held[self._driver.slots] if self._driver.generations.has_restarts else held
 
     def close(self) -> None:
         """Stop logging."""
@@ -112,6 +114,6 @@ class ChangingOriginLog:
         """Return the arrivals since the previous call."""
         if self._log:
             self._log.flush()
-        arrivals = np.concatenate([np.zeros((0, 5), np.int64), *self._arrivals])
+        arrivals = np.concatenate([NO_ARRIVALS, *self._arrivals])
         self._arrivals.clear()
         return arrivals

@@ -388,7 +388,7 @@ def _total_traffic(simulation: Simulation) -> Traffic:
         driver.traffic.datagrams_sent,
         driver.traffic.bytes_received,
         driver.traffic.messages_sent,
-        int(driver.publications.newest.sum()),
+        sum(driver.publications.newest.tolist()),
         driver.updates_delivered(),
         samples,
         sum(driver.links.lost.values()),

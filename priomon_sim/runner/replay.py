@@ -31,6 +31,7 @@ from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.runner.following import choose_followed, choose_peer
 from priomon_sim.scenario.document import Scenario
 
+BUFFERED_ARRIVALS = 4096
 MAX_CALM_SNAPSHOTS = 600
 # After a fault starts or ends, no snapshot is left out for the longer of these times.
 DETAIL_NS = 60 * SECOND
@@ -97,7 +98,9 @@ class ReplayRecorder:
         edges = {at for _, spike in plan.spikes for at in (spike.start, spike.end)}
         self._spike_edges = [(at, None) for at in sorted(edges)]  # like the timeline's actions
         self._peer_of_track = np.take(recorder.values.peer_of_slot, recorder.tracks)
-        self._log = DeliveryLog(recorder.tracks.tolist(), recorder.versions, self._record_arrivals)
+        self._log = DeliveryLog(
+            recorder.tracks.tolist(), recorder.versions, self._record_arrivals, BUFFERED_ARRIVALS
+        )
         driver.delivery_logs.append(self._log)
         for node in recorder.values.peers:
             driver.on_reading[node] = recorder.values.record_reading
