@@ -193,7 +193,8 @@ def _estimate_coverage(driver: Driver) -> float:
     if len(live) < 2:
         return 0.0
     observers = live[:: math.ceil(len(live) / MAX_COVERAGE_OBSERVERS)]
-    known = np.count_nonzero((driver.versions[observers] > 0)[:, live])
+    is_live = np.bincount(live, minlength=driver.versions.shape[1]) > 0
+    known = np.count_nonzero((driver.versions[observers] > 0) & is_live)
     known -= np.count_nonzero(driver.versions[observers, observers])
     return float(known / (len(observers) * (len(live) - 1)))
 
