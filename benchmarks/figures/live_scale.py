@@ -66,6 +66,8 @@ class Case(NamedTuple):
         command = f"-m priomon_lab cluster scenarios/loss20.yaml --set nodes={self.nodes} --strict"
         command += "".join(f" --set {setting}" for setting in self.settings)
         output = run_python(f"{command} --slowdown {slowdown} --json -o .", folder, VERDICTS)
+        if not output:  # an error has the same exit code as a disagreement
+            raise RuntimeError(f"{self.name} has failed; see the error above")
         rows = json.loads(output)["comparison"]["rows"]
         record = read_record(find_records(folder)[-1])
         [live] = record.runs

@@ -19,6 +19,7 @@ from priomon_node.settings.agent import AgentSettings, load
             is_flag=True,
             help="Exit after the first experiment, or after two minutes without one.",
         ),
+        click.Option(["--extra-seconds"], default=0.0, hidden=True),  # see `ExperimentApi`
     ],
     epilog="""\b
 Examples:
@@ -26,7 +27,7 @@ Examples:
   python -m priomon_lab agent --http 0.0.0.0:7947 --http-command-token-file http.token \\
       --key-file cluster.key --bind 0.0.0.0:7946""",
 )
-def agent(file: Path | None, once: bool, **options: object) -> None:
+def agent(file: Path | None, once: bool, extra_seconds: float, **options: object) -> None:
     """Run an agent that an orchestrator can use in experiments.
 
     Anyone who has a command token can inject samples into this node and delay or drop its
@@ -48,4 +49,4 @@ def agent(file: Path | None, once: bool, **options: object) -> None:
         )
     from priomon_lab.experiment.api import ExperimentApi
 
-    serve(load_settings, lambda program: ExperimentApi(program, once).routes)
+    serve(load_settings, lambda program: ExperimentApi(program, once, extra_seconds).routes)

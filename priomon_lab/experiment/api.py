@@ -53,9 +53,10 @@ class ExperimentApi:
 
     With `once`, the program exits after the first experiment, or if none starts in time. Such an
     agent was started by its orchestrator, so it also accepts assignments that import classes.
+    It waits `extra_seconds` longer, which the other agents of its run need to start.
     """
 
-    def __init__(self, program: Program, once: bool = False) -> None:
+    def __init__(self, program: Program, once: bool = False, extra_seconds: float = 0) -> None:
         self._program = program
         self._regular_agent = program.agent
         self._once = once
@@ -65,10 +66,9 @@ class ExperimentApi:
         self._acknowledged = 0  # trace entries that the orchestrator has received
         self._timeout_timer: asyncio.TimerHandle | None = None
         self._deadline = 0.0  # the latest end of the experiment, in loop time
+        idle_seconds = IDLE_TIMEOUT_SECONDS + extra_seconds
         self._idle_timer = (
-            asyncio.get_running_loop().call_later(IDLE_TIMEOUT_SECONDS, program.stop.set)
-            if once
-            else None
+            asyncio.get_running_loop().call_later(idle_seconds, program.stop.set) if once else None
         )
 
     @property

@@ -37,7 +37,7 @@ from priomon_sim.runner.host import available_memory
 from priomon_sim.scenario.document import Scenario
 
 START_TIMEOUT_SECONDS = 60.0  # for the first agent to become ready, and then for each further one
-START_SECONDS_PER_AGENT = 0.5  # added to that, because all agents share the processors
+START_SECONDS_PER_AGENT = 2.0  # added to that, because all agents share the processors
 STOP_TIMEOUT_SECONDS = 5.0
 MAX_LOG_LINES = 20
 ANY_PORT = ("--bind", "127.0.0.1:0", "--http", "127.0.0.1:0")
@@ -132,6 +132,8 @@ class Fleet:
         token.touch(0o600)
         token.write_text(secret)
         arguments = ["--http-command-token-file", str(token), "--once", "--log-format", "json"]
+        extra_seconds = START_SECONDS_PER_AGENT * self._size
+        arguments += ["--extra-seconds", str(extra_seconds)]  # the first agent waits for the last
         if self._sealed:
             write_key(key, Key.generate())
             arguments += ["--key-file", str(key)]
@@ -143,7 +145,7 @@ class Fleet:
             raise StartError(
                 f"cannot start agent{len(self.processes)} ({error.strerror}); use fewer nodes"
             ) from error
-        timeout = START_TIMEOUT_SECONDS + START_SECONDS_PER_AGENT * self._size
+        timeout = START_TIMEOUT_SECONDS + extra_seconds
         for process in self.processes:
             gossip, http = process.wait_until_ready(time.monotonic() + timeout)
             client = Client(f"http://{http}", secret)

@@ -96,6 +96,7 @@ class Node:
         monkeypatch: pytest.MonkeyPatch,
         seal: Seal | None = None,
         once: bool = False,
+        extra_seconds: float = 0,
     ) -> None:
         clocks = {"monotonic": loop.nanoseconds, "unix": loop.nanoseconds}
         monkeypatch.setattr(
@@ -130,19 +131,19 @@ class Node:
             log=SimpleNamespace(info=self._log, warning=self._log, report=self._log),
             stop=asyncio.Event(),
         )
-        self.run(self._start(once))
+        self.run(self._start(once, extra_seconds))
 
     def _log(self, kind: str, **fields: Any) -> None:
         self.log.append(kind)
 
-    async def _start(self, once: bool) -> None:
+    async def _start(self, once: bool, extra_seconds: float) -> None:
         self.regular.connection_made(self.socket)
         tokens = Tokens()
         tokens.permissions, tokens.trusts_localhost = (
             {TOKEN: Permission.COMMAND, "reader": Permission.READ},
             False,
         )
-        self.api = ExperimentApi(self.program, once)
+        self.api = ExperimentApi(self.program, once, extra_seconds)
         self.app = fake_app(
             self.program,
             tokens,
@@ -417,18 +418,18 @@ def test_experiment_times_out_even_while_a_pause_fault_is_active(
     assert not agent.in_experiment
 
 
-@pytest.mark.parametrize("started", [True, False])
+@pytest.mark.parametrize(("started", "extra_seconds"), [(True, 0), (False, 0), (False, 20)])
 def test_agent_in_once_mode_exits_after_one_experiment_or_when_idle(
-    node: NodeFactory, started: bool
+    node: NodeFactory, started: bool, extra_seconds: float
 ) -> None:
-    agent = node(once=True)
+    agent = node(once=True, extra_seconds=extra_seconds)
     if started:
         agent.request("PUT", body=document(duration=1000, patience=200))
         agent.wait(IDLE_TIMEOUT_SECONDS + 1)
         assert not agent.program.stop.is_set()
         agent.request("DELETE")
     else:
-        agent.wait(IDLE_TIMEOUT_SECONDS - 1)
+        agent.wait(IDLE_TIMEOUT_SECONDS + extra_seconds - 1)
         assert not agent.program.stop.is_set()
         agent.wait(2)
     assert agent.program.stop.is_set()

@@ -14,6 +14,7 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
+from priomon_lab.cli.agent import agent
 from priomon_lab.orchestrator import fleet as fleet_module
 from priomon_lab.orchestrator.fleet import AgentProcess, Fleet, StartError
 from tests.support.waiting import WAIT_SECONDS
@@ -99,6 +100,14 @@ def test_startup_failure_includes_the_last_log_line(
     assert str(caught.value) == message
     assert len(fleet.processes) == 2
     assert all(process.popen.returncode is not None for process in fleet.processes)
+
+
+def test_first_agent_of_a_large_fleet_waits_as_long_as_the_last_may_take_to_start(monkeypatch):
+    launches = []
+    monkeypatch.setattr(Fleet, "_launch", lambda _, each: launches.extend(each))
+    with Fleet(300, sealed=False):
+        options = agent.make_context("agent", [*launches[0].arguments]).params
+    assert options["extra_seconds"] == 300 * fleet_module.START_SECONDS_PER_AGENT
 
 
 def test_missing_interpreter_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
