@@ -118,7 +118,7 @@ class _Drawing(Artist):
         style.set_foreground(colour)
         style.set_linewidth(self._points_per_pixel * shape.width)
         if shape.dash:
-            style.set_dashes(0, self._points_per_pixel * np.array(shape.dash.split(), float))
+            style.set_dashes(0, [self._points_per_pixel * float(px) for px in shape.dash.split()])
         style.set_capstyle("butt" if shape.dash else "round")
         style.set_joinstyle("round")
         style.set_snap(False)  # snapping to pixels would make dots disappear
