@@ -30,8 +30,16 @@ FAULTS = """faults=[
 ]"""
 
 
-def test_probes_are_measured_in_few_batches_with_the_same_results(scenario, tmp_path, monkeypatch):
-    chosen = scenario(FAULTS, "duration=26 s", "measure.every=200 ms", "detection.detector=swim")
+@pytest.mark.essential
+@pytest.mark.parametrize(
+    ("settings", "counts"),
+    [([FAULTS, "duration=26 s"], (3, 130)), (["duration=3 s"], (1, 15))],
+    ids=["faults", "calm"],  # without restarts, a snapshot shares the nodes' table of versions
+)
+def test_probes_are_measured_in_few_batches_with_the_same_results(
+    scenario, tmp_path, monkeypatch, settings, counts
+):
+    chosen = scenario(*settings, "measure.every=200 ms", "detection.detector=swim")
 
     def run():
         batches = Mock(wraps=probe_batch.ProbeBatch)
@@ -47,7 +55,7 @@ def test_probes_are_measured_in_few_batches_with_the_same_results(scenario, tmp_
     np.testing.assert_equal(run(), (few, together))
     monkeypatch.setattr(probe_batch, "MAX_BATCH_PROBES", 1)
     many, singly = run()
-    assert (few, many) == (3, 130)
+    assert (few, many) == counts
     np.testing.assert_equal(together, singly)
 
 
