@@ -81,9 +81,13 @@ def group_faults(
 ) -> list[dict[str, Any]]:
     """Return the summary's `fault_groups`. A stop after `recent` (ns) may be too new to be known.
 
-    Faults are grouped by kind. If that gives few groups, also by start, by sides and by end.
+    Faults are grouped by kind. If that gives few groups, also by start, and partitions also by
+    sides and by end.
     """
-    keys = [(each.kind, each.start, _describe_cut(each, names), each.end) for each in faults]
+    keys = []
+    for fault in faults:
+        cut = _describe_cut(fault, names)
+        keys.append((fault.kind, fault.start, cut, fault.end if cut else None))
     depth = next((n for n in (4, 3, 2) if len({key[:n] for key in keys}) <= MAX_GROUPS), 1)
     groups = defaultdict(list)
     for key, fault in zip(keys, faults, strict=True):

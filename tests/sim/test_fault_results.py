@@ -287,3 +287,12 @@ def test_note_names_silence_if_most_samples_are_refreshes(settings, has_note):
     if has_note:
         sent, skipped = (sum(each.values()) for each in (result.published, result.filtered))
         assert f"refreshes publish {sent / (sent + skipped):.0%} of the samples" in str(result)
+
+
+def test_nodes_that_crash_together_stay_one_group_if_only_some_restart():
+    faults = [
+        {"kind": "crash", "at": "1 s", "nodes": "node1, node2, node3"},
+        {"kind": "restart", "at": "2 s", "nodes": "node1"},
+    ]
+    [group] = sim.run(nodes=5, duration="3 s", faults=faults).fault_groups
+    assert (group["count"], group["ended"]) == (3, 1)
