@@ -142,9 +142,7 @@ class Axis:
 
     def _choose_unit(self) -> tuple[int, str]:
         """Return the unit in which the ticks count, and the label that names it."""
-        # A label of the user's own, or named ticks, may rely on seconds.
-        names_unit = self.label.endswith("(s)") or not self.label
-        if self.is_time and names_unit and not self.log and self.names is None:
+        if self.is_time and not self.log and self.names is None:
             for seconds, name in TIME_UNITS:
                 if self.end - self.low > MIN_TIME_UNITS * seconds:
                     return seconds, self.label.replace("(s)", f"({name})")

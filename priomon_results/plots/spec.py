@@ -59,7 +59,9 @@ class PlotSpec:
         texts = self.title, self.x_label, self.y_label, *self.labels.values()
         chart.has_formulas = any("$" in text for text in texts)
         hides_values = False
+        keeps_seconds = self._relies_on_x_unit(chart)
         for panel in chart.panels:
+            panel.x.is_time &= not keeps_seconds
             panel.title = self._rename(panel.title)
             panel.shapes = [each._replace(label=self._rename(each.label)) for each in panel.shapes]
             for axis, label, scale, values in (
@@ -75,6 +77,11 @@ class PlotSpec:
         if hides_values:
             chart.caption += " · a log axis cannot show values of 0 or less"
         return chart
+
+    def _relies_on_x_unit(self, chart: Chart) -> bool:
+        """Return whether the user has labelled or limited the x axis."""
+        is_renamed = any(self._rename(panel.x.label) != panel.x.label for panel in chart.panels)
+        return is_renamed or bool(self.x_label) or {self.x_min, self.x_max} != {"auto"}
 
     def _crop(self, panel: Panel) -> None:
         """Apply the limits to a panel, and remove the text that lies outside them."""

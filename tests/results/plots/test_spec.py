@@ -4,7 +4,15 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.errors import PriomonError
-from priomon_results.plots.chart import PALETTE, Axis, Chart, Panel, Text, share_axes
+from priomon_results.plots.chart import (
+    PALETTE,
+    Axis,
+    Chart,
+    Panel,
+    Text,
+    create_time_axis,
+    share_axes,
+)
 from priomon_results.plots.render import render_svg, save_chart_as
 from priomon_results.plots.spec import PlotSpec, scenario_plots
 
@@ -71,3 +79,21 @@ def test_only_valid_formulas_are_typeset(label, is_formula, tmp_path):
     assert (f">{label} 3<" not in render_svg(chart)) == is_formula
     save_chart_as(chart, tmp_path / "plot.pdf")
     assert (b"Oblique" in (tmp_path / "plot.pdf").read_bytes()) == is_formula
+
+
+@pytest.mark.parametrize(
+    ("options", "label", "tick"),
+    [
+        ({"title": "Mine"}, "time since the start (min)", (600, "10")),
+        ({"x_label": "Time (s)"}, "Time (s)", (500, "500")),
+        ({"x_label": "elapsed seconds"}, "elapsed seconds", (500, "500")),
+        ({"x_max": 1700}, "time since the start (s)", (500, "500")),
+        ({"labels": {"s": "seconds"}}, "time since the start (seconds)", (500, "500")),
+    ],
+)
+def test_time_axis_that_a_user_labels_or_limits_stays_in_seconds(options, label, tick):
+    panels = [Panel(create_time_axis(0, 1800, has_label)) for has_label in (False, True)]
+    for panel in panels:
+        panel.line([0, 1800], [0, 1], "black")
+    assert f">{label}<" in render_svg(PlotSpec(**options).restyle(Chart("", "", panels)))
+    assert [panel.x.ticks(5)[1] for panel in panels] == [tick, tick]

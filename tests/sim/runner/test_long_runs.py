@@ -182,7 +182,6 @@ def test_replay_keeps_high_versions(version, cell_bytes):
         ("time (s)", 60, "time (s)", (20, "20")),
         ("time (s)", 1800, "time (min)", (600, "10")),
         ("time (s)", 86_400, "time (h)", (18_000, "5")),
-        ("elapsed seconds", 1800, "elapsed seconds", (500, "500")),
     ],
 )
 def test_long_time_axis_counts_in_the_unit_that_its_label_names(label, seconds, shown, tick):
