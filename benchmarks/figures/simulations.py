@@ -27,15 +27,17 @@ def read_sweep(results: Path) -> SweepTable:
 
 
 def demo(folder: Path) -> str:
-    """Return the saving and the accuracy of the demo."""
+    """Return the saving, the accuracy and the delays of the demo."""
     run = sim.run(folder / "scenarios/loss20.yaml", quiet=True)
     findings = saving_findings("tree", {("tree", True): run.summary})
     assert findings is not None
     cpu = format_percent(run.truth["metrics"]["cpu"]["accuracy"])
+    change, alarm = (part["reaction_seconds"]["p50"] for part in (run.truth, run.truth["alarms"]))
     return (
         f"{findings.sentences[0]}\nFor CPU, which changes quickly, the share is {cpu}. "
         f"A node sends {run.bytes_per_node_per_second:,.0f} B/s, "
-        f"and the lag p99 is {run.lag_seconds['p99']:.1f} s."
+        f"and the lag p99 is {run.lag_seconds['p99']:.1f} s.\n"
+        f"The median reaction time is {change:.1f} s for a change, and {alarm:.1f} s for an alarm."
     )
 
 
