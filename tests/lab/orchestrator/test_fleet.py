@@ -152,4 +152,4 @@ def test_deadline_grows_while_agents_become_ready(monkeypatch):
     monkeypatch.setattr(fleet_module, "time", slow_time)
     monkeypatch.setattr(AgentProcess, "wait_until_ready", take_50_seconds)
     with Fleet(2, sealed=False):
-        assert deadlines == [61, 111]  # with half a second for each agent
+        assert deadlines == [64, 114]  # with two seconds for each agent
