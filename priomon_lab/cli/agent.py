@@ -19,7 +19,13 @@ from priomon_node.settings.agent import AgentSettings, load
             is_flag=True,
             help="Exit after the first experiment, or after two minutes without one.",
         ),
-        click.Option(["--extra-seconds"], default=0.0, hidden=True),  # see `ExperimentApi`
+        click.Option(
+            ["--extra-seconds"],
+            type=click.FloatRange(min=0),
+            default=0,
+            metavar="SECONDS",
+            help="With --once, wait this much longer, while the other agents of a run start.",
+        ),
     ],
     epilog="""\b
 Examples:
