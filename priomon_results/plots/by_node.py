@@ -97,19 +97,20 @@ def plot_lag_by_node(run: RunRows) -> Chart:
 
 
 def _draw_cells(panel: Panel, cells: Floats, edges: Floats) -> None:
-    """Draw each cell of the lag heat map as a short thick line, with one shape per colour."""
+    """Draw the lag heat map, with one rectangle for the adjacent cells of a row and a colour."""
     low = 0.0
     for high, colour in LAG_COLOURS:
         in_range = cells <= high
         if low:
             in_range &= cells > low
-        rows, columns = np.nonzero(in_range)
+        changes = np.diff(in_range.astype(int), prepend=0, append=0)
+        rows, starts = np.nonzero(changes > 0)
+        _, ends = np.nonzero(changes < 0)
         if len(rows):
-            x = np.column_stack([edges[columns], edges[columns + 1]])
-            y = np.repeat(rows[:, None] + 0.5, 2, axis=1)
+            x = edges[np.column_stack([starts, ends, ends, starts])]
+            y = rows[:, None] + np.array([0.0, 0.0, 1.0, 1.0])
             label = f"{low:g} to {high:g} s" if math.isfinite(high) else f"over {low:g} s"
-            thickness = MAP_HEIGHT_PX / len(cells) + 0.5
-            panel.shapes.append(Shape(x, y, colour, f"mean lag {label}", width=thickness))
+            panel.shapes.append(Shape(x, y, colour, f"mean lag {label}"))
         low = high
 
 

@@ -111,12 +111,14 @@ LAGS = {"d": [0, 0], "c": [2, 2.1], "b": [10, nan], "a": [30, 31]}  # at 1 s and
 
 
 def lag_map(run_with):
-    """Return the chart, and its cells as {lag range: [(start, row from the bottom)]}."""
+    """Return the chart, and its cells as {lag range: [(start, end, row from the bottom)]}."""
     samples = {"t": [1, 2] * 4, "node": np.repeat(range(4), 2), "lag": np.ravel([*LAGS.values()])}
     run = run_with(node_sample=samples, node={"node": range(4), "name": [*LAGS]})
     chart = by_node.plot_lag_by_node(run)
     return chart, {
-        shape.label.removeprefix("mean lag "): [*zip(shape.x[:, 0], shape.y[:, 0], strict=True)]
+        shape.label.removeprefix("mean lag "): [
+            *zip(shape.x.min(axis=1), shape.x.max(axis=1), shape.y.mean(axis=1), strict=True)
+        ]
         for shape in chart.panels[0].shapes
     }
 
@@ -124,15 +126,16 @@ def lag_map(run_with):
 def test_lag_map_has_a_cell_for_each_running_node_and_probe(run_with):
     chart, cells = lag_map(run_with)
     assert cells == {
-        "0 to 2 s": [(1, 0.5), (2, 0.5), (1, 1.5)],
-        "2 to 5 s": [(2, 1.5)],
-        "5 to 10 s": [(1, 2.5)],
-        "10 to 30 s": [(1, 3.5)],
-        "over 30 s": [(2, 3.5)],
+        "0 to 2 s": [(1, 3, 0.5), (1, 2, 1.5)],
+        "2 to 5 s": [(2, 3, 1.5)],
+        "5 to 10 s": [(1, 2, 2.5)],
+        "10 to 30 s": [(1, 2, 3.5)],
+        "over 30 s": [(2, 3, 3.5)],
     }
     (panel,) = chart.panels
     assert (panel.x.low, panel.x.high, panel.y.high) == (1, 3, 4)
-    assert all((np.diff(shape.x) == 1).all() for shape in panel.shapes)
+    # A stroke would reach into the adjacent cells.
+    assert all((np.ptp(shape.y, axis=1) == 1).all() and not shape.width for shape in panel.shapes)
     assert panel.y.names == {3.5: "a", 2.5: "b", 1.5: "c"}
     assert "white: the node is not running" in chart.caption
 
@@ -141,7 +144,7 @@ def test_large_lag_map_shows_the_worst_of_several_nodes_and_probes(run_with, mon
     monkeypatch.setattr(by_node, "MAX_ROWS", 2)
     monkeypatch.setattr(by_node, "MAX_COLUMNS", 1)
     chart, cells = lag_map(run_with)
-    assert cells == {"2 to 5 s": [(1, 0.5)], "over 30 s": [(1, 1.5)]}
+    assert cells == {"2 to 5 s": [(1, 3, 0.5)], "over 30 s": [(1, 3, 1.5)]}
     assert "the worst of 2 nodes" in chart.caption
 
 
