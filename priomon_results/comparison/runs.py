@@ -126,7 +126,7 @@ class Comparison:
         live = self.groups[1][-1].summary
         unmeasured = UNMEASURED_DELAY_RATIO * (processing_delay([live]) or 0)
         labels = [row.measure.label for row in self.rows if row.is_late_by_at_most(unmeasured)]
-        if not labels:
+        if not labels or self.inconclusive:  # an overload comes with its own advice
             return []
         option = f"--slowdown {SLOWDOWN_FOR_SHORT_WAITS * read_slowdown(live)}"
         advice = "on idle machines" if live.get("network") else f"with {option}"

@@ -1,5 +1,6 @@
 """Tests that a live run on an overloaded host is inconclusive."""
 
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -61,3 +62,7 @@ def test_short_waits_are_named_only_where_they_can_explain_a_time(make_run, seco
     found = Comparison(("", ""), (Path(), Path()), groups, compare_groups(*groups), ())
     assert found.outside == ["latency p50"] and not found.inconclusive
     assert ("latency p50, so repeat the run with --slowdown 4" in found.verdict) is is_named
+
+    timers = {"late_after_seconds": 0.02, "late_share": 0.2, "longest_delay_seconds": 0.1}
+    groups[1][0].summary["timers"] = timers | {"suggested_slowdown": 6}
+    assert re.findall(r"--slowdown (\d+)", found.verdict) == ["6"]
