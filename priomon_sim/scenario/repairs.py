@@ -217,12 +217,11 @@ def _find_targets(path: YamlPath) -> list[YamlPath]:
     if any(count_common_steps(path, each) == len(path) for each in _list_settings()):
         return []  # the key is in the right section, but belongs to another kind
     # A key does not move into or out of a list, or out of a section within a section.
-    targets = [
-        target
-        for target in _list_settings()
-        if target[-1] in meanings
-        and ((len(path) <= 2 and 0 not in target) or count_common_steps(path, target) >= 2)
-    ]
+    targets = []
+    for target in _list_settings():
+        common = count_common_steps(path, target)
+        if target[-1] in meanings and ((len(path) <= 2 and 0 not in target) or common >= 2):
+            targets.append(path[:common] + target[common:])  # in the same item of a list
     return sorted(
         targets,
         key=lambda target: (meanings.index(str(target[-1])), -count_common_steps(path, target)),

@@ -158,3 +158,13 @@ def test_bare_word_stands_for_a_section_whose_other_keys_can_still_be_set(read):
     assert read(short) == read(full)
     cpu = read(short, ("metrics.cpu.bound", "2")).metrics["cpu"]
     assert (cpu.priority, cpu.bound) == ("critical", 2)
+
+
+def test_suggested_key_is_in_the_same_item_of_a_list(read):
+    crash = "{kind: crash, at: 5, nodes: 1}"
+    with pytest.raises(ScenarioError) as caught:
+        read(f"faults: [{crash}, {{kind: partition, at: 2, nodes: 2, duration: 3 s}}]")
+    [problem] = caught.value.problems
+    assert problem.path == "faults[1].duration"
+    assert problem.message.endswith("did you mean 'lasts'?")
+    assert "lasts: 3 s" in problem.example and read(problem.example)
