@@ -82,7 +82,8 @@ def _apply_defaults(graph: nx.Graph, content: bytes) -> None:
     holders = {"node": graph.nodes, "edge": graph.edges}
     for key in fromstring(content).iterfind("{*}key"):
         name, text = key.get("attr.name"), key.findtext("{*}default", "").strip()
-        if not text or name in (None, "label"):  # one label for all vertices would name none
+        # A shared label or position would not tell the vertices apart.
+        if not text or name in (None, "label", "x", "y"):
             continue
         convert = types[key.get("attr.type", "string")]
         value = text.lower() in ("true", "1") if convert is bool else convert(text)

@@ -82,3 +82,18 @@ def test_invalid_graphml_default_is_ignored_with_a_note(tmp_path, default):
     assert graph.conditions.keys() == {(0, 1), (1, 0)}
     assert graph.line_rates.keys() == {0}
     assert ["default for rate was ignored" in note for note in graph.notes] == [True]
+
+
+@pytest.mark.parametrize("default", ["0", "unknown"])
+def test_graphml_default_does_not_place_the_vertices(tmp_path, default):
+    keys = "".join(
+        f'<key id="{axis}" for="node" attr.name="{axis}" attr.type="string">'
+        f"<default>{default}</default></key>"
+        for axis in "xy"
+    )
+    (tmp_path / "g.graphml").write_text(
+        f'<graphml xmlns="http://graphml.graphdrawing.org/xmlns">{keys}'
+        '<graph edgedefault="undirected"><edge source="a" target="b"/></graph></graphml>'
+    )
+    source = graph_files.read_graph_file(tmp_path / "g.graphml")
+    assert import_graph(source, 2, "graph", {}, False).positions is None
