@@ -10,7 +10,7 @@ services:
   # Creates the cluster's key and the agents' HTTP token on the first start. Each file is
   # private, so the orchestrator, which runs as another user, gets its own copy of the token.
   key:
-    image: priomon
+    image: priomon-compose  # it lacks the scenarios, so it must not replace the image `priomon`
     pull_policy: build  # an image of this name in a registry would be a stranger's
     build: {context: ., target: program, args: {COMPILE: "${COMPILE:-}"}}
     entrypoint: [sh, -ec]
@@ -29,7 +29,7 @@ services:
 
   # An agent is on one network only, so it announces the right address even before DNS answers.
   node:
-    image: priomon
+    image: priomon-compose
     pull_policy: never
     entrypoint: [python, -m, priomon_lab]
     command: [agent]
@@ -52,7 +52,7 @@ services:
 
   # Starts as root only to switch to the owner of ./results, so that this user owns the output.
   orchestrator: &orchestrator
-    image: priomon
+    image: priomon-compose
     pull_policy: never
     entrypoint:
       - sh

@@ -324,8 +324,9 @@ def test_ports_users_and_images_agree() -> None:
     assert f"--dport {GOSSIP_PORT} " in lossy
 
     images = {service["image"] for service in services("docker-compose.yml").values()}
-    assert images == {"priomon"} == {swarm["image"], container["image"]}
-    assert "\nFROM priomon\n" in (DEPLOY / "loss/Dockerfile").read_text("utf-8")
+    assert images == {"priomon-compose"}  # it lacks the scenarios that other deployments need
+    assert {swarm["image"], container["image"]} == {"priomon"}
+    assert "\nFROM priomon-compose\n" in (DEPLOY / "loss/Dockerfile").read_text("utf-8")
     (scrape,) = read_yaml("deploy/prometheus/prometheus.yml")["scrape_configs"]
     assert {
         target.partition(":")[2] for each in scrape["static_configs"] for target in each["targets"]
