@@ -206,17 +206,20 @@ def test_admin_sets_up_a_check_a_heartbeat_a_channel_and_maintenance(admin, clus
         until_listed(admin, "#channels", "Worked")
         assert [path for path, _, _ in webhook.requests] == ["/hook"]
 
+        # The silence stays in the shared cluster, so it must not be in effect during the tests.
+        weekday = f"{date.today() + timedelta(days=3):%A}"
+        day = weekday[:3].lower()
         admin.press("Add silence")
         admin.press("Repeatedly")
-        fill(admin, nodes="shpo", repeat="sat", time="04:30", timezone="Europe/Berlin", length="2")
+        fill(admin, nodes="shpo", repeat=day, time="04:30", timezone="Europe/Berlin", length="2")
         admin.press("Plan silence")
         until_error_at(admin, "nodes", "")
         inspect(admin, "maintenance")
         fill(admin, nodes="shop", reason="new disks")
         admin.press("Plan silence")
-        until_listed(admin, "#silences", "Saturdays at 04:30 (Europe/Berlin), for 2 h")
+        until_listed(admin, "#silences", f"{weekday}s at 04:30 (Europe/Berlin), for 2 h")
         (plan,) = until(lambda: cluster.get("/v1/silences", "maintenance"))
-        assert (plan["nodes"], plan["cron"], plan["seconds"]) == ("shop", "30 4 * * sat", 7200)
+        assert (plan["nodes"], plan["cron"], plan["seconds"]) == ("shop", f"30 4 * * {day}", 7200)
 
         fill(admin, status_title="Our services", public_url="monitor")
         admin.press("Save settings")
