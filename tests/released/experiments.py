@@ -3,6 +3,8 @@
 replayed.tar.gz       the output folder of a sweep, with the copy of its traces in inputs/
 results/real.db.gz    a live run on running agents, with their hosts and measured network
 live-sweep.tar.gz     the output folder of a sweep on real agents, with a crash
+followed.tar.gz       one folder with a run that follows a spike, its replay, and a simulated and a
+                      slowed live sweep of the same file
 """
 
 from __future__ import annotations
@@ -49,6 +51,19 @@ sweep:
 plots:
   size: {x: nodes, y: traffic}
 """
+FOLLOWED = """\
+nodes: 4
+duration: 20 s
+metrics:
+  cpu: {alarm: 90}
+workload: {kind: synthetic}
+measure: {follow: node2}
+faults:
+  - {kind: spike, at: 10 s, lasts: 4 s, nodes: node2, metric: cpu, value: 98, exact: true}
+sweep:
+  grid: {network.loss: [5%]}
+  seeds: 1
+"""
 
 
 def save_replayed_sweep(release: Release) -> None:
@@ -69,6 +84,18 @@ def save_live_sweep(release: Release) -> None:
     # The exit status is only the verdict.
     subprocess.run([release.python, *sweep], cwd=release.place, env=release.environment)
     _archive_output(release, "live-sweep")
+
+
+def save_followed_values(release: Release) -> None:
+    """Follow a node through a spike in a run and in both kinds of sweep."""
+    (release.place / "followed.yaml").write_text(FOLLOWED)
+    common = ["followed.yaml", "--quiet", "--output", "followed"]
+    release.run("-m", "priomon_sim", "run", *common)
+    release.run("-m", "priomon_sim", "sweep", *common)
+    live = [release.python, "-m", "priomon_lab", "sweep", *common, "--slowdown", "2"]
+    # The exit status is only the verdict.
+    subprocess.run(live, cwd=release.place, env=release.environment)
+    _archive_output(release, "followed")
 
 
 def _archive_output(release: Release, name: str) -> None:

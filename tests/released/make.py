@@ -11,6 +11,7 @@ libraries, and writes tests/released/v0.2.0. That takes a few minutes, and needs
                     live run's record, runs/1/run.json
     replayed.tar.gz the output of a sweep over a folder of traces; see experiments.py
     live-sweep.tar.gz   the output of a sweep on real agents
+    followed.tar.gz the values of a followed node, its replay, and two sweeps in one folder
     state/          the state directory of an agent that was started three times in 40 days
     alerting/       the state of a cluster with open incidents; see alerting.py
     configured/     the state of a machine with containers, and its export; see configured.py
@@ -46,7 +47,12 @@ from priomon_core import __version__
 from tests.released import offer
 from tests.released.alerting import Cluster, save_alerting_cluster
 from tests.released.configured import save_configured_agent
-from tests.released.experiments import save_live_sweep, save_real_run, save_replayed_sweep
+from tests.released.experiments import (
+    save_followed_values,
+    save_live_sweep,
+    save_real_run,
+    save_replayed_sweep,
+)
 from tests.support.ports import free_ports
 from tests.support.waiting import until
 
@@ -156,6 +162,8 @@ def make(commit: str, folder: Path) -> None:
             save_real_run(release, free_ports(6, SNAPSHOT_PORTS))
         if "suspicion_unit" in names["settings"]:
             save_live_sweep(release)
+        if (release.source / "priomon_results/values").exists():
+            save_followed_values(release)
         port = free_ports(6, SNAPSHOT_PORTS)
         _create_history(release, port, names["verbs"])
         names |= observe_agents(release, port, names["verbs"], names["paths"])

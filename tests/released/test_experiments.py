@@ -5,12 +5,14 @@ import tarfile
 
 import pytest
 
+from priomon_results import recording
 from priomon_results.store import Store
 from tests.released.make import HERE
 from tests.released.test_files import priomon_sim
 
 SWEEPS = sorted(HERE.glob("*/replayed.tar.gz"))
 LIVE_SWEEPS = sorted(HERE.glob("*/live-sweep.tar.gz"))
+FOLLOWED = sorted(HERE.glob("*/followed.tar.gz"))
 REAL_RUNS = sorted(HERE.glob("*/results/real.db.gz"))
 
 pytestmark = [pytest.mark.verify, pytest.mark.essential, pytest.mark.usefixtures("empty_pictures")]
@@ -57,3 +59,28 @@ def test_live_sweep_keeps_both_modes_and_the_faults_of_its_runs(file, tmp_path):
     assert "size" in priomon_sim("sweep-plot", database)
     priomon_sim("report", tmp_path / "grid-lab-runs.db", "--run", "1")
     assert "node1 crashed" in (tmp_path / "report.html").read_text("utf-8")
+
+
+@pytest.mark.parametrize("file", FOLLOWED, ids=lambda file: file.parent.name)
+def test_followed_node_keeps_its_values_its_spike_and_its_replay(file, tmp_path):
+    unpack(file, tmp_path)
+    database = tmp_path / "followed.db"
+    with Store(database, readonly=True) as store:
+        values = list(store.db["node_values"].rows)
+    assert ("node2", "cpu", 98) in {(row["name"], row["metric"], row["value"]) for row in values}
+    with Store(database) as store:  # opening it for writing migrates it
+        assert list(store.db["node_values"].rows) == values
+        _, columns = recording.unpack(store.recording(1))
+    assert columns["samples"].size > 0
+    (tmp_path / "report.html").unlink()
+    priomon_sim("report", database)
+    assert "What node2 measured" in (tmp_path / "report.html").read_text("utf-8")
+
+
+@pytest.mark.parametrize("file", FOLLOWED, ids=lambda file: file.parent.name)
+def test_slowed_live_sweep_is_read_beside_the_simulated_one(file, tmp_path):
+    unpack(file, tmp_path)
+    assert "simulated" in priomon_sim("points", tmp_path / "followed-lab-sweep.db")
+    assert "simulated" not in priomon_sim("points", tmp_path / "followed-sweep.db")
+    with Store(tmp_path / "followed-lab-runs.db") as store:
+        assert store.run(1).summary["slowdown"] == 2
