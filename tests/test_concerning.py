@@ -3,7 +3,7 @@
 import subprocess
 from pathlib import Path
 
-from tests.concerning import changed, concerning
+from tests.concerning import PINNED_RUNS, changed, concerning
 
 
 def test_changed_files_are_found_whether_or_not_they_are_staged(tmp_path, monkeypatch):
@@ -29,3 +29,10 @@ def test_module_selects_its_importers_and_the_tests_of_its_folder():
 def test_test_file_selects_only_itself():
     sources = dict.fromkeys(map(Path, ["tests/core/test_a.py", "tests/core/test_b.py"]), "")
     assert concerning(Path("tests/core/test_a.py"), sources) == {Path("tests/core/test_a.py")}
+
+
+def test_change_to_the_core_selects_the_pinned_runs():
+    assert PINNED_RUNS.is_file()
+    sources = {PINNED_RUNS: ""}
+    assert PINNED_RUNS in concerning(Path("priomon_core/tree/shape.pxd"), sources)
+    assert PINNED_RUNS not in concerning(Path("priomon_node/agent.py"), sources)
