@@ -25,6 +25,7 @@ from typing import Any
 import numpy as np
 import psutil
 
+from benchmarks.figures.pages import publish_picture
 from priomon_core import IS_COMPILED
 from priomon_core import node as node_module
 from priomon_core.config import SECOND
@@ -53,7 +54,6 @@ ROOT = Path(__file__).parents[1]
 sys.path.insert(0, str(ROOT))
 from tests.support.core_cluster import CODEC, DELAY, CoreCluster, CoreMember  # noqa: E402
 
-PICTURE = ROOT / "docs/pictures/detectors.png"
 SWEEP = ROOT / "results/detectors/detectors-sweep.db"
 PERIOD = SECOND
 
@@ -431,13 +431,13 @@ def detectors(database: Path = SWEEP) -> None:
     )
     caption = f"{note}; where a line ends, 99% did not know within 140 s"
     caption += explain_marks(table, list(MEASURES))
-    svg, _ = save_chart(
+    _, png = save_chart(
         Chart(
             "Detection time and cost when three nodes crash", caption, panels, len(BASELINE), 240
         ),
-        PICTURE.with_suffix(""),
+        database.with_name("detectors"),
     )
-    svg.unlink()
+    publish_picture(png, "detectors")
     for row in table.rows:
         if row.measure in MEASURES:
             print(

@@ -1,6 +1,6 @@
 """Plots the time until a pushed rumour has reached all nodes, from 100 nodes to a million.
 
-python -m examples.rumour_scaling    # writes results/rumour/scaling.png
+python -m examples.rumour_scaling    # writes results/rumour/scaling.png and .svg
 """
 
 from math import log, log2
@@ -25,3 +25,4 @@ if __name__ == "__main__":
     )
     figure = sweep.plot("nodes", "time to inform all mean", theory=expected_rounds)
     figure.save("results/rumour/scaling.png")
+    figure.save("results/rumour/scaling.svg")

@@ -8,6 +8,8 @@ import pytest
 from benchmarks import open_alerts
 from benchmarks.figures import __main__ as figures
 from benchmarks.figures import live_scale, pages
+from priomon_results.plots.chart import Chart
+from priomon_results.plots.render import save_chart
 
 FIRST = "Before\n<!-- figures: demo -->\nold\n<!-- end -->\n"
 SECOND = "Between\n<!-- figures: accuracy -->\nstale\n<!-- end -->\nAfter\n"
@@ -78,3 +80,17 @@ def test_large_live_run_is_repeated_only_if_needed(tmp_path, monkeypatch, code, 
     monkeypatch.setattr(live_scale.Case, "format_row", lambda *_: live_scale.HEADINGS)
     live_scale.Case("case", 30, 4).measure(tmp_path)
     assert started == runs
+
+
+@pytest.mark.parametrize("suffix", [".svg", ".png"])
+def test_picture_is_replaced_unless_only_its_stamp_changes(page, tmp_path, suffix):
+    (pictures := page.parent / "pictures").mkdir()
+
+    def publish(caption):
+        save_chart(Chart("Lag", caption), tmp_path / "plot")
+        pages.publish_picture(tmp_path / f"plot{suffix}", "lag")
+        return (pictures / f"lag{suffix}").read_bytes()
+
+    first = publish("PrioMon 0.9.0+5a602594 · 3 seeds")
+    assert publish("PrioMon 0.10.0+0123abcd · 3 seeds") == first
+    assert publish("PrioMon 0.9.0+5a602594 · 4 seeds") != first

@@ -9,10 +9,16 @@ import re
 import shutil
 from collections.abc import Iterator
 from datetime import UTC, datetime
+from hashlib import sha256
 from pathlib import Path
+
+from PIL import Image
+from PIL.PngImagePlugin import PngInfo
 
 ROOT = Path(__file__).parents[2]
 PLACE = re.compile(r"<!-- figures: (?P<part>\S+) -->\n(?P<text>(?:(?!<!--).)*)<!-- end -->", re.S)
+STAMP = re.compile(rb"\d+\.\d+\.\d+\+[\w.-]+")  # the version of the code, in a caption
+DIGEST_KEY = "Chart"  # in the metadata of a published PNG file
 
 
 def find_places() -> Iterator[tuple[Path, re.Match[str]]]:
@@ -34,5 +40,26 @@ def publish_text(part: str, text: str) -> None:
 
 
 def publish_picture(plot: Path, name: str) -> None:
-    """Copy a plot to docs/pictures. It keeps its suffix."""
-    shutil.copyfile(plot, ROOT / "docs/pictures" / f"{name}{plot.suffix}")
+    """Copy a plot to docs/pictures with its suffix, unless only its stamp would change.
+
+    The stamp cannot be found among pixels, so a PNG file stores the digest of its SVG twin.
+    """
+    published = ROOT / "docs/pictures" / f"{name}{plot.suffix}"
+    digest = _read_digest(plot.with_suffix(".svg"))
+    if published.exists() and _read_digest(published) == digest:
+        return
+    if plot.suffix == ".svg":
+        shutil.copyfile(plot, published)
+        return
+    metadata = PngInfo()
+    metadata.add_text(DIGEST_KEY, digest)
+    with Image.open(plot) as image:
+        image.save(published, pnginfo=metadata, dpi=image.info["dpi"], optimize=True)
+
+
+def _read_digest(picture: Path) -> str:
+    """Return a hash of a chart without its stamp, or "" for a PNG file that stores none."""
+    if picture.suffix == ".svg":
+        return sha256(STAMP.sub(b"", picture.read_bytes())).hexdigest()
+    with Image.open(picture) as image:
+        return str(image.info.get(DIGEST_KEY, ""))
