@@ -310,7 +310,7 @@ DEFAULT_MODELS: dict[str, dict[str, Any]] = {
 class Synthetic(Settings, extra="allow"):
     """Random values from one model per metric.
 
-    Every key except `kind` and `every` names a metric. The built-in metrics have realistic default
+    Every key except `kind` and `every` names a metric. The built-in metrics have default
     models.
     """
 
