@@ -17,7 +17,8 @@ import click
 
 from benchmarks.tables import format_table
 from priomon_lab.orchestrator.fleet import start_agents
-from priomon_lab.orchestrator.validation import MAX_EXTRA_SEEDS, RANGE_SEEDS, execute_live
+from priomon_lab.orchestrator.validation import RANGE_SEEDS, play, simulate_range, simulate_twin
+from priomon_lab.seeds import with_fixed_inputs
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.tolerances import compared_measures
 from priomon_results.formatting import format_number
@@ -25,31 +26,36 @@ from priomon_results.measure.overload import is_overloaded
 from priomon_results.schema import Run
 from priomon_results.stats.quantiles import quartiles
 from priomon_results.store import Store
-from priomon_sim.runner.experiment import execute
-from priomon_sim.scenario.document import load
+from priomon_sim.scenario.document import Scenario, load
 
 SCENARIO = Path(__file__).parents[1] / "scenarios/live-alarms.yaml"
-CHANGED_MEASURES = ("critical latency p50", "traffic", "detection time")
+CHANGED_MEASURES = ("critical latency p50", "traffic", "lag p99")
+FIRST_SEED = 701  # do not tune the protocol or the tolerances on these
 MODELS = {
     "the same scenario": {},
+    "half the loss": {"network.loss": "10%"},
+    "1.5 times the loss": {"network.loss": "30%"},
     "twice the latency": {"network.latency.low": "10 ms", "network.latency.high": "100 ms"},
-    "no filter": {"filter": "none"},
-    "twice the detection time": {"detection.suspicion": "10"},
 }
 
 
-def simulate(settings: dict[str, str], store: Store) -> list[Run]:
-    """Simulate the widest range of seeds with which a live run is compared."""
-    seeds = range(1, RANGE_SEEDS + MAX_EXTRA_SEEDS + 1)
-    scenarios = [load(SCENARIO, [*settings.items(), ("seed", str(seed))]) for seed in seeds]
-    return [store.run(execute(each, store, lambda now: None)[0]) for each in scenarios]
+def load_model(settings: dict[str, str], seed: int) -> Scenario:
+    """Return the scenario with other settings, and with the workload and faults of a seed."""
+    return with_fixed_inputs(load(SCENARIO, [*settings.items(), ("seed", str(seed))]))
 
 
-def run_live(store: Store) -> Run:
+def run_live(seed: int, store: Store) -> Run:
     """Run the scenario once on local agents."""
-    scenario = load(SCENARIO)
+    scenario = load_model({}, seed)
     with start_agents(scenario) as agents:
-        return store.run(execute_live(scenario, agents, store, lambda now: None, Event())[0])
+        return store.run(play(scenario, agents, store, lambda now: None, Event(), strict=True)[0])
+
+
+def simulate(settings: dict[str, str], live: Run, store: Store) -> list[Run]:
+    """Return the simulations of a model with which `priomon lab cluster` would compare a run."""
+    scenario = load_model(settings, live.seed)
+    twin = simulate_twin(scenario, live.summary, None, store, lambda now: None)
+    return simulate_range(scenario, live, twin, None, store, lambda now: None, RANGE_SEEDS)
 
 
 def format_medians(runs: list[Run]) -> list[str]:
@@ -62,9 +68,12 @@ def format_medians(runs: list[Run]) -> list[str]:
     ]
 
 
-def judge(live: list[Run], model: list[Run]) -> list[str]:
-    """Return how many live runs pass against a model, and the measures that were outside."""
-    verdicts = [compare_groups(model, [run], strict=True) for run in live]
+def judge(live: list[Run], ranges: list[list[Run]]) -> list[str]:
+    """Return how many live runs pass against their simulations, and what was outside."""
+    verdicts = [
+        compare_groups(simulated, [run], strict=True)
+        for run, simulated in zip(live, ranges, strict=True)
+    ]
     outside = [[row.measure.label for row in rows if row.inside is False] for rows in verdicts]
     causes = Counter(label for labels in outside for label in labels).most_common()
     return [
@@ -78,11 +87,12 @@ def judge(live: list[Run], model: list[Run]) -> list[str]:
 def main(runs: int) -> None:
     """Print a table with a row for the live runs, and one for each model."""
     with TemporaryDirectory() as folder, Store(Path(folder, "runs.db")) as store:
-        live = [run_live(store) for _ in range(runs)]  # the store keeps only the last repetition
+        live = [run_live(seed, store) for seed in range(FIRST_SEED, FIRST_SEED + runs)]
         rows = [["live", *format_medians(live), "", ""]]
         for name, settings in MODELS.items():
-            model = simulate(settings, store)
-            rows.append([f"simulated, {name}", *format_medians(model), *judge(live, model)])
+            ranges = [simulate(settings, run, store) for run in live]
+            medians = format_medians([run for simulated in ranges for run in simulated])
+            rows.append([f"simulated, {name}", *medians, *judge(live, ranges)])
     headings = ["Runs", *map(str.capitalize, CHANGED_MEASURES), "Live runs that pass", "Outside"]
     click.echo(format_table(headings, rows))
     overloaded = sum(is_overloaded(run.summary["timers"]) for run in live)

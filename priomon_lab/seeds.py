@@ -11,14 +11,17 @@ from priomon_sim.scenario.document import Scenario
 MAX_TRIED_SEEDS = 200
 
 
-def with_fixed_faults(scenario: Scenario) -> Scenario:
-    """Return the scenario with faults that stay the same when its seed changes.
+def with_fixed_inputs(scenario: Scenario) -> Scenario:
+    """Return the scenario with faults and a workload that stay the same when its seed changes.
 
-    Simulations with other faults would widen the range until almost any result fits.
+    Simulations with other faults or values would widen the range until a wrong model fits.
     """
-    if not scenario.faults or scenario.fault_seed is not None:
-        return scenario
-    return scenario.model_copy(update={"fault_seed": scenario.seed})
+    seeds = {}
+    if scenario.faults and scenario.fault_seed is None:
+        seeds["fault_seed"] = scenario.seed
+    if (scenario.workload or scenario.queries) and scenario.workload_seed is None:
+        seeds["workload_seed"] = scenario.seed
+    return scenario.model_copy(update=seeds) if seeds else scenario
 
 
 def with_following_seeds(scenario: Scenario, count: int) -> list[Scenario]:

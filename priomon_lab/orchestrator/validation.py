@@ -18,7 +18,7 @@ from priomon_lab.orchestrator.records import create_record_folder, write_record
 from priomon_lab.orchestrator.slowdown import check_slowdown
 from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.testbed import Testbed, inspect_testbed
-from priomon_lab.seeds import with_fixed_faults, with_following_seeds
+from priomon_lab.seeds import with_fixed_inputs, with_following_seeds
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.live_runs import STRICT, compared_runs
 from priomon_results.comparison.runs import Comparison
@@ -113,7 +113,7 @@ def validate(
         plan_cluster(scenario)  # report a missing workload file before starting agents
     uses_range = len(scenarios) == 1 and needs_range(scenarios[0], kernel or real)
     if uses_range:
-        scenarios = [with_fixed_faults(scenarios[0])]
+        scenarios = [with_fixed_inputs(scenarios[0])]
     database = folder / f"{scenarios[0].name}.db"
     pairs, live_runs, as_played = [], [], scenarios[0]
     has_new_faults = False

@@ -8,7 +8,7 @@ from contextlib import AbstractContextManager, closing
 from pathlib import Path
 
 from priomon_core.errors import SettingError
-from priomon_lab.seeds import with_fixed_faults, with_following_seeds
+from priomon_lab.seeds import with_fixed_inputs, with_following_seeds
 from priomon_lab.sockets.cluster import SocketCluster
 from priomon_lab.sockets.node import StandIn
 from priomon_results.comparison.runs import Comparison
@@ -68,7 +68,7 @@ def validate_protocol(
     first = scenarios[0]
     twins = scenarios
     if len(scenarios) == 1:
-        first = with_fixed_faults(first)
+        first = with_fixed_inputs(first)
         scenarios = [first]
         twins = [first, *with_following_seeds(first, RANGE_SEEDS - 1)]
     live: dict[int, Summary] = {}  # by run ID

@@ -25,7 +25,7 @@ from priomon_lab.orchestrator.validation import (
     simulate_range,
     simulate_twin,
 )
-from priomon_lab.seeds import with_fixed_faults
+from priomon_lab.seeds import with_fixed_inputs
 from priomon_lab.sockets.validation import execute_on_sockets
 from priomon_lab.sweep.plan import Placement, find_largest
 from priomon_results.comparison.agreement import compare_groups
@@ -169,7 +169,7 @@ class LiveSweep:
 
     def _prepare(self, point: Point) -> tuple[Scenario, Testbed]:
         """Return a point's scenario, with the measured network if any, and its testbed."""
-        scenario = with_fixed_faults(self.plan.base.variant(values_of(point), point.seed))
+        scenario = with_fixed_inputs(self.plan.base.variant(values_of(point), point.seed))
         if self._testbed.network is None:
             return scenario, self._testbed
         network = self._testbed.network.select(scenario.node_names())

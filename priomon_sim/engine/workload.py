@@ -90,12 +90,13 @@ def create_rows(
     scenario: Scenario, workload: Workload, metrics: Sequence[Metric], every: int
 ) -> WorkloadRows:
     """Generate or replay a workload. `every` is the sampling interval. Raises `TraceError`."""
+    seed = scenario.effective_workload_seed
     if isinstance(workload, Synthetic):
         every = workload.every or every
         steps = scenario.duration // every + SPARE_ROWS
         models = [workload.metrics[metric.name] for metric in metrics]
         generated = [
-            synthetic_series(models, every / 1e9, scenario.seed, node, steps)
+            synthetic_series(models, every / 1e9, seed, node, steps)
             for node in range(scenario.nodes)
         ]
         return WorkloadRows(generated, every, [], {})
@@ -106,7 +107,7 @@ def create_rows(
         step = round(trace.interval * SECOND)
     steps = scenario.duration // step + SPARE_ROWS
 
-    window = Random(f"{scenario.seed} window")
+    window = Random(f"{seed} window")
     position = window.random()
     names = scenario.node_names()
     if workload.random_window:
@@ -129,7 +130,7 @@ def create_rows(
     if any(reading):
         notes.append("; ".join(filter(None, reading)))
     notes += [f"the trace may be misread: {warning}" for warning in trace.warnings]
-    series = replay_series(trace, scenario.nodes, scenario.seed, steps)
+    series = replay_series(trace, scenario.nodes, seed, steps)
     notes += remove_marks(series)
     summary = {}
     if len(trace.nodes) > 1:

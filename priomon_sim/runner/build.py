@@ -160,6 +160,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     plan.notes.extend(note_inexact_spikes(scenario, plan.timeline, step))
     plan.notes.extend(note_undelayed_metrics(scenario))
 
+    phases = draw_phases(scenario.nodes, step, scenario.effective_workload_seed)
     if averaging := plan_averaging(scenario, step):
         workload_summary["averaged_metrics"] = [metrics[index].name for index in averaging.metrics]
 
@@ -180,7 +181,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
         step=step,
         spikes=expand_spikes(scenario, plan.timeline, step),
         workload_summary=workload_summary,
-        phases=None if is_sampled else draw_phases(scenario.nodes, step, scenario.seed),
+        phases=None if is_sampled else phases,
         link=network.default,
         links=network.overrides,
         lines=network.lines,
@@ -241,7 +242,8 @@ def build_simulation(
     dispatcher = create_dispatcher(scenario, plan, driver.generations)
     queries = None
     if scenario.queries is not None:
-        queries = QueryLoad(driver, scenario.queries, scenario.seed, scenario.duration)
+        seed = scenario.effective_workload_seed
+        queries = QueryLoad(driver, scenario.queries, seed, scenario.duration)
     return Simulation(scenario, plan, driver, dispatcher, queries)
 
 

@@ -19,6 +19,7 @@ from functools import cache, partial
 from hashlib import blake2b
 from importlib.metadata import version
 from itertools import chain, zip_longest
+from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 from uuid import uuid4
@@ -69,6 +70,7 @@ BASELINE_SETTINGS = (
     "sample_every",
     "faults",
     "seed",
+    "workload_seed",
 )
 
 Progress = Callable[[int], None]  # called at each probe with the simulation time (ns)
@@ -353,7 +355,8 @@ def check_baseline(scenario: Scenario, baseline: Scenario) -> None:
     for name in BASELINE_SETTINGS:
         if name == "workload" and _pin_speed(scenario) == _pin_speed(baseline):
             continue
-        if getattr(scenario, name) != getattr(baseline, name):
+        read = attrgetter("effective_workload_seed" if name == "workload_seed" else name)
+        if read(scenario) != read(baseline):
             raise SettingError(
                 f"--baseline {baseline.name}: its {name} differs from that of {scenario.name}; "
                 "a comparison needs the same nodes, duration, topology, network, workload, "

@@ -87,5 +87,5 @@ def _read_as_exported(path: Path) -> bytes:
 
 def _dump(scenario: Scenario, hash_input: Callable[[str], str | None]) -> dict[str, Any]:
     """Return the settings that affect a run, with hashes in place of the files' names."""
-    ignored = {*UNHASHED_KEYS, "fault_seed", "measured"}
+    ignored = {*UNHASHED_KEYS, "fault_seed", "workload_seed", "measured"}
     return scenario.model_dump(mode="json", exclude=ignored, context=hash_input)

@@ -104,6 +104,11 @@ class Scenario(Settings):
 
     auto: the same as seed. Default: auto.
     """
+    workload_seed: OrAuto[Annotated[int, Field(ge=0, lt=2**63)]] = yaml_default("auto")
+    """The random seed of the metric values and the queries. Set it to give all seeds the same.
+
+    auto: the same as seed. Default: auto.
+    """
     nodes: int = Field(ge=2, le=MAX_LEAN_NODES)
     """The number of nodes, from 2 to 65,536, or to 16,777,216 for a protocol without replicas.
 
@@ -226,7 +231,11 @@ class Scenario(Settings):
     """
 
     _omit_unused = omit_if_empty(
-        "filter_parameters", "measured", shared_state="auto", alarm_every="auto"
+        "filter_parameters",
+        "measured",
+        shared_state="auto",
+        alarm_every="auto",
+        workload_seed="auto",
     )
     _folder: Path = PrivateAttr(default=Path())
     _origin: _Origin = PrivateAttr(default=_Origin(Source({}), {}))
@@ -275,6 +284,11 @@ class Scenario(Settings):
     def level(self) -> Level:
         """The level of simulation, which depends on the protocol's class; see levels.py."""
         return self.gossip.level
+
+    @property
+    def effective_workload_seed(self) -> int:
+        """The seed from which the workload is drawn."""
+        return self.seed if self.workload_seed is None else self.workload_seed
 
     @property
     def sample_interval(self) -> int:
