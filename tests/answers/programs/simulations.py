@@ -174,6 +174,33 @@ def describe_faults(faults, **settings):
     return {key: summary.get(key) for key in ("agreement", "overlay_split", "detection")}
 
 
+def follow_spike(exact):
+    spike = {"kind": "spike", "at": 12, "lasts": 3, "nodes": "node2", "metric": "cpu", "value": 98}
+    result = run(
+        "scuttlebutt",
+        nodes=4,
+        duration="20 s",
+        metrics={"cpu": {"alarm": 90, "average": True}},
+        measure={"follow": "node2", "after": "5 s"},
+        faults=[spike | {"exact": exact}],
+    )
+    values = result.db.query("SELECT * FROM node_values WHERE name = 'node2' AND metric = 'cpu'")
+    return {"values": list(values), "spikes": result.summary["spike_groups"]}
+
+
+def read_unfinished_headlines(fault):
+    result = run(own.PushPull, duration="20 s", start="known", defaults="agent", faults=[fault])
+    return {row["measure"]: row for row in result.db["headlines"].rows}
+
+
+def match_recorded_machines():
+    rows = "".join(write_rows("{}," + host + ",{},40,1000,70") for host in ("cache", "db", "web"))
+    Path("named.csv").write_text("time,host,cpu,memory,network,storage\n" + rows)
+    settings = {"nodes": 3, "topology": nx.complete_graph(["web", "cache", "db"])}
+    result = run("scuttlebutt", workload={"kind": "trace", "path": "named.csv"}, **settings)
+    return result.summary["replayed_machines"]
+
+
 def run_file():
     return without({*INCIDENTAL, "report"}, run_command("sim run site.yaml --json"))
 
@@ -235,6 +262,11 @@ ask("crash on a ring", describe_faults, [CRASH], topology={"kind": "ring"})
 ask("healed partition", describe_faults, NETWORKS["partition"]["faults"])
 QUICK = {"gossip": {"period": "10 s"}, "detection": {"suspicion_unit": "2 s"}}
 ask("suspicion_unit", lambda: describe_faults([CRASH], **QUICK)["detection"]["never"])
+ask("followed spike", follow_spike, exact=False)
+ask("followed exact spike", follow_spike, exact=True)
+ask("late crash", read_unfinished_headlines, CRASH | {"at": 19})
+ask("quick reboot", read_unfinished_headlines, CRASH | {"at": 15, "back_after": "200 ms"})
+ask("recorded machines by name", match_recorded_machines)
 
 Path("trace.csv").write_text(
     "time,cpu,memory,network,storage\n"
