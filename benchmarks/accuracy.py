@@ -8,17 +8,28 @@ from typing import Any
 
 import priomon_sim as sim
 from benchmarks.tables import format_table
+from priomon.plugins import Filter
+
+
+class RefreshesOnly(Filter):
+    """The baseline of accuracy: it skips every change, which leaves only refreshes and alarms."""
+
+    def worth(self, position: float, held: float, now: int) -> bool:
+        """Return False."""
+        return False
+
 
 SCENARIO = Path(__file__).parent.parent / "scenarios/loss20.yaml"
 COMMON: dict[str, Any] = {
     "nodes": 200,
     "start": "known",
-    "duration": "40 s",
-    "measure": {"after": "20 s"},
+    "duration": "120 s",
+    "measure": {"after": "60 s"},  # leaves one whole interval between refreshes
 }
 CASES: dict[str, dict[str, Any]] = {
     "the demo's network": {},
     "without the filter": {"filter": "none"},
+    "baseline: only refreshes and alarms": {"filter": RefreshesOnly},
     "without loss": {"network": {"loss": "0%"}},
     "without loss, 1 ms of latency": {"network": {"loss": "0%", "latency": "1 ms"}},
     "sampling every 10 s": {"sample_every": "10 s"},

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from itertools import product
 from pathlib import Path
 from typing import Any
 
 import yaml
 
 import priomon_sim as sim
-from benchmarks.figures.filters import find_nezha
+from benchmarks.accuracy import RefreshesOnly
+from benchmarks.figures.filters import NEZHA_DAY, find_nezha
 from benchmarks.figures.pages import ROOT
 from benchmarks.tables import format_table
 from priomon_results.formatting import format_factor, format_number, format_percent
@@ -16,6 +18,8 @@ from priomon_results.measure.entry import Summary
 
 HEADINGS = ("Case", "Sent without the filter", "Sent with it", "Factor", "Accuracy", "CPU error")
 WARM_UP_ROUNDS = 20
+NEZHA_DAYS = ("2022-08-22", NEZHA_DAY)
+NEZHA_CASES = ((46, 1, 60), (300, 1, 60), (46, 60, 60), (46, 60, 3600))  # nodes, period, silence
 Settings = dict[str, Any]
 
 
@@ -36,10 +40,11 @@ def long_silence(_: Path) -> str:
 
 def nezha(_: Path) -> str | None:
     """Tabulate Nezha's pods with one row in each round, at periods of a second and a minute."""
-    if not (path := find_nezha()):
+    paths = {day: find_nezha(day) for day in NEZHA_DAYS}
+    if not all(paths.values()):
         return None
     rows = []
-    for nodes, period, silence in ((46, 1, 60), (300, 1, 60), (46, 60, 60), (46, 60, 3600)):
+    for (day, path), (nodes, period, silence) in product(paths.items(), NEZHA_CASES):
         scenario = sim.load(
             ROOT / "scenarios/traces/nezha.yaml",
             nodes=nodes,
@@ -52,9 +57,11 @@ def nezha(_: Path) -> str | None:
             measure={"after": 80 * period, "every": 7 * period},
         )
         case = f"{nodes} nodes, period {period} s, `silence` {silence // 60} min"
-        filtered = _run(scenario, metrics=_with_silence(scenario, silence))
-        rows.append(_describe(case, _run(scenario, filter="none"), filtered))
-    return format_table(HEADINGS, rows)
+        metrics = _with_silence(scenario, silence)
+        cells = _describe(case, _run(scenario, filter="none"), _run(scenario, metrics=metrics))
+        baseline = _run(scenario, metrics=metrics, filter=RefreshesOnly)
+        rows.append((day, *cells, format_percent(baseline["truth"]["accuracy"])))
+    return format_table(("Day", *HEADINGS, "Accuracy of refreshes alone"), rows)
 
 
 def _with_silence(scenario: sim.Scenario, seconds: int) -> Settings:

@@ -12,7 +12,9 @@ from benchmarks.figures.simulations import read_sweep
 from benchmarks.tables import format_table
 from priomon_results.measure.names import DETECTION_TIME
 
-NEZHA = ROOT / "scenarios/traces/nezha-2023-01-29.csv.gz"  # unless the variable NEZHA names a file
+NEZHA_DAY = "2023-01-29"
+# The variable NEZHA can name another file.
+NEZHA = ROOT / f"scenarios/traces/nezha-{NEZHA_DAY}.csv.gz"
 MEASURES = {
     "bytes per node": "Sent per node (B/s)",
     "cpu: mean error": "Mean error (points)",
@@ -31,9 +33,10 @@ def with_periods(folder: Path) -> str:
     return _publish(sweep("filter-period", folder), "filter-period")
 
 
-def find_nezha() -> Path | None:
-    """Return the file of the data set Nezha, or say that it has not been downloaded."""
+def find_nezha(day: str = NEZHA_DAY) -> Path | None:
+    """Return the file of one day of the data set Nezha, or say that it has not been downloaded."""
     path = Path(os.environ.get("NEZHA", NEZHA)).resolve()
+    path = path.with_name(path.name.replace(NEZHA_DAY, day))
     if not path.is_file():
         print(f"skipped, because {path} is missing; see scenarios/traces/README.md")
         return None
