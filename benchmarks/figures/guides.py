@@ -41,8 +41,10 @@ def values(folder: Path) -> None:
     """Draw the values of one node of the demo."""
     simulate("scenarios/demo.yaml", folder)
     publish_picture(folder / "results/demo/plots/values.svg", "demo-values")
-    simulate("plot results/demo/demo.db --metric memory --to 35s --output memory", folder)
-    publish_picture(folder / "memory/values-memory-to-35s.svg", "demo-memory")
+    # This node's memory has both routine updates and an alarm.
+    simulate("scenarios/demo.yaml --set measure.follow=node13 --output alarm", folder)
+    simulate("plot alarm/demo.db --metric memory --from 5s --to 35s --output memory", folder)
+    publish_picture(folder / "memory/values-memory-from-5s-to-35s.svg", "demo-memory")
 
 
 def sweeps(folder: Path) -> None:
