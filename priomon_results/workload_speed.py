@@ -21,7 +21,9 @@ def note_different_speeds(first: Settings, second: Settings) -> list[str]:
 
 def find_implied_step(settings: Settings) -> Any:
     """Return the duration of the workload's rows, unless the workload has a speed of its own."""
-    workload = settings.get("workload")
+    own = [group.get("workload") for group in settings.get("groups", {}).values()]
+    # All workloads of a run have equally long rows, so any of them tells.
+    workload = next((each for each in own if isinstance(each, dict)), settings.get("workload"))
     every = workload.get("every", "sample") if isinstance(workload, dict) else "sample"
     if every not in ("sample", "period"):
         return None

@@ -14,6 +14,7 @@ from itertools import pairwise
 
 from priomon_core.state.identity import Identity
 from priomon_core.state.replica import Replica
+from priomon_sim.faults.targets import MemberNames
 from priomon_sim.network.identities import node_identities
 
 
@@ -61,6 +62,8 @@ class Generations:
     @property
     def names(self) -> list[str]:
         """The nodes' names in scenarios and results."""
+        if isinstance(self.labels, MemberNames):  # selectors need its groups
+            return self.labels
         return list(self.labels) or self.identity_names
 
     @property

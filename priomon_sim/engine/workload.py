@@ -59,7 +59,9 @@ class WorkloadRows(NamedTuple):
 
 def find_implied_step(scenario: Scenario) -> int | None:
     """Return the duration (ns) of the workload's rows, unless it has a speed of its own."""
-    settings = scenario.model_dump(mode="json", include={"workload", "sample_every", "gossip"})
+    settings = scenario.model_dump(
+        mode="json", include={"groups", "workload", "sample_every", "gossip"}
+    )
     step = workload_speed.find_implied_step(settings)
     return None if step is None else round(DURATION.parse(step))
 
@@ -87,17 +89,26 @@ def true_values(
 
 
 def create_rows(
-    scenario: Scenario, workload: Workload, metrics: Sequence[Metric], every: int
+    scenario: Scenario,
+    workload: Workload,
+    metrics: Sequence[Metric],
+    every: int,
+    names: Sequence[str] = (),
+    seed: int | None = None,
 ) -> WorkloadRows:
-    """Generate or replay a workload. `every` is the sampling interval. Raises `TraceError`."""
-    seed = scenario.effective_workload_seed
+    """Generate or replay a workload. `every` is the sampling interval. Raises `TraceError`.
+
+    `names` and `seed` replace the scenario's, to create the rows of a group.
+    """
+    nodes = len(names) or scenario.nodes
+    if seed is None:
+        seed = scenario.effective_workload_seed
     if isinstance(workload, Synthetic):
         every = workload.every or every
         steps = scenario.duration // every + SPARE_ROWS
         models = [workload.metrics[metric.name] for metric in metrics]
         generated = [
-            synthetic_series(models, every / 1e9, seed, node, steps)
-            for node in range(scenario.nodes)
+            synthetic_series(models, every / 1e9, seed, node, steps) for node in range(nodes)
         ]
         return WorkloadRows(generated, every, [], {})
 
@@ -109,14 +120,14 @@ def create_rows(
 
     window = Random(f"{seed} window")
     position = window.random()
-    names = scenario.node_names()
+    names = names or scenario.node_names()
     if workload.random_window:
-        trace, replays = shuffle_machines(trace, window), [*range(scenario.nodes)]
+        trace, replays = shuffle_machines(trace, window), [*range(nodes)]
     else:
         trace, replays = assign_replays(trace, names)
-    trace = close_pauses(trace, scenario.nodes)
+    trace = close_pauses(trace, nodes)
     if workload.align == "time":
-        trace = align_machines(trace, scenario.nodes)
+        trace = align_machines(trace, nodes)
 
     reading = [speed_note(trace, step / SECOND), *trace.notes]
     if scenario.measured is None:  # agents use percent
@@ -125,12 +136,12 @@ def create_rows(
     if workload.random_window:
         trace, start = move_window(trace, position, steps)
     else:
-        reading.append(coverage_note(trace, scenario.nodes, steps))
-    notes = [replay_note(trace, scenario.nodes, steps, start)]
+        reading.append(coverage_note(trace, nodes, steps))
+    notes = [replay_note(trace, nodes, steps, start)]
     if any(reading):
         notes.append("; ".join(filter(None, reading)))
     notes += [f"the trace may be misread: {warning}" for warning in trace.warnings]
-    series = replay_series(trace, scenario.nodes, seed, steps)
+    series = replay_series(trace, nodes, seed, steps)
     notes += remove_marks(series)
     summary = {}
     if len(trace.nodes) > 1:

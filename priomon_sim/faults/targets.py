@@ -1,12 +1,13 @@
 """Node selectors, which specify the nodes that a fault or a setting applies to.
 
 Examples: `node3`, `node1*, node2*`, `3`, `20%`, `3 of node1*`, `20% of not node3`, `all`, `down`.
+The name of a group stands for its members, as in `3 of shops`.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from random import Random
@@ -37,6 +38,15 @@ class NumberedNames(Sequence[str]):
         return f"node{self._numbers[index]:0{self._digits}}"
 
 
+class MemberNames(list[str]):
+    """The names of a fleet's nodes, by index. `groups` has the indexes of each group's members."""
+
+    def __init__(self, names: Iterable[str], members: Mapping[str, Sequence[str]]) -> None:
+        super().__init__(names)
+        indexes = {name: index for index, name in enumerate(self)}
+        self.groups = {group: [indexes[name] for name in each] for group, each in members.items()}
+
+
 @dataclass(frozen=True, slots=True)
 class Targets:
     """A parsed node selector."""
@@ -53,11 +63,13 @@ class Targets:
         return self.count is not None or self.share is not None
 
     def choose(self, names: Sequence[str], running: Sequence[int], random: Random) -> list[int]:
-        """Return the indexes of the selected nodes, in ascending order.
+        """Return the indexes of the selected nodes, in the order of `list_nodes`.
 
         Raises `SettingError` if a pattern matches no node, or there are too few nodes to pick from.
         """
         matching = self.match(names)
+        if not matching and self.is_empty_group(names):
+            return []
         candidates = [index for index in matching if running[index] != self.down]
         if self.count is not None:
             wanted = self.count
@@ -70,14 +82,18 @@ class Targets:
             raise SettingError(
                 f"cannot pick {wanted} nodes: only {len(candidates)} are {state} at that time"
             )
-        return sorted(random.sample(candidates, wanted))
+        return [candidates[i] for i in sorted(random.sample(range(len(candidates)), wanted))]
 
     def match(self, names: Sequence[str]) -> Sequence[int]:
         """Return the indexes of the nodes that the patterns select, whether they run or not."""
         if self.patterns == ("*",) and not self.excluded:
-            return range(len(names))
+            return list_nodes(names)
         named = {index for pattern in self.patterns for index in match_nodes(pattern, names)}
-        return [index for index in range(len(names)) if (index in named) != self.excluded]
+        return [index for index in list_nodes(names) if (index in named) != self.excluded]
+
+    def is_empty_group(self, names: Sequence[str]) -> bool:
+        """Return whether this names only groups that have no members."""
+        return isinstance(names, MemberNames) and not self.excluded and not self.match(names)
 
     def check(self, names: Sequence[str]) -> None:
         """Raise `SettingError` if a pattern matches no node."""
@@ -85,11 +101,36 @@ class Targets:
             match_nodes(pattern, names)
 
 
+def list_nodes(names: Sequence[str]) -> Sequence[int]:
+    """Return all indexes: in ascending order, or group by group and member by member.
+
+    Each seed deals a fleet's indexes anew. In this order, equal draws still pick equal names.
+    """
+    if isinstance(names, MemberNames):
+        return [node for members in names.groups.values() for node in members]
+    return range(len(names))
+
+
+def is_group(name: str, names: Sequence[str]) -> bool:
+    """Return whether `name` is that of a group."""
+    return isinstance(names, MemberNames) and name in names.groups
+
+
+def find_node(name: str, names: Sequence[str]) -> int:
+    """Return the index of the one node that has a name. Raises `SettingError`."""
+    if is_group(name, names):
+        raise SettingError(f"found the group {name!r}, expected one node, such as {name}-0")
+    return match_nodes(name, names)[0]
+
+
 def match_nodes(pattern: str, names: Sequence[str]) -> list[int]:
     """Return the indexes of the nodes that match a glob pattern. Raises `SettingError` if none do.
 
     `node3` also matches `node03`, and it works even if the graph has node names of its own.
+    A group's name matches its members, even if there are none.
     """
+    if isinstance(names, MemberNames):
+        return _match_members(pattern, names)
     number = NUMBERED_NAME.fullmatch(pattern)
     if isinstance(names, NumberedNames) and number and int(number[1]) < len(names):
         return [int(number[1])]
@@ -99,6 +140,24 @@ def match_nodes(pattern: str, names: Sequence[str]) -> list[int]:
     hint = "" if isinstance(names, NumberedNames) else did_you_mean(pattern, names)
     hint = hint or f"names go from {min(names)} to {max(names)}"
     raise SettingError(f"no node is called {pattern!r}; {hint}")
+
+
+def _match_members(pattern: str, names: MemberNames) -> list[int]:
+    group = pattern.removesuffix("-*")
+    if group in names.groups:
+        return list(names.groups[group])
+    if found := _match_names(pattern, names):
+        return found
+    group = pattern.rstrip("-0123456789")
+    if members := names.groups.get(group):
+        hint = f"the members of {group} go from {names[members[0]]} to {names[members[-1]]}"
+    elif group in names.groups:
+        hint = f"the group {group} has no members"
+    else:
+        hint = did_you_mean(pattern, [*names.groups]) or (
+            f"expected a group ({', '.join(names.groups)}) or a member, such as {min(names)}"
+        )
+    raise SettingError(f"no group or node is called {pattern!r}; {hint}")
 
 
 def numbered_names(count: int) -> list[str]:

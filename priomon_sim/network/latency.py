@@ -30,6 +30,18 @@ def with_jitter(mean: int, jitter: float) -> Distribution:
     return LOGNORMAL, math.log(mean) - variance / 2, math.sqrt(variance)
 
 
+def add_delay(distribution: Distribution, delay: int) -> Distribution:
+    """Return a distribution whose delays are all `delay` ns longer. It cannot be lognormal."""
+    if not delay:
+        return distribution
+    kind, *parameters = distribution
+    assert kind != LOGNORMAL
+    shifted = [parameter + delay for parameter in parameters]
+    if kind in (UNIFORM, NORMAL):
+        shifted[1] = parameters[1]  # the width or the deviation
+    return kind, *shifted
+
+
 def check_distribution(distribution: Distribution) -> None:
     """Raise `SettingError` unless the tuple describes a valid latency distribution."""
     if not _is_valid(distribution):

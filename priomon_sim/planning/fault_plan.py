@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from priomon_core.errors import SettingError
-from priomon_sim.faults.targets import match_nodes
+from priomon_sim.faults.targets import find_node
 from priomon_sim.network.conditions import IDEAL_LINK
 from priomon_sim.network.topology import Graph, split_at_edge
 from priomon_sim.planning.timeline import EdgeEnd, Timeline
@@ -62,4 +62,4 @@ def _find_switch(scenario: Scenario, site: int) -> int:
 def _find_node(end: str | int, names: Sequence[str]) -> int:
     if "*" in str(end) or "?" in str(end):
         raise SettingError(f"edge: found the pattern {end!r}, expected one node")
-    return match_nodes(vertex_name(end), names)[0]
+    return find_node(vertex_name(end), names)

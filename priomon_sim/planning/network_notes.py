@@ -38,7 +38,7 @@ CHANGES_EDGES = "applies to the edges at its nodes; before 0.5.0, it applied to 
 def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> list[str]:
     """Return notes on the settings that have no effect, or another one than before 0.5.0."""
     can_detect = scenario.level == "replica" and not _uses_tcp(scenario)
-    return [
+    notes = [
         *network.notes,
         *_note_replaced_conditions(scenario, network),
         *_note_idle_conditions(scenario, network, timeline),
@@ -51,9 +51,11 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *_note_idle_faults(scenario, timeline),
         *(note_undetected_crashes(scenario, timeline) if can_detect else ()),
         *note_forwarding_vertices(network, timeline),
-        *_note_changed_rules(scenario, network),
-        *_note_changed_faults(scenario, network, timeline),
     ]
+    if not scenario.groups:  # those releases had no groups
+        notes += _note_changed_rules(scenario, network)
+        notes += _note_changed_faults(scenario, network, timeline)
+    return notes
 
 
 def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Iterator[str]:
@@ -79,12 +81,16 @@ def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Itera
     for key in _changed_defaults(scenario):
         if key == "latency" and scenario.topology.hop_latency is not None:
             yield "network.latency has no effect, because topology.hop_latency replaces it"
-        elif key in ("latency", "loss") and _regions_cover_all(network, key):
+        elif (
+            key in ("latency", "loss") and not scenario.groups and _regions_cover_all(network, key)
+        ):
             yield f"network.{key} has no effect, because network.regions replaces it"
         elif _covers_all(replaced[key], key, network):
             yield f"network.{key} {ALL_REPLACED}"
     if _covers_all(replaced["latency"], "latency", network):
-        if network.regions is not None:
+        if any(group.latency for group in scenario.groups.values()):
+            yield f"the groups' latency {ALL_REPLACED}"
+        if scenario.network.regions is not None:
             yield f"network.regions {ALL_REPLACED}"
         if scenario.topology.hop_latency is not None:
             yield f"topology.hop_latency {ALL_REPLACED}"
@@ -118,7 +124,7 @@ def _find_missing_traffic(rule: Rule, network: NetworkPlan) -> str | None:
     if not rule.change.keys:
         return "has no effect, because it sets no condition"
     hops = network.hops if rule.paths else None
-    links = [pair for pair in rule.links if pair not in network.blocked]
+    links = [pair for pair in rule.links if network.allows(*pair)]
     if not links and not (hops and any(hops(*pair) != UNREACHABLE for pair in rule.paths)):
         return "matches no traffic, because no link leads from one of its ends to the other"
     if not rule.paths and not any(b in network.graph.neighbours[a] for a, b in links):
@@ -162,7 +168,8 @@ def _note_idle_conditions(
             if key in ("queue", "duplicate", "reorder") and _uses_tcp(scenario):
                 yield f"{setting}.{key} does not apply to the TCP messages of this strategy"
     if network.nat_groups is not None and len(set(network.nat_groups)) == 1:
-        yield "network.routers has no effect, because no router is between two nodes"
+        setting = "nat" if scenario.groups else "network.routers"
+        yield f"{setting} has no effect, because no router is between two nodes"
 
 
 def _note_idle_tcp(scenario: Scenario) -> Iterator[str]:

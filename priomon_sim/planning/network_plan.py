@@ -19,6 +19,7 @@ from priomon_sim.network.links import Links
 from priomon_sim.network.rng import delay_quantile
 from priomon_sim.network.routes import Pair
 from priomon_sim.network.topology import Graph, hop_counts
+from priomon_sim.planning.fleet import Fleet
 from priomon_sim.planning.node_groups import plan_groups, plan_regions
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import Link
@@ -26,6 +27,7 @@ from priomon_sim.scenario.network import Link
 REGION_PAIR_BYTES = 40
 MODEL_BYTES = 330
 ONE_WAY_EDGES = -1  # the ID of the change that cuts the reverse directions of a directed graph
+FIRST_FIREWALL = -1  # the IDs of their cuts count down, and those of partitions count up
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +44,7 @@ class NetworkPlan:
     """The conditions of all links while no fault is active. Raises `PriomonError`.
 
     `Links` describes the attributes. `rules` has one item for each entry of `network.links`.
+    `firewalls` come from the groups' `reaches`. They are not faults, so they excuse no false death.
     """
 
     def __init__(self, scenario: Scenario, graph: Graph, names: Sequence[str]) -> None:
@@ -55,14 +58,19 @@ class NetworkPlan:
         self.graph = graph
         self.names = names
         self.default = scenario.network.model(scenario.locate, scenario.topology.hop_latency, names)
-        self.nat_groups = scenario.network.nat_groups(names, scenario.seed)
-        self.notes: list[str] = []
-        self.regions = plan_regions(scenario, names, self.default, self.notes)
+        self.nat_groups = scenario.assign_routers(names)
+        fleet = Fleet(scenario)
+        self.notes = list(fleet.find_notes())
+        self.firewalls = fleet.plan_firewalls()
+        self.regions = fleet.plan_regions(self.default) or plan_regions(
+            scenario, names, self.default, self.notes
+        )
         self.lines = {
             line: _apply_attributes(self.default, {"bandwidth": rate})
             for line, rate in graph.line_rates.items()
         }
         self.lines |= plan_groups(scenario, names, self.default, self.notes)
+        self.lines |= fleet.plan_lines(self.default)
         self.overrides: dict[Pair, LinkModel] = {}
         self.paths: dict[Pair, LinkChange] = {}
         for edge, attributes in graph.conditions.items():
@@ -81,6 +89,12 @@ class NetworkPlan:
     def model(self, pair: Pair) -> LinkModel:
         """Return the conditions of a link in an overlay, or of an edge in an underlay."""
         return self.overrides.get(pair, self.regions.model(*pair) if self.regions else self.default)
+
+    def allows(self, source: int, target: int) -> bool:
+        """Return whether no firewall and no one-way edge blocks a link for the whole run."""
+        return (source, target) not in self.blocked and not any(
+            source in sources and target in targets for sources, targets in self.firewalls
+        )
 
     def summarise(self) -> dict[str, Any]:
         """Return the range of the links' median latencies for a summary, if some have their own."""
@@ -123,6 +137,8 @@ class NetworkPlan:
         )
         if self.blocked:  # a fault that sets the loss must not open them
             links.degrade_edges(ONE_WAY_EDGES, self.blocked, None)
+        for number, firewall in enumerate(self.firewalls):
+            links.cut(FIRST_FIREWALL - number, *firewall)
         return links
 
     def _resolve_rule(self, link: Link) -> Rule:

@@ -35,6 +35,7 @@ class Plan:
     graph: topology.Graph
     peers: Sequence[Sequence[int]]  # by node: its gossip peers
     names: Sequence[str]
+    groups: dict[str, list[int]]  # by name: the members, in the order of their numbers
     network: NetworkPlan
     overhead: int  # the bytes that each datagram adds to its payload
     latency: SteppedLatency | None  # only for an `ArrayProtocol`
@@ -83,6 +84,7 @@ def create_plan(scenario: Scenario) -> Plan:
         graph=graph,
         peers=peers,
         names=names,
+        groups=scenario.group_members(),
         network=network,
         overhead=UDP_IPV4_HEADERS + (SEAL_OVERHEAD if scenario.gossip.sealed else 0),
         latency=latency,

@@ -271,6 +271,8 @@ class _Expansion:
             case Partition():
                 inside = frozenset(nodes)
                 outside = frozenset(self._choose(fault.peers, random)) - inside
+                if self._is_empty_group(fault.nodes) or self._is_empty_group(fault.peers):
+                    return
                 if not inside or not outside:
                     raise SettingError("a partition needs at least one node on each side")
                 if fault.direction != "in":
@@ -307,6 +309,9 @@ class _Expansion:
 
     def _choose(self, targets: str | int, random: Random) -> list[int]:
         return parse_targets(str(targets)).choose(self._names, self._running, random)
+
+    def _is_empty_group(self, targets: str | int | None) -> bool:
+        return parse_targets(str(targets)).is_empty_group(self._names)
 
     def _cut(self, sources: frozenset[int], targets: frozenset[int], now: int, end: int) -> None:
         number = next(self._numbers)

@@ -21,11 +21,12 @@ from priomon_core.strategy import create_strategy
 from priomon_sim.engine.array_driver import ArrayDriver
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.engine.driver import Driver
+from priomon_sim.engine.fleet_workload import create_fleet_rows, draw_fleet_phases
 from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.lifecycle import EventDriver
 from priomon_sim.engine.queries import QueryLoad
-from priomon_sim.engine.true_values import TrueValues, draw_phases
-from priomon_sim.engine.workload import create_rows, note_implied_speed, true_values
+from priomon_sim.engine.true_values import TrueValues
+from priomon_sim.engine.workload import note_implied_speed
 from priomon_sim.faults.actions import (
     TimedAction,
 )
@@ -144,7 +145,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
             f"(at least {min(map(len, series)):,} samples each)."
         )
     elif scenario.workload is not None:
-        series, step, notes, workload_summary = create_rows(
+        series, step, notes, workload_summary = create_fleet_rows(
             scenario, scenario.workload, metrics, sample_every
         )
     else:
@@ -160,15 +161,12 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     plan.notes.extend(note_inexact_spikes(scenario, plan.timeline, step))
     plan.notes.extend(note_undelayed_metrics(scenario))
 
-    phases = draw_phases(scenario.nodes, step, scenario.effective_workload_seed)
+    phases = draw_fleet_phases(scenario, step)
     if averaging := plan_averaging(scenario, step):
         workload_summary["averaged_metrics"] = [metrics[index].name for index in averaging.metrics]
 
     gossip = scenario.gossip.settings()
     seal = plan.overhead - UDP_IPV4_HEADERS
-    budgets = [0] * scenario.nodes
-    if scenario.data is not None:
-        budgets = scenario.data.budgets_by_node(names, scenario.seed)
 
     return ClusterPlan(
         **vars(plan),
@@ -189,7 +187,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
         nat_groups=network.nat_groups,
         legacy_nodes=frozenset(scenario.older_nodes(names, network.nat_groups)),
         history_bytes=_history_bytes(scenario),
-        budgets=budgets,
+        budgets=scenario.assign_budgets(names),
     )
 
 
@@ -308,7 +306,7 @@ def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) ->
             "add a workload section to simulate it\n"
             f"{ADVICE_PREFIX}{add_models(unknown, scenario.source())}"
         )
-    return true_values(scenario, workload, metrics, every)[0]
+    return create_fleet_rows(scenario, workload, metrics, every).series
 
 
 # Memory
@@ -316,10 +314,8 @@ def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) ->
 
 def count_values(scenario: Scenario) -> int:
     """Return the number of a node's samples or of its workload's rows, whichever is larger."""
-    interval = scenario.sample_interval
-    if scenario.workload is not None and scenario.workload.every:
-        interval = min(interval, scenario.workload.every)
-    return scenario.duration // interval
+    steps = [each.every for each in scenario.list_workloads().values() if each.every]
+    return scenario.duration // min([scenario.sample_interval, *steps])
 
 
 def _history_bytes(scenario: Scenario) -> int:

@@ -63,6 +63,7 @@ LONG_RUN_VALUES = 500_000  # of all nodes; they take about 50 MB, which is worth
 # A scenario and its baseline must have the same values for these settings.
 BASELINE_SETTINGS = (
     "nodes",
+    "groups",
     "duration",
     "topology",
     "network",
@@ -353,6 +354,8 @@ def finish_run(
 def check_baseline(scenario: Scenario, baseline: Scenario) -> None:
     """Raise `SettingError` unless both scenarios run the same workload on the same network."""
     for name in BASELINE_SETTINGS:
+        if name == "groups" and _drop_budgets(scenario) == _drop_budgets(baseline):
+            continue
         if name == "workload" and _pin_speed(scenario) == _pin_speed(baseline):
             continue
         read = attrgetter("effective_workload_seed" if name == "workload_seed" else name)
@@ -362,6 +365,11 @@ def check_baseline(scenario: Scenario, baseline: Scenario) -> None:
                 "a comparison needs the same nodes, duration, topology, network, workload, "
                 "sampling and faults in both"
             )
+
+
+def _drop_budgets(scenario: Scenario) -> dict[str, object]:
+    """Return the groups without `data`, which is a setting of the protocol."""
+    return {name: each.model_dump(exclude={"data"}) for name, each in scenario.groups.items()}
 
 
 def _pin_speed(scenario: Scenario) -> Workload | None:

@@ -38,7 +38,7 @@ from priomon_sim.faults.actions import (
     StartNode,
     StopNode,
 )
-from priomon_sim.faults.targets import NumberedNames, match_nodes
+from priomon_sim.faults.targets import NumberedNames, find_node, is_group, match_nodes
 from priomon_sim.runner.build import Simulation
 from priomon_sim.runner.lean_build import LeanSimulation
 from priomon_sim.runner.lean_probes import LeanProber
@@ -205,12 +205,17 @@ class BaseCluster(ABC):
         name = vertex_name(node)
         if name in self._indexes:
             return self._indexes[name]
-        return match_nodes(name, self._names)[0]
+        return find_node(name, self._names)
 
     def _indexes_of(self, nodes: Sequence[object]) -> frozenset[int]:
         if isinstance(nodes, str | int | np.integer):
-            return frozenset([self._index(nodes)])
-        return frozenset(map(self._index, nodes))
+            nodes = [nodes]
+        return frozenset(index for node in nodes for index in self._expand_group(node))
+
+    def _expand_group(self, node: object) -> list[int]:
+        if is_group(str(node), self._names):
+            return match_nodes(str(node), self._names)
+        return [self._index(node)]
 
     def _metric_column(self, metric: str) -> int:
         metrics = [known.name for known in self._scenario.enabled_metrics()]

@@ -24,6 +24,13 @@ def add_agent_defaults(given: dict[str, Any]) -> dict[str, Any]:
         "metrics": _choose_metric_defaults(given),
         "workload": _choose_workload_defaults(given),
     }
+    if isinstance(groups := given.get("groups"), dict):
+        defaults["groups"] = {
+            name: {"workload": _choose_workload_defaults(group)}
+            if _look_up(group, "workload")
+            else {}
+            for name, group in groups.items()
+        }
     return _merge(defaults, given)
 
 

@@ -17,11 +17,19 @@ from priomon_sim.planning.fault_plan import plan_faults
 from priomon_sim.planning.timeline import TimelineError
 from priomon_sim.scenario.errors import unknown_name_message
 from priomon_sim.scenario.gossip import ALL_STRATEGIES
-from priomon_sim.scenario.levels import LEVEL_NAMES, find_unsupported
+from priomon_sim.scenario.group_conflicts import find_group_conflicts
+from priomon_sim.scenario.levels import ALTERNATIVES, LEVEL_NAMES, find_unsupported
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import QUEUE_NEEDS_BANDWIDTH
 from priomon_sim.scenario.units import DURATION
-from priomon_sim.scenario.workload import ColumnMap, Columns, MetricModel, Synthetic, Trace
+from priomon_sim.scenario.workload import (
+    ColumnMap,
+    Columns,
+    MetricModel,
+    Synthetic,
+    Trace,
+    Workload,
+)
 from priomon_sim.scenario.yaml_source import YamlPath
 
 RESERVED_METRIC_NAMES = ("kind", "node", "time")  # the workload uses these as keys
@@ -80,7 +88,7 @@ def _check_level(scenario: Scenario) -> Iterator[Conflict]:
     level, gossip = scenario.level, scenario.gossip
     if level != "replica":
         for path in find_unsupported(scenario):
-            advice = "use measure.custom_after" if path == ("measure", "after") else "remove it"
+            advice = ALTERNATIVES.get(path, "remove it")
             yield path, f"{LEVEL_NAMES[level]} does not support this setting; {advice}"
     if level != "array":
         if gossip.step is not None:
@@ -96,6 +104,12 @@ def _explain_unused_step(strategy: str) -> Conflict:
     except SettingError as error:  # the class may well be an ArrayProtocol
         return ("gossip", "strategy"), str(error)
     return ("gossip", "step"), f"only applies to {LEVEL_NAMES['array']}; remove it"
+
+
+@check("groups")
+def _check_groups(scenario: Scenario) -> Iterator[Conflict]:
+    if scenario.groups:
+        yield from find_group_conflicts(scenario)
 
 
 @check("topology", "nodes")
@@ -128,7 +142,7 @@ def _check_hop_latency(scenario: Scenario) -> Iterator[Conflict]:
         yield ("topology", "hop_latency"), message
 
 
-@check("network", "topology")
+@check("groups", "network", "topology")
 def _check_queue(scenario: Scenario) -> Iterator[Conflict]:
     network = scenario.network
     paths: list[YamlPath] = [("network", "queue")] if "queue" in network.given else []
@@ -155,6 +169,8 @@ def _has_bandwidth(scenario: Scenario) -> bool:
     network = scenario.network
     degraded = [fault.conditions for fault in scenario.faults if fault.kind == "degrade"]
     if network.groups or any(each.bandwidth for each in (network, *network.links, *degraded)):
+        return True
+    if any(group.bandwidth or group.upload for group in scenario.groups.values()):
         return True
     if scenario.topology.kind not in ("file", "graph", "sites"):
         return False
@@ -201,7 +217,7 @@ def _check_older_nodes(scenario: Scenario) -> Iterator[Conflict]:
     if scenario.older is not None:
         names = scenario.node_names()
         try:
-            scenario.older_nodes(names, scenario.network.nat_groups(names, scenario.seed))
+            scenario.older_nodes(names, scenario.assign_routers(names))
         except SettingError as error:
             yield ("older",), str(error)
 
@@ -265,14 +281,15 @@ def _check_spikes(scenario: Scenario) -> Iterator[Conflict]:
 
 @check("data", "gossip", "nodes", "seed", "topology")
 def _check_data_budget(scenario: Scenario) -> Iterator[Conflict]:
+    strategy = scenario.gossip.strategy
+    needs_tree = f"a data budget needs gossip.strategy: tree, but the strategy is {strategy}"
+    for name, group in scenario.groups.items():
+        if group.data and strategy != "tree":
+            yield ("groups", name, "data"), needs_tree
     if scenario.data is None:
         return
-    strategy = scenario.gossip.strategy
     if strategy != "tree":
-        yield (
-            ("data",),
-            f"a data budget needs gossip.strategy: tree, but the strategy is {strategy}",
-        )
+        yield ("data",), needs_tree
     try:
         scenario.data.budgets_by_node(scenario.node_names(), scenario.seed)
     except SettingError as error:
@@ -302,20 +319,25 @@ def _check_metrics(scenario: Scenario) -> Iterator[Conflict]:
             yield ("metrics", name), str(error)
 
 
-@check("metrics")
-def _check_workload_covers_metrics(scenario: Scenario) -> Iterator[Conflict]:
+@check("groups", "metrics")
+def _check_workloads(scenario: Scenario) -> Iterator[Conflict]:
+    for path, workload in scenario.list_workloads().items():
+        yield from _check_workload_covers_metrics(scenario, path, workload)
+
+
+def _check_workload_covers_metrics(
+    scenario: Scenario, path: YamlPath, workload: Workload
+) -> Iterator[Conflict]:
     sources: Mapping[str, Columns | MetricModel]
-    path: YamlPath
-    match scenario.workload:
-        case None | Trace(columns=None):  # automatic columns are checked when the trace is read
+    match workload:
+        case Trace(columns=None):  # automatic columns are checked when the trace is read
             return
         case Trace(columns=ColumnMap() as columns):
             sources = columns.metrics
-            path = ("workload", "columns")
+            path = (*path, "columns")
             source_kind = "column"
         case Synthetic(metrics=models):
             sources = models
-            path = ("workload",)
             source_kind = "model"
     for name in sources:
         if name not in scenario.metrics:

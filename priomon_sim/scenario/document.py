@@ -53,6 +53,8 @@ def schema() -> dict[str, Any]:
         for tag in set(TAG_KEYS) & model.get("properties", {}).keys():
             model["properties"][tag]["description"] = model["description"]
     allow_bare_words(result)
+    result["required"].remove("nodes")
+    result |= {"if": {"required": ["groups"]}, "else": {"required": ["nodes"]}}
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", **result}
 
 
@@ -145,6 +147,8 @@ def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = 
             valid = {key: value for key, value in source.data.items() if key not in invalid_keys}
             data = PLACEHOLDERS | valid
 
+    if "groups" in invalid_keys:
+        invalid_keys.add("nodes")  # their number and their names come from the groups
     scenario._set_origin(source, folder)
     for path, message in find_conflicts(scenario, invalid_keys):
         line = add_models([str(path[-1])], source) if path[:-1] == ("workload",) else ""

@@ -19,6 +19,7 @@ from priomon_sim.scenario.errors import (
 )
 from priomon_sim.scenario.examples import TAG_KEYS, correct_kind
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS
+from priomon_sim.scenario.groups import REFUSED_KEYS
 from priomon_sim.scenario.repairs import (
     complete_metric,
     find_errors,
@@ -117,6 +118,8 @@ def _explain_error(
 ) -> tuple[str, str]:
     """Return the message for a validation error, and a line that works."""
     if detail["type"] == "extra_forbidden":
+        if path[:-2] == ("groups",) and path[-1] in REFUSED_KEYS:
+            return REFUSED_KEYS[str(path[-1])], ""
         return _explain_unknown_key(path, source, _properties_at(schema, source.data, path[:-1]))
     message = _format_error(detail, path, source, schema)
     is_custom_metric = detail["type"] == "missing" and path[0] == "metrics"

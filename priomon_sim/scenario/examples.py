@@ -18,6 +18,7 @@ duration: 60 s
 sample_every: 1 s
 alarm_every: 250 ms
 data: 10 MB/month
+groups: {office: {count: 4}, shops: {count: 12, latency: 80 ms, loss: 3%, reaches: office}}
 gossip: {period: 1 s, fanout: 2}
 detection: {detector: swim}
 measure: {after: 10 s}
@@ -115,8 +116,9 @@ def walk_paths(value: object, path: YamlPath = ()) -> Iterator[YamlPath]:
 
 
 def list_example_paths() -> list[YamlPath]:
-    """Return the paths of all settings in the examples."""
-    return [path for line in LINES for path in _list_paths(line)]
+    """Return the paths of all settings in the examples, except those under a group's name."""
+    paths = [path for line in LINES for path in _list_paths(line)]
+    return [path for path in paths if path[0] != "groups" or len(path) == 1]
 
 
 @cache

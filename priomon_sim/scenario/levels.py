@@ -18,6 +18,10 @@ from priomon_sim.scenario.yaml_source import YamlPath
 
 LEVEL_NAMES = {"lean": "a protocol with has_replica = False", "array": "an ArrayProtocol"}
 ARRAY_FAULTS = ("crash", "leave", "restart", "churn", "partition")
+ALTERNATIVES: dict[YamlPath, str] = {
+    ("measure", "after"): "use measure.custom_after",
+    ("groups",): "use nodes, and network.regions for their latencies",
+}
 
 
 def find_unsupported(scenario: Scenario) -> Iterator[YamlPath]:
@@ -27,6 +31,7 @@ def find_unsupported(scenario: Scenario) -> Iterator[YamlPath]:
         return
     is_set = {
         "filter": scenario.filter not in ("weighted", "bounded"),
+        "groups": bool(scenario.groups),
         "data": scenario.data is not None,
         "start": scenario.start != "cold",
         "older": scenario.older is not None,

@@ -55,13 +55,14 @@ from priomon_sim.scenario.gossip import (
     Measure,
     MetricSettings,
 )
+from priomon_sim.scenario.groups import Groups, count_members, deal_members
 from priomon_sim.scenario.network import Network
 from priomon_sim.scenario.plots import Plot, PlotName
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.topology import Complete, Topology
 from priomon_sim.scenario.units import DURATION, PositiveDuration
-from priomon_sim.scenario.workload import Workload
-from priomon_sim.scenario.yaml_source import Location, Source
+from priomon_sim.scenario.workload import Synthetic, Workload
+from priomon_sim.scenario.yaml_source import Location, Source, YamlPath
 from priomon_sim.user_code.sources import hash_class
 
 # These keys are not part of a scenario's hash. The seed is stored separately with each run.
@@ -109,10 +110,16 @@ class Scenario(Settings):
 
     auto: the same as seed. Default: auto.
     """
+    groups: Groups = yaml_default({})
+    """The kinds of machines in the fleet, by name, such as {office: {count: 30}, shops: {count: 20,
+    latency: 80 ms}}. A group's name selects its members wherever nodes are selected.
+
+    Default: none.
+    """
     nodes: int = Field(ge=2, le=MAX_LEAN_NODES)
     """The number of nodes, from 2 to 65,536, or to 16,777,216 for a protocol without replicas.
 
-    No default.
+    With groups, omit it: it is the sum of their counts. No default.
     """
     duration: PositiveDuration
     """The virtual time to simulate. No default."""
@@ -231,6 +238,7 @@ class Scenario(Settings):
     """
 
     _omit_unused = omit_if_empty(
+        "groups",
         "filter_parameters",
         "measured",
         shared_state="auto",
@@ -245,6 +253,25 @@ class Scenario(Settings):
     def _apply_defaults(cls, given: Any) -> Any:
         is_agent = isinstance(given, dict) and given.get("defaults") == "agent"
         return add_agent_defaults(given) if is_agent else given
+
+    @model_validator(mode="before")
+    @classmethod
+    def _make_nodes_optional(cls, given: Any) -> Any:
+        """Give `nodes` a placeholder, which `_add_up_groups` replaces."""
+        return {"nodes": 2} | given if isinstance(given, dict) and given.get("groups") else given
+
+    @field_validator("nodes")
+    @classmethod
+    def _add_up_groups(cls, nodes: int, info: ValidationInfo) -> int:
+        return count_members(info.data.get("groups", {})) or nodes
+
+    @field_validator("workload")
+    @classmethod
+    def _complete_workload(cls, workload: Workload | None, info: ValidationInfo) -> Workload | None:
+        """Use the default models if only some groups have a workload, even on real agents."""
+        if workload is None and any(each.workload for each in info.data.get("groups", {}).values()):
+            return Synthetic.model_validate({"kind": "synthetic"})
+        return workload
 
     @field_validator("metrics", mode="before")
     @classmethod
@@ -308,6 +335,42 @@ class Scenario(Settings):
             settings.metric(name) for name, settings in self.metrics.items() if settings.enabled
         )
 
+    def group_members(self) -> dict[str, list[int]]:
+        """Return the node indexes of each group's members, which depend on the seed."""
+        return deal_members(self.groups, self.seed).groups
+
+    def list_workloads(self) -> dict[YamlPath, Workload]:
+        """Return the workloads that are in use, by the paths of their settings."""
+        workloads: dict[YamlPath, Workload] = {
+            ("groups", name, "workload"): group.workload
+            for name, group in self.groups.items()
+            if group.workload
+        }
+        if self.workload and (not self.groups or len(workloads) < len(self.groups)):
+            workloads["workload",] = self.workload
+        return workloads
+
+    def assign_budgets(self, names: Sequence[str]) -> list[int]:
+        """Return each node's data budget in bytes per month, or 0. Raises `SettingError`."""
+        if self.data is not None:
+            return self.data.budgets_by_node(names, self.seed)
+        budgets = [0] * self.nodes
+        for name, nodes in self.group_members().items():
+            for node in nodes:
+                budgets[node] = self.groups[name].data or 0
+        return budgets
+
+    def assign_routers(self, names: Sequence[str]) -> list[int] | None:
+        """Return the number of each node's NAT router (0 for none), or None if there is no NAT."""
+        if not self.groups:
+            return self.network.nat_groups(names, self.seed)
+        routers = [0] * self.nodes
+        for name, nodes in self.group_members().items():
+            if (nat := self.groups[name].nat) != "none":
+                for node in nodes:
+                    routers[node] = 1 + (node if nat == "each" else nodes[0])
+        return routers if any(routers) else None
+
     def older_nodes(self, names: Sequence[str], homes: Sequence[int] | None) -> list[int]:
         """Return the indexes of the nodes that run an older release.
 
@@ -325,6 +388,8 @@ class Scenario(Settings):
             return []
         targets = parse_targets(str(self.measure.follow))
         nodes = targets.choose(names, [True] * len(names), Random(f"{self.seed} follow"))
+        if targets.is_empty_group(names):
+            return []
         if not 0 < len(nodes) <= MAX_FOLLOWED_NODES:
             raise SettingError(f"found {len(nodes):,} nodes, expected 1 to {MAX_FOLLOWED_NODES}")
         first = match_nodes(targets.patterns[0], names)
@@ -332,6 +397,8 @@ class Scenario(Settings):
 
     def node_names(self) -> Sequence[str]:
         """Return the node names, by index. Raises `TopologyError` for an invalid graph."""
+        if self.groups:
+            return deal_members(self.groups, self.seed)
         if self.level != "replica" and self.topology.kind not in ("file", "graph"):
             return NumberedNames(self.nodes)
         return self.topology.names(self.nodes, self.locate)
@@ -355,15 +422,16 @@ class Scenario(Settings):
         With `folder`, file paths are made relative to that folder. Each path is first passed to
         `keep`, which returns the path to use instead, such as the path of a copy.
         """
+        derived = {"nodes"} if self.groups else None  # it would contradict a changed count
         if folder is None:
-            return self.model_dump(mode="json", by_alias=True)
+            return self.model_dump(mode="json", by_alias=True, exclude=derived)
         old_folder = self._folder.resolve()
         new_folder = folder.resolve()
 
         def relocate(path: str) -> str:
             return os.path.relpath(keep(old_folder / path).resolve(), new_folder)
 
-        return self.model_dump(mode="json", by_alias=True, context=relocate)
+        return self.model_dump(mode="json", by_alias=True, exclude=derived, context=relocate)
 
     @property
     def classes(self) -> dict[str, type]:

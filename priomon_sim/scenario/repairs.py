@@ -45,9 +45,12 @@ OTHER_WORDS = {
     "at": "time start when",
     "back_after": "duration lasts for downtime recover restart",
     "bound": "error tolerance",
+    "count": "nodes size machines",
+    "data": "budget",
     "deviation": "jitter stddev std",
     "faults": "failures events crash crashes churn partition partitions",
     "grid": "parameters params matrix vary",
+    "groups": "fleet",
     "high": "max",
     "kind": "type action distribution",
     "lasts": "duration for",
@@ -139,7 +142,7 @@ def reshape(path: YamlPath, value: Any) -> Any:
     """Return a top-level section as the mapping or list that it should be, or else None."""
     if path == ("faults",):
         return [value] if isinstance(value, dict) else None
-    if path == ("metrics",):
+    if path in (("metrics",), ("groups",)):
         with suppress(LookupError, TypeError):  # it is not a list of mappings with names
             return {
                 str(each["name"]): {key: each[key] for key in each if key != "name"}

@@ -424,7 +424,7 @@ def saving_sweep(scenario: Scenario) -> tuple[str, str]:
             f"{scenario.name}: gossip.strategy is {PROTOTYPE_STRATEGY}, "
             "which is the baseline for savings; choose another strategy"
         )
-    if scenario.data is not None:
+    if scenario.data is not None or any(group.data for group in scenario.groups.values()):
         raise SettingError(
             f"{scenario.name}: a data budget limits the traffic by itself; "
             "to measure the saving, remove the setting `data`"

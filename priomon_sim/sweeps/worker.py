@@ -44,8 +44,9 @@ def fill_caches(scenario: Scenario) -> None:
         describe_mistakes(cls)
     if protocol := scenario.classes.get(scenario.gossip.strategy):
         normalize_parameters(protocol, scenario.gossip.parameters)
-    if isinstance(scenario.workload, Trace):
-        load_trace(scenario, scenario.workload)
+    for workload in scenario.list_workloads().values():
+        if isinstance(workload, Trace):
+            load_trace(scenario, workload)
 
 
 def run_point(base: BaseScenario, point: Point) -> Outcome:

@@ -24,7 +24,6 @@ from priomon_results.measure.entry import Goal, Measure
 from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points, reset_failed_points
-from priomon_sim.engine.workload import find_implied_step
 from priomon_sim.runner.progress import RunCounts
 from priomon_sim.scenario.document import Scenario, load, read_source, validate_source
 from priomon_sim.scenario.errors import ScenarioError
@@ -32,6 +31,7 @@ from priomon_sim.scenario.measured import read_exported
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.workload import Trace
+from priomon_sim.scenario.yaml_source import format_path
 from priomon_sim.sweeps.goals import available_measures, find_measure, parse_goals
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point, fill_missing_values
 from priomon_sim.sweeps.recheck import LeakCheck
@@ -132,8 +132,9 @@ def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
     probe_interval = scenario.measure.every
     pinned = {"sample_every": sample_interval}
     # Synthetic models follow the sampling interval, but a trace follows the gossip period.
-    if isinstance(scenario.workload, Trace) and (step := find_implied_step(scenario)):
-        pinned["workload.every"] = step
+    for path, workload in scenario.list_workloads().items():
+        if isinstance(workload, Trace) and workload.every is None:
+            pinned[format_path((*path, "every"))] = scenario.gossip.period
     if sample_interval % probe_interval == 0 or probe_interval % sample_interval == 0:
         pinned["measure.every"] = round(GOLDEN_RATIO * probe_interval)
     pinned["alarm_every"] = scenario.alarm_interval  # `sample_every` would turn the checks off

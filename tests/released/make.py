@@ -273,10 +273,10 @@ def _save_inputs(release: Release, settings: Collection[str]) -> None:
         shutil.copy(file, scenarios)
     for page in source.glob("docs/**/*.md"):
         for text in BLOCK.findall(page.read_text("utf-8")):
-            keys = (yaml.safe_load(text) or {}).keys()
-            if "groups" in keys:
+            settings = yaml.safe_load(text) or {}
+            if isinstance(settings.get("groups"), list):  # a scenario's groups are a mapping
                 (folder / "documented.rules.yml").write_text(text)
-            elif "nodes" in keys and text.startswith("# "):
+            elif settings.keys() & {"nodes", "groups"} and text.startswith("# "):
                 (scenarios / f"{page.stem}-{text.splitlines()[0][2:]}").write_text(text)
                 _save_modules(page, text, scenarios)
     shutil.copy(source / "deploy/prometheus/priomon.rules.yml", folder)
