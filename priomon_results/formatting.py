@@ -100,8 +100,8 @@ def format_count(count: int, noun: str) -> str:
 
 
 def with_unit(name: str, unit: str) -> str:
-    """Return a heading such as "lag (s)", or only the name if there is no unit."""
-    return f"{name} ({unit})" if unit else name
+    """Return a heading such as "lag (s)", or only the name if that needs no unit."""
+    return f"{name} ({unit})" if unit and not name.endswith(" in bounds") else name
 
 
 def short_class_name(name: str) -> str:

@@ -10,49 +10,29 @@ from typing import NamedTuple
 from priomon_results.formatting import (
     PLACEHOLDER,
     Section,
-    format_bytes,
     format_count,
     format_factor,
     format_less_or_more,
-    format_moment,
     format_number,
     format_percent,
     format_seconds,
 )
-from priomon_results.measure.bottleneck import is_congested
-from priomon_results.measure.built_in import MESSAGES_KEY, PRIORITIES, published_percent
+from priomon_results.measure.built_in import MESSAGES_KEY, PRIORITIES
 from priomon_results.measure.catalog import custom_entries, headline_parts, spreads_metrics
-from priomon_results.measure.caveats import UNNOTICED, allows_saving, count_unnoticed_crashes
+from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import (
-    ACCURACY,
     AGREEMENT,
-    BUDGET,
-    CONVERGENCE,
-    DELIVERY,
-    DETECTION,
-    QUERIES,
-    REACTION,
-    RECOVERY,
-    SAVING,
-    TRAFFIC,
+    list_headlines,
     read_figures,
 )
-from priomon_results.measure.pending import count_pending_crashes, has_nothing_to_detect, is_pending
+from priomon_results.measure.readers import published_percent
 from priomon_results.measure.saving import find_saving, variants_of
 from priomon_results.priority_report import explain_reaction_order, format_latency
 from priomon_results.schema import Run
 
 CAUSES = ("sampling", "filter", "network")
 METRIC_HEADINGS = ("Metric", "Priority", "Reaction time", "Missed changes", "Accuracy")
-FAULT_KINDS = (DETECTION, RECOVERY, AGREEMENT)  # a run with faults leads with these
-MEANINGS = {
-    CONVERGENCE: "until every node knows every other node",
-    REACTION: "from a sample until another node knows",
-    ACCURACY: "of the values are within their error bound",
-    SAVING: "from encoding, protocol and filter, versus JSON",
-    BUDGET: "by the node that spent the largest share",
-}
 
 
 class OverviewRow(NamedTuple):
@@ -68,19 +48,17 @@ def overview_rows(run: Run) -> list[OverviewRow]:
     summary = run.summary
     if not summary:
         return []
-    figures = sorted(
-        read_figures([summary]).items(), key=lambda each: each[0].kind not in FAULT_KINDS
-    )
+    headlines = sorted(list_headlines([summary]), key=lambda each: not each.rule.is_about_faults)
+    figures = read_figures([summary])
     rows = [
-        OverviewRow(headline.label.capitalize(), str(figure), _explain(headline.kind, summary))
-        for headline, figure in figures
-        if not headline.metric and not headline.is_alarm
+        OverviewRow(
+            each.label.capitalize(), str(figures.get(each, PLACEHOLDER)), each.explain(summary)
+        )
+        for each in headlines
+        if (each in figures or each.rule.is_about_faults) and not (each.metric or each.is_alarm)
     ]
     if not spreads_metrics(summary):
         return [*rows, *_message_rows(summary), *_custom_rows(summary)]
-    if has_nothing_to_detect(summary) and summary["detection"]["crashes"]:
-        meaning = "nothing to detect: back soon, unknown or cut off"
-        rows.insert(0, OverviewRow(DETECTION.capitalize(), PLACEHOLDER, meaning))
     if summary.get("faults") and "agreement" not in summary:
         rows.append(OverviewRow(AGREEMENT.capitalize(), PLACEHOLDER, "not measured before 0.9.0"))
     return [*rows, *_filter_rows(run), *_baseline_rows(summary), *_custom_rows(summary)]
@@ -151,57 +129,6 @@ def _describe_accuracy(truth: Summary) -> str:
         text += f"; sampling causes {sampling} of the rest, the filter {by_filter}"
         text += f" and the network {network}"
     return f"{text}."
-
-
-def _explain(kind: str, summary: Summary) -> str:
-    if kind == DELIVERY:
-        deadline = format_seconds(summary["delivery"]["deadline"])
-        return f"of the sent updates reach a node within {deadline}"
-    if kind == DETECTION:
-        return _explain_detection(summary)
-    if kind == RECOVERY:
-        return _explain_wait("recovery", "catch up", "the partition's end", summary)
-    if kind == AGREEMENT:
-        since = format_moment(summary["agreement"]["since"])
-        return _explain_wait("agreement", "agree", f"the event at {since}", summary)
-    if kind == QUERIES:
-        count, outdated = summary["queries"]["count"], summary["queries"].get("outdated")
-        if outdated is None:
-            return f"of {format_count(count, 'quorum read')} succeed in time"
-        return (
-            f"of {format_count(count, 'read')}; {format_percent(outdated)} of answers were outdated"
-        )
-    if kind == TRAFFIC:
-        return _explain_traffic(summary)
-    return MEANINGS[kind]
-
-
-def _explain_detection(summary: Summary) -> str:
-    crashes = summary["detection"]["crashes"]
-    if unnoticed := count_unnoticed_crashes(summary):
-        return f"median; {unnoticed:,} of {crashes:,} crashes went unnoticed"
-    if UNNOTICED.applies(summary):
-        return "median; some nodes never knew of some crashes"
-    if pending := count_pending_crashes("t99", summary):
-        return f"median; the run ended too soon for {pending:,} of {crashes:,}"
-    return "until 99% of the nodes know of a crash (median)"
-
-
-def _explain_wait(key: str, verb: str, event: str, summary: Summary) -> str:
-    """Explain the time of "recovery" or "agreement", which is rounded up to a probe."""
-    if is_pending(key, summary):
-        return "the run ended too soon to tell"
-    if summary[key]["seconds"] is None:
-        return f"from {event} until all {verb}"
-    return f"at most, to {verb} after {event}"
-
-
-def _explain_traffic(summary: Summary) -> str:
-    if not (rate := summary.get("busiest_node_bytes_per_second")):
-        return "mean per node, with headers"
-    if is_congested(summary):
-        return f"mean, limited by the network; busiest {format_bytes(rate)}/s"
-    return f"mean per node; the busiest sent {format_bytes(rate)}/s"
 
 
 def _baseline_rows(summary: Summary) -> list[OverviewRow]:

@@ -35,7 +35,7 @@ from priomon_results.measure.catalog import (
     spreads_metrics,
 )
 from priomon_results.measure.caveats import allows_saving
-from priomon_results.measure.entry import Measure, Summary
+from priomon_results.measure.entry import Measure, Missing, Summary
 from priomon_results.measure.headlines import read_figures
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import run_saving_findings, with_saving_runs
@@ -151,11 +151,8 @@ def seeds_section(
             finished = len(values) - values.count(None)
             estimate = with_finished_runs(estimate, finished, len(summaries))
         row = [with_unit(measure.label, measure.unit), estimate]
-        for summary in shown:
-            value = measure.read(summary)
-            row.append(
-                measure.describe_missing([summary]) if value is None else format_number(value)
-            )
+        for reading in map(measure.reading, shown):
+            row.append(reading if isinstance(reading, Missing) else format_number(reading))
         rows.append(row)
     headings = ["measure", f"median of {len(summaries)} seeds\n[{interval_name(len(summaries))}]"]
     headings += [f"seed\n{summary['seed']}" for summary in shown]

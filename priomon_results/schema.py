@@ -470,6 +470,40 @@ MIGRATIONS += (
             ORDER BY s.run, s.series, v.t, v.number""",
     ),
 )
+# From schema 14 on, a run stores its headlines as rows, so a new headline needs no migration.
+MIGRATIONS += (
+    (
+        """CREATE TABLE headline (
+            run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
+            measure TEXT NOT NULL, position REAL NOT NULL, priority TEXT NOT NULL,
+            value REAL, unit TEXT NOT NULL, missed_percent REAL, missing TEXT NOT NULL,
+            PRIMARY KEY (run, measure)) WITHOUT ROWID""",
+        # For older runs, the view still reads the summary, with the `figure` of schema 12.
+        "DROP VIEW headlines",
+        MIGRATIONS[11][1]
+        .partition("SELECT figure.run, measure")[0]
+        .replace("FROM run", "FROM older AS run")
+        .replace(
+            "WITH",
+            "WITH older AS (SELECT id, summary FROM run WHERE id NOT IN (SELECT h.run FROM headline AS h)),",
+        )
+        + """SELECT run, measure, priority, value, unit, missed_percent FROM (
+                SELECT run, position, measure, nullif(priority, '') AS priority, value, unit, missed_percent FROM headline
+                UNION ALL
+                SELECT figure.* FROM figure JOIN older ON id = figure.run
+                WHERE measure = 'traffic' OR json_extract(summary, '$.spreads_metrics') IS NOT 0)
+            ORDER BY run, position, measure""",
+        # A custom measure keeps its unit if another sweep has a built-in measure of the same name.
+        """CREATE TABLE sweep_unit (
+            sweep INTEGER NOT NULL REFERENCES sweep ON DELETE CASCADE, measure TEXT NOT NULL, own_unit TEXT NOT NULL,
+            PRIMARY KEY (sweep, measure)) WITHOUT ROWID""",
+        "INSERT INTO sweep_unit SELECT s.sweep, s.measure, m.unit FROM sweep_measure AS s JOIN measure AS m ON m.name = s.measure",
+        "DROP VIEW point_table",
+        MIGRATIONS[10][5]
+        .replace("coalesce(unit, '')", "coalesce(own_unit, unit, '')")
+        .replace("FROM weighed", "FROM weighed LEFT JOIN sweep_unit USING (sweep, measure)"),
+    ),
+)
 
 TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",
@@ -512,13 +546,17 @@ TABLES = {
     ),
     "value_point": "a value of such a series; read it through the view `node_values`",
     "value_span": "a period in such a series: spike, down, peer down, or considered dead by the peer",
+    "headline": (
+        "a headline measure of a run from 0.11.0 on: its row of the view `headlines`, "
+        "and in `missing` the reason if it has no value"
+    ),
 }
 """Maps each table that holds a run's data to a description of what one row represents."""
 
 VIEWS = {
     "headlines": (
-        "a run and headline measure: its value, as the summary shows it, and for a reaction time "
-        "the share of the changes that it leaves out because they were missed"
+        "a run and headline measure: its value, or NULL if the summary shows a word or a dash, and "
+        "for a reaction time the share of the changes that it leaves out because they were missed"
     ),
     "changed_settings": "a run and setting, for the settings that differ between the runs",
     "runs": "a run: its scenario, seed and main results",

@@ -22,6 +22,7 @@ from priomon_lab.seeds import with_fixed_inputs, with_following_seeds
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.live_runs import STRICT, compared_runs
 from priomon_results.comparison.runs import Comparison
+from priomon_results.measure.headlines import headline_rows
 from priomon_results.measure.overload import describe_lateness, is_overloaded
 from priomon_results.measure.summary import Summary
 from priomon_results.schema import Run, Status
@@ -314,6 +315,7 @@ def play(
         if timers["slow_agents"] and not is_overloaded(timers):  # or else the verdict names them
             writer.add_note(describe_lateness([timers], "at times"))
         seconds = summary["wall_seconds"] = time.monotonic() - started_at
+        writer.add("headline", headline_rows(summary))
         writer.finish(
             status,
             wall_seconds=seconds,

@@ -32,11 +32,12 @@ from priomon_results.formatting import Findings, Section, format_count, format_p
 from priomon_results.measure.catalog import (
     custom_entries,
     measures_in,
-    truth_entries,
+    subjects_of,
     warmup_mismatch_warning,
 )
 from priomon_results.measure.definitions import find_redefining
 from priomon_results.measure.entry import Summary
+from priomon_results.measure.families import truth_entries_for
 from priomon_results.measure.names import SHARE_MEASURES, measure_label
 from priomon_results.stats.significance import (
     SIGNIFICANCE_LEVEL,
@@ -258,7 +259,8 @@ def compare_sweeps(
     warning = warmup_mismatch_warning(summaries, (run.summary for run in runs_b.values()))
     keys = [key for key in runs_a if key in runs_b]
     keys = [key for key in keys if not runs_a[key].is_baseline] or keys
-    true = {each.name for summary in summaries for each in measures_in(truth_entries([summary]))}
+    metrics = {name: "" for summary in summaries for name in subjects_of([summary]).metrics}
+    true = {each.name for each in measures_in(truth_entries_for(metrics))}
     true -= {each.name for each in measures_in(custom_entries(summaries))}
     return SweepComparison(
         a,

@@ -6,80 +6,60 @@ import math
 from collections.abc import Sequence
 from dataclasses import replace
 
-from priomon_results.measure.built_in import PRIORITIES
+from priomon_results.measure.built_in import PRIORITIES, PROCESSING_SECONDS
 from priomon_results.measure.catalog import (
     common_entries,
     main_custom_measures,
-    measures_in,
     metric_measures,
     metrics_of,
 )
 from priomon_results.measure.delivery import MIN_UPDATES_PER_PRIORITY
-from priomon_results.measure.entry import CatalogEntry, Measure, Summary, Tolerance
-from priomon_results.measure.headlines import ACCURACY, DETECTION, REACTION, read_figures
+from priomon_results.measure.entry import Measure, Missing, Summary, Tolerance
+from priomon_results.measure.families import PRIORITY_LATENCY, lag_entry
+from priomon_results.measure.headlines import DETECTION, read_figures
 
-PRIORITY_LATENCY = Tolerance(0.25, min_seconds=0.1)
 # A floor of 0.1 s would accept any latency on a fast network. For real agents, the floor covers
-# only the time that they need to process an update, which the simulator leaves out. With ten agents
-# on two cores, that is about 12 ms. A strict comparison uses the measured time instead.
-LIVE_PRIORITY_LATENCY = Tolerance(0.25, late_seconds=0.015)
+# only the time that they need to process an update.
+LIVE_PRIORITY_LATENCY = Tolerance(0.25, late_seconds=PROCESSING_SECONDS)
 # The range of many seeds already covers most of what differs by chance.
 PRIORITY_LATENCY_BEYOND_RANGE = replace(LIVE_PRIORITY_LATENCY, limit=0.15)
 CUSTOM_MEASURE = Tolerance(0.10)  # for a user's protocol on real sockets
-# These tables replace the tolerances of the catalog, by the name of the measure.
-TOLERANCES = {
-    "lag p50": None,  # 0 in most runs, because most copies are up to date
-    "latency p50": Tolerance(0.15),
-    "critical latency p50": PRIORITY_LATENCY,
-}
 # A kernel network or a real one does not share the simulation's random numbers.
 INDEPENDENT_NETWORKS = {"kernel": "kernel", "real": "real network"}  # with their labels
-KERNEL_TOLERANCES = {
-    "bytes per node": Tolerance(0.10),
-    "lag p50": None,
-    "lag p99": Tolerance(0.35),
-    "low lag p99": Tolerance(0.35),
-    **{f"{priority} latency p50": PRIORITY_LATENCY for priority in PRIORITIES},
-    "recovery": Tolerance(0.35, min_seconds=2),
-    "false deaths, all healthy": Tolerance(0, "deaths"),
-}
-# A strict comparison also judges these kinds of headlines.
-STRICT_TOLERANCES = {
-    REACTION: Tolerance(0.25, late_seconds=LIVE_PRIORITY_LATENCY.late_seconds),
-    ACCURACY: Tolerance(5, "points"),
-    DETECTION: Tolerance(0.15),
-}
 
 
 def compared_measures(summaries: Sequence[Summary], strict: bool = False) -> list[Measure]:
     """Return the measures that all of the runs have, each with its tolerance, if any."""
-    measures = measures_in(common_entries(summaries))
     is_independent = any(summary.get("network") in INDEPENDENT_NETWORKS for summary in summaries)
-    tolerances = dict(KERNEL_TOLERANCES if is_independent else TOLERANCES)
+    entries = common_entries(summaries)
+    measures = [measure for entry in entries for measure in entry.measures(is_independent)]
+    tolerances: dict[str, Tolerance | None] = {}  # these replace those of the catalog
     if any(summary.get("network") == "sockets" for summary in summaries):
         tolerances |= dict.fromkeys(main_custom_measures(summaries), CUSTOM_MEASURE)
     for priority in PRIORITIES:
-        lag = CatalogEntry(f"lag_seconds_by_class.{priority}.p99", f"{priority} lag p99", "s")
+        lag = lag_entry(priority)
         if not all(_has_enough_updates(summary, priority) for summary in summaries):
             tolerances[f"{priority} latency p50"] = None
         elif any(map(lag.value, summaries)):
-            measures += lag.measures()
+            measures += lag.measures(is_independent)
     for metric in metrics_of(summaries[0]):
         if all(metric in metrics_of(summary) for summary in summaries):
             measures += metric_measures(metric)
     if strict:
         tolerances |= _strict_tolerances(summaries)
+    for measure in measures:
+        if Missing.NOT_STORED in map(measure.reading, summaries):
+            tolerances[measure.name] = None
     return [replace(each, tolerance=tolerances.get(each.name, each.tolerance)) for each in measures]
 
 
 def _strict_tolerances(summaries: Sequence[Summary]) -> dict[str, Tolerance]:
-    by_kind = dict(STRICT_TOLERANCES)
-    if any(summary.get("killed") for summary in summaries):
-        del by_kind[DETECTION]  # the simulator has no ICMP errors, which reveal a killed process
+    # The simulator has no ICMP errors, which reveal a killed process.
+    exempt = [DETECTION] if any(summary.get("killed") for summary in summaries) else []
     return {
-        headline.name: by_kind[headline.kind]
+        headline.name: headline.entry.strict_tolerance
         for headline, figure in read_figures(summaries).items()
-        if headline.kind in by_kind and not figure.is_scarce
+        if headline.entry.strict_tolerance and headline.kind not in exempt and not figure.is_scarce
     }
 
 

@@ -8,7 +8,7 @@ succeeds by chance, so the concluding sentences are corrected for their number.
 from __future__ import annotations
 
 import math
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace
 from statistics import fmean
 from typing import Any, Literal, NamedTuple
@@ -19,24 +19,13 @@ from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_fa
 from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.measure.caveats import OVERLOADED, describe_caveats
 from priomon_results.measure.definitions import explain_redefinition, find_redefining
-from priomon_results.measure.entry import Summary
+from priomon_results.measure.entry import Missing, Summary
 from priomon_results.measure.headlines import (
-    ACCURACY,
-    AGREEMENT,
-    BUDGET,
-    CONVERGENCE,
-    DELIVERY,
-    DETECTION,
-    HIGHER_IS_BETTER,
-    QUERIES,
-    REACTION,
-    RECOVERY,
-    SAVING,
-    TRAFFIC,
     Figure,
     Headline,
     read_figures,
 )
+from priomon_results.measure.names import ACCURACY
 from priomon_results.schema import Run
 from priomon_results.settings import flatten_settings
 from priomon_results.stats.quantiles import finite_or_none, median
@@ -52,13 +41,6 @@ from priomon_results.workload_speed import note_different_speeds
 
 Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
 
-# A single run does not show its own variation. Two seeds of a small, short scenario rarely differ
-# by more than these factors, or by more than these percentage points.
-CHANCE_FACTORS = {CONVERGENCE: 3.0, REACTION: 2.0, TRAFFIC: 1.3, SAVING: 1.3, DETECTION: 1.75}
-CHANCE_FACTORS |= {RECOVERY: 3.0, AGREEMENT: 3.0}
-# Traffic mostly follows the workload, which runs with the same seed share.
-SAME_SEED_FACTORS = CHANCE_FACTORS | {TRAFFIC: 1.15, SAVING: 1.15}
-CHANCE_POINTS = {DELIVERY: 2.0, ACCURACY: 10.0, QUERIES: 5.0, BUDGET: 10.0}
 # Smaller differences count as none.
 SAME_SHARE = 0.001
 SAME_POINTS = 0.01
@@ -102,7 +84,7 @@ class TradeRow(NamedTuple):
         if not self.before or not self.after or self.effect == "same":
             return ""
         pairs = self.pairs or [(self.before.median, self.after.median)]
-        if self.headline.kind in CHANCE_POINTS:
+        if self.headline.is_percent:
             return f"{fmean(after - before for before, after in pairs):+z.1f} points"
         relative = _mean_difference(pairs)
         if relative == 2 or any(math.inf in pair for pair in pairs):
@@ -189,7 +171,7 @@ def judge_difference(before: Side, after: Side) -> Trade:
         read_figures([each if has_truth else {**each, "truth": {}} for each in side.summaries])
         for side in (before, after)
     )
-    factors = SAME_SEED_FACTORS if before.keys[0] == after.keys[0] else CHANCE_FACTORS
+    same_seed = before.keys[0] == after.keys[0]
     is_paired = _can_pair(before, after)
     has_baseline = not any(map(OVERLOADED.applies, before.summaries))
     rows, notes = [], changes.describe_doubts()
@@ -203,25 +185,36 @@ def judge_difference(before: Side, after: Side) -> Trade:
         redefining = find_redefining(headline.name, paths)
         if a and b and has_baseline and not (redefining or a.is_pending or b.is_pending):
             pairs = _pair_values(a, before, b, after) if is_paired else []
-            rows.append(TradeRow(headline, a, b, _judge(a, b, pairs, factors), pairs))
+            rows.append(TradeRow(headline, a, b, _judge(a, b, pairs, same_seed), pairs))
         else:
             rows.append(TradeRow(headline, a, b, "not comparable"))
         if a and b and (a.is_pending or b.is_pending):
             notes.append(f"The {headline.label} is not comparable: a run ended too soon for it.")
         if a and b and redefining:
             notes += _explain_redefined(headline, redefining[0], before, after)
+    notes += _note_not_stored(rows, summaries)
     if describe_yardstick(summaries) and any(headline.kind == ACCURACY for headline in new):
         notes.append("Reaction time and accuracy are measured against the samples.")
     notes += describe_caveats(before.summaries, "before the change")
     notes += describe_caveats(after.summaries, "after the change")
-    if doubtful := _find_doubtful(rows, factors):
+    if doubtful := _find_doubtful(rows, same_seed):
         labels = ", ".join(headline.label for headline in doubtful)
         notes.append(f"Among this many measures, chance may explain the label of: {labels}.")
     notes.append(_describe_method(before, after, is_paired))
     return Trade(changes, rows, notes, doubtful)
 
 
-def _find_doubtful(rows: Sequence[TradeRow], factors: Mapping[str, float]) -> list[Headline]:
+def _note_not_stored(rows: Sequence[TradeRow], summaries: Sequence[Summary]) -> list[str]:
+    labels = [
+        row.headline.label
+        for row in rows
+        if not row.headline.metric
+        and Missing.NOT_STORED in map(row.headline.measure.reading, summaries)
+    ]
+    return [f"Not stored on one side: {', '.join(labels)}."] if labels else []
+
+
+def _find_doubtful(rows: Sequence[TradeRow], same_seed: bool) -> list[Headline]:
     """Return the better or worse headlines that are not significant after Holm's correction.
 
     Two or three seeds can hardly pass that, so a difference that would count between single runs
@@ -232,7 +225,7 @@ def _find_doubtful(rows: Sequence[TradeRow], factors: Mapping[str, float]) -> li
         if not before or not after or effect in ("same", "not comparable"):
             continue
         if (p_value := _find_p_value(before, after, pairs)) is not None:
-            is_large = _misses_differ(before, after) or not _is_small(before, after, factors)
+            is_large = _misses_differ(before, after) or not _is_small(before, after, same_seed)
             tests.append((p_value, headline, effect != "may be chance" and not is_large))
     corrected = holm_correction([p_value for p_value, _, _ in tests])
     return [
@@ -289,16 +282,16 @@ def _format_side(figure: Figure | None) -> str:
     return f"{figure}, {figure.missed:.0%} missed" if figure.missed >= 0.01 else str(figure)
 
 
-def _judge(before: Figure, after: Figure, pairs: Pairs, factors: Mapping[str, float]) -> Effect:
+def _judge(before: Figure, after: Figure, pairs: Pairs, same_seed: bool) -> Effect:
     if _misses_differ(before, after):
         return "worse" if after.missed > before.missed else "better"
-    kind, compared = before.headline.kind, pairs or [(before.median, after.median)]
-    if all(_are_same(kind, *pair) for pair in compared):
+    headline, compared = before.headline, pairs or [(before.median, after.median)]
+    if all(_are_same(headline, *pair) for pair in compared):
         return "same"
-    if _may_be_chance(before, after, pairs, factors):
+    if _may_be_chance(before, after, pairs, same_seed):
         return "may be chance"
     has_risen = _mean_difference(compared) > 0
-    return "better" if has_risen == (kind in HIGHER_IS_BETTER) else "worse"
+    return "better" if has_risen == headline.entry.higher_is_better else "worse"
 
 
 def _misses_differ(before: Figure, after: Figure) -> bool:
@@ -306,8 +299,8 @@ def _misses_differ(before: Figure, after: Figure) -> bool:
     return abs(after.missed - before.missed) > CHANCE_MISSED_SHARE and not is_scarce
 
 
-def _are_same(kind: str, a: float, b: float) -> bool:
-    if kind in CHANCE_POINTS:
+def _are_same(headline: Headline, a: float, b: float) -> bool:
+    if headline.is_percent:
         return abs(a - b) <= SAME_POINTS
     return math.isclose(a, b, rel_tol=SAME_SHARE)
 
@@ -316,11 +309,9 @@ def _mean_difference(pairs: Pairs) -> float:
     return fmean(relative_difference(*pair) for pair in pairs)
 
 
-def _may_be_chance(
-    before: Figure, after: Figure, pairs: Pairs, factors: Mapping[str, float]
-) -> bool:
+def _may_be_chance(before: Figure, after: Figure, pairs: Pairs, same_seed: bool) -> bool:
     p_value = _find_p_value(before, after, pairs)
-    return _is_small(before, after, factors) if p_value is None else p_value > SIGNIFICANCE_LEVEL
+    return _is_small(before, after, same_seed) if p_value is None else p_value > SIGNIFICANCE_LEVEL
 
 
 def _find_p_value(before: Figure, after: Figure, pairs: Pairs) -> float | None:
@@ -330,11 +321,12 @@ def _find_p_value(before: Figure, after: Figure, pairs: Pairs) -> float | None:
     return p_value
 
 
-def _is_small(before: Figure, after: Figure, factors: Mapping[str, float]) -> bool:
+def _is_small(before: Figure, after: Figure, same_seed: bool) -> bool:
     """Return whether the medians differ no more than two runs of one scenario usually do."""
-    kind = before.headline.kind
+    rule = before.headline.rule
+    chance = (same_seed and rule.same_seed_chance) or rule.chance
     low, high = sorted((before.median, after.median))
     margins = 3 if before.is_scarce or after.is_scarce else 1
-    if kind in CHANCE_POINTS:
-        return high - low <= margins * CHANCE_POINTS[kind]
-    return high <= low * margins * factors[kind]
+    if before.headline.is_percent:
+        return high - low <= margins * chance
+    return high <= low * margins * chance

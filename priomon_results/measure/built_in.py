@@ -1,191 +1,43 @@
-"""The built-in measures: their names, units, meanings and places in a run's summary.
+"""Declares the built-in measures of a whole run. families.py has those of a metric or priority.
 
 summary.py computes the values. To add a measure, add a key there and an entry here.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
 from priomon_core.metrics import Priority
-from priomon_results.formatting import (
-    PLACEHOLDER,
-    format_count,
-    format_percent,
-    format_seconds,
-)
+from priomon_results.measure import conditions, headline_texts
+from priomon_results.measure.conditions import only_with
 from priomon_results.measure.entry import (
     CatalogEntry,
-    Summary,
+    HeadlineRule,
     Tolerance,
 )
 from priomon_results.measure.names import (
+    ACCURACY,
     DETECTION_TIME,
+    REACTION,
     SETTLED_ERROR,
 )
 from priomon_results.measure.pending import has_nothing_to_detect, is_detection_pending, is_pending
-
-
-def _ratio(part: float | None, whole: float | None) -> float | None:
-    return part / whole if part is not None and whole else None
-
-
-def published_percent(summary: Summary) -> float | None:
-    published, filtered = (sum(summary[part].values()) for part in ("published", "filtered"))
-    return _ratio(100 * published, published + filtered)
-
-
-def _worst_metric_reader(errors: str) -> Callable[[Summary], Any]:
-    """Return a function that reads the worst p50, p99 and maximum error from a run's summary.
-
-    Each of the three is the highest over all metrics. `errors` is the summary key to read.
-    """
-
-    def read(summary: Summary) -> dict[str, float | None]:
-        metrics = summary[errors].values()
-        return {
-            name: max(
-                (quantiles[name] for quantiles in metrics if quantiles[name] is not None),
-                default=None,
-            )
-            for name in ("p50", "p99", "max")
-        }
-
-    return read
-
-
-def _false_positive_reader(kind: str, accusation: str) -> Callable[[Summary], Any]:
-    """Return a function that reads the false-positive counts from a run's summary.
-
-    The counts are the total, one count per circumstance, and the number of wrongly accused nodes.
-    """
-
-    def read(summary: Summary) -> dict[str, int]:
-        counts = summary["detection"][f"false_{kind}"]
-        nodes = summary["detection"].get("accused", {}).get(accusation, 0)
-        return {"all": sum(counts.values()), **counts, "nodes": nodes}
-
-    return read
-
-
-def _format_false_positives(counts: Mapping[str, int]) -> str:
-    """Format the number of false positives, with their circumstances.
-
-    For example: "12 (2 healthy, 10 parted) about 3 nodes, counted at each observer".
-    """
-    text = f"{counts['all']:,}"
-    by_circumstance = [
-        f"{count:,} {name}"
-        for name, count in counts.items()
-        if count and name not in ("all", "nodes")
-    ]
-    if by_circumstance:
-        text += f" ({', '.join(by_circumstance)})"
-    if counts.get("nodes"):
-        text += f" about {format_count(counts['nodes'], 'node')}, counted at each observer"
-    return text
-
-
-def _detection_entry(stage: str, name: str, meaning: str) -> CatalogEntry:
-    """Return the entry for the times until crashes reached a stage of detection.
-
-    The stored maximum leaves out the crashes that never did, so it is replaced by "never".
-    """
-
-    def read(summary: Summary) -> Any:
-        detection = summary.get("detection") or {}
-        times = detection.get("seconds", {}).get(stage)
-        # Before 0.9.0, only the percentiles showed such crashes.
-        if times and (detection.get("never", {}).get(stage) or None in times.values()):
-            return times | {"max": None}
-        return times
-
-    return CatalogEntry(
-        read,
-        name,
-        "s",
-        meaning,
-        parts=MEDIAN_PARTS,
-        count_key=lambda summary: not has_nothing_to_detect(summary),
-        is_pending=partial(is_detection_pending, stage),
-    )
-
-
-def _format_crashes(detection: Mapping[str, Any]) -> str:
-    """Format the crash count and the first few node names, such as "2: node07, node12"."""
-    names = detection.get("crashed", [])
-    count = detection["crashes"]
-    if not names:
-        return f"{count:,}"
-    text = f"{count:,}: {', '.join(names)}"
-    if count > len(names):
-        text += f" and {count - len(names):,} more"
-    return text
-
-
-def _format_precise_percent(share: float | None) -> str:
-    return PLACEHOLDER if share is None else f"{share * 100:.5g}%"
-
-
-def alarm_delays(summary: Summary) -> Summary | None:
-    """Return the alarm delays, or None if no value crossed an alarm threshold."""
-    alarms: Summary = summary["alarm_seconds"]
-    return alarms if alarms["count"] else None
-
-
-def _format_alarms_in_time(alarms: Mapping[str, float | None]) -> str:
-    """Format the share of alarms that met the deadline, such as "94% of 57 within 5 s"."""
-    share = alarms.get("in_time")
-    if share is None:
-        return PLACEHOLDER
-    limit = format_seconds(alarms["within"])
-    return f"{format_percent(share)} of {alarms['count']:,} within {limit}"
-
-
-def _every_update_once(summary: Summary) -> float | None:
-    """Return the traffic (B/s per node) needed to send every update to every node exactly once.
-
-    PrioMon 0.1.0 stored this value under another summary key, which is used as a fallback.
-    """
-    old_value = summary.get("lower_bound_bytes_per_node_per_second")
-    value: float | None = summary.get("every_update_once_bytes_per_node_per_second", old_value)
-    return value
-
-
-def percent_reader(key: str) -> Callable[[Summary], float | None]:
-    """Return a function that reads a share from a summary and converts it to percent."""
-    share_of = CatalogEntry(key, "", "").value
-
-    def read(summary: Summary) -> float | None:
-        share = share_of(summary)
-        return None if share is None else 100 * share
-
-    return read
-
-
-def missed_reader(key: str, total: str) -> Callable[[Summary], float | None]:
-    """Return a function that reads which percentage of the `total` under `key` was missed."""
-    results_of = CatalogEntry(key, "", "").value
-
-    def read(summary: Summary) -> float | None:
-        results = results_of(summary)
-        return None if results is None else 100 * results["missed"] / max(results[total], 1)
-
-    return read
-
-
-def worst_true_error_reader(part: str) -> Callable[[Summary], float | None]:
-    """Return a function that reads a statistic of the error in bounds, for the worst metric."""
-
-    def read(summary: Summary) -> float | None:
-        metrics = summary.get("truth", {}).get("metrics", {}).values()
-        errors: list[float | None] = [metric["error_in_bounds"][part] for metric in metrics]
-        return max((error for error in errors if error is not None), default=None)
-
-    return read
-
+from priomon_results.measure.readers import (
+    detection_reader,
+    every_update_once,
+    false_positive_reader,
+    format_alarms_in_time,
+    format_crashes,
+    format_false_positives,
+    format_precise_percent,
+    missed_reader,
+    percent_reader,
+    published_percent,
+    ratio,
+    worst_metric_reader,
+    worst_true_error_reader,
+)
 
 BYTES_KEY = "bytes_per_node_per_second"
 MESSAGES_KEY = "messages_per_node_per_second"
@@ -195,21 +47,55 @@ SHARE_PARTS = {"t50": " to 50 %", "t99": " to 99 %", "t100": " to 100 %"}
 IN_TIME_PARTS = {"in_time": " in time"}
 FALSE_POSITIVE_PARTS = {"all": "", "healthy": ", all healthy"}
 
-COLD_START_ENTRIES = (
+BOUND_SETTINGS = r"metrics\.{}\.(bound|scale|floor)"
+ANY_BOUND = BOUND_SETTINGS.format(".+")
+ANY_THRESHOLD = r"metrics\..+\.alarm"
+ALARM_SETTINGS = rf"measure\.alarm_within|{ANY_THRESHOLD}"
+
+# The time that real agents need to process an update, which the simulator leaves out. With ten
+# agents on two cores, that is about 12 ms. A strict comparison uses the measured time instead.
+PROCESSING_SECONDS = 0.015
+REACTION_TOLERANCE = Tolerance(0.25, late_seconds=PROCESSING_SECONDS)
+ACCURACY_TOLERANCE = Tolerance(5, "points")
+NETWORK_LAG_TOLERANCE = Tolerance(0.35)
+
+
+def _detection_entry(stage: str, name: str, meaning: str, **more: Any) -> CatalogEntry:
+    """Return the entry for the median time until crashes reached a stage of detection."""
+    return CatalogEntry(
+        detection_reader(stage),
+        name,
+        "s",
+        meaning,
+        parts=MEDIAN_PARTS,
+        count_key=lambda summary: not has_nothing_to_detect(summary),
+        is_pending=partial(is_detection_pending, stage),
+        **more,
+    )
+
+
+COLD_START_ENTRIES = only_with(
+    conditions.COLD_START,
     CatalogEntry(
         "convergence_rounds",
         "convergence",
         "rounds",
         "Gossip periods until every live node knows every other.",
         Tolerance(1, "round"),
+        network_tolerance=Tolerance(1, "round"),
+        defined_by=r"gossip\.period",
     ),
     CatalogEntry(
-        "convergence_seconds", "convergence time", "s", "Time until coverage reaches 100%."
+        "convergence_seconds",
+        "convergence time",
+        "s",
+        "Time until coverage reaches 100%.",
+        headline=HeadlineRule(1, "until every node knows every other node", chance=3),
     ),
 )
-"""Entries for runs in which the nodes start without knowing each other."""
 
-WARMUP_ENTRIES = (
+WARMUP_ENTRIES = only_with(
+    conditions.WARMUP,
     CatalogEntry(
         "start_up.seconds",
         "start",
@@ -230,7 +116,6 @@ WARMUP_ENTRIES = (
         parts=QUANTILE_PARTS,
     ),
 )
-"""Entries for runs that exclude a warm-up."""
 
 COMMON_ENTRIES = (
     CatalogEntry(
@@ -238,7 +123,8 @@ COMMON_ENTRIES = (
         "coverage at the end",
         "",
         "Share of the pairs of live nodes in which one node knows the other.",
-        formatter=_format_precise_percent,
+        formatter=format_precise_percent,
+        higher_is_better=True,
     ),
     CatalogEntry(
         BYTES_KEY,
@@ -246,21 +132,37 @@ COMMON_ENTRIES = (
         "B/s",
         "Mean traffic that a node sends, with UDP and IPv4 headers.",
         Tolerance(0.05),
+        needs_metrics=False,
+        network_tolerance=Tolerance(0.10),
+        # Traffic mostly follows the workload, which runs with the same seed share.
+        headline=HeadlineRule(6, headline_texts.explain_traffic, chance=1.3, same_seed_chance=1.15),
     ),
     CatalogEntry(
         "busiest_node_bytes_per_second",
         "busiest node",
         "B/s",
         "Traffic of the node that sends the most.",
+        needs_metrics=False,
     ),
-    CatalogEntry(_every_update_once, "every update once", "B/s"),
+    CatalogEntry(every_update_once, "every update once", "B/s"),
     CatalogEntry(
-        lambda s: _ratio(s[BYTES_KEY], _every_update_once(s)),
+        lambda s: ratio(s[BYTES_KEY], every_update_once(s)),
         "bytes over every update once",
         "times",
     ),
-    CatalogEntry(MESSAGES_KEY, "messages per node", "/s", "Messages that a node sends on average."),
-    CatalogEntry(lambda s: _ratio(s[BYTES_KEY], s[MESSAGES_KEY]), "bytes per message", "B"),
+    CatalogEntry(
+        MESSAGES_KEY,
+        "messages per node",
+        "/s",
+        "Messages that a node sends on average.",
+        needs_metrics=False,
+    ),
+    CatalogEntry(
+        lambda s: ratio(s[BYTES_KEY], s[MESSAGES_KEY]),
+        "bytes per message",
+        "B",
+        needs_metrics=False,
+    ),
     CatalogEntry(
         "redundancy",
         "redundancy",
@@ -278,7 +180,8 @@ COMMON_ENTRIES = (
             "Share of the datagrams that never arrived: lost, dropped by a full queue, "
             "or sent to an unreachable node. A simulation also counts those to stopped nodes."
         ),
-        formatter=_format_precise_percent,
+        formatter=format_precise_percent,
+        needs_metrics=False,
     ),
     CatalogEntry(
         "lag_seconds",
@@ -287,6 +190,8 @@ COMMON_ENTRIES = (
         "Time since the oldest update that a node is missing, or 0 if it is up to date.",
         Tolerance(0.15),
         QUANTILE_PARTS,
+        network_tolerance=NETWORK_LAG_TOLERANCE,
+        judged_part="p99",  # the median is 0 in most runs, because most copies are up to date
     ),
     CatalogEntry(
         "age_seconds",
@@ -303,24 +208,25 @@ COMMON_ENTRIES = (
         parts=SHARE_PARTS,
     ),
     CatalogEntry(published_percent, "published", "%"),
-    CatalogEntry(_worst_metric_reader("error_in_bounds"), "error", "bounds", parts=QUANTILE_PARTS),
     CatalogEntry(
-        _worst_metric_reader("settled_error_in_bounds"), SETTLED_ERROR, "bounds", parts={"max": ""}
+        worst_metric_reader("error_in_bounds"),
+        "error",
+        "bounds",
+        parts=QUANTILE_PARTS,
+        defined_by=ANY_BOUND,
+    ),
+    CatalogEntry(
+        worst_metric_reader("settled_error_in_bounds"),
+        SETTLED_ERROR,
+        "bounds",
+        parts={"max": ""},
+        defined_by=ANY_BOUND,
     ),
 )
 """Catalog entries that apply to every run that spreads metrics."""
 
-TRAFFIC_MEASURES = (
-    "bytes per node",
-    "busiest node",
-    "messages per node",
-    "bytes per message",
-    "datagrams lost",
-)
-TRAFFIC_ENTRIES = tuple(entry for entry in COMMON_ENTRIES if entry.name in TRAFFIC_MEASURES)
-"""Catalog entries that apply to every run."""
-
-CRASH_ENTRIES = (
+CRASH_ENTRIES = only_with(
+    conditions.DETECTOR,
     CatalogEntry(
         "detection.unnoticed",
         "unnoticed crashes",
@@ -341,6 +247,14 @@ CRASH_ENTRIES = (
         "t99",
         DETECTION_TIME,
         "Median time from a crash until 99% of the nodes that knew it declare it dead.",
+        strict_tolerance=Tolerance(0.15),
+        headline=HeadlineRule(
+            8,
+            headline_texts.explain_detection,
+            chance=1.75,
+            is_about_faults=True,
+            is_shown=lambda summary: summary["detection"]["crashes"],
+        ),
     ),
     _detection_entry(
         "t100",
@@ -348,50 +262,57 @@ CRASH_ENTRIES = (
         "Median time from a crash until all nodes that knew it declare it dead.",
     ),
 )
-DETECTION_ENTRIES = (
+DETECTION_ENTRIES = only_with(
+    conditions.DETECTOR,
     CatalogEntry(
         "detection",
         "crashes",
         "",
         "Nodes that stopped without notice.",
         parts={"crashes": ""},
-        formatter=_format_crashes,
+        formatter=format_crashes,
     ),
     *CRASH_ENTRIES,
     CatalogEntry(
-        _false_positive_reader("suspicions", "suspicion"),
+        false_positive_reader("suspicions", "suspicion"),
         "false suspicions",
         "",
         "Running, reachable nodes that were suspected, counted at each observer.",
         parts=FALSE_POSITIVE_PARTS,
-        formatter=_format_false_positives,
+        formatter=format_false_positives,
     ),
     CatalogEntry(
-        _false_positive_reader("deaths", "death"),
+        false_positive_reader("deaths", "death"),
         "false deaths",
         "",
         "Running, reachable nodes that were declared dead, counted at each observer.",
         parts=FALSE_POSITIVE_PARTS,
-        formatter=_format_false_positives,
+        formatter=format_false_positives,
+        network_tolerance=Tolerance(0, "deaths"),
+        judged_part="healthy",
     ),
 )
-"""Entries for runs with failure detection."""
 
-QUERY_ENTRIES = (
+QUERY_ENTRIES = only_with(
+    conditions.READS,
     CatalogEntry("queries.count", "queries", "", "Number of quorum reads that finished."),
     CatalogEntry(
         "queries.success",
         "query success",
         "",
         "Share of the reads that met their consistency level in time.",
-        formatter=_format_precise_percent,
+        formatter=format_precise_percent,
+        higher_is_better=True,
+        headline=HeadlineRule(9, headline_texts.explain_queries, chance=5),
+        defined_by=r"queries\.deadline",
     ),
     CatalogEntry(
         "queries.partial",
         "partial answers",
         "",
         "Share of the reads that got an answer but missed their consistency level.",
-        formatter=_format_precise_percent,
+        formatter=format_precise_percent,
+        defined_by=r"queries\.deadline",
     ),
     CatalogEntry(
         "queries.latency_seconds",
@@ -414,13 +335,13 @@ QUERY_ENTRIES = (
         parts=QUANTILE_PARTS,
     ),
 )
-"""Entries for runs with quorum reads."""
 
 OUTDATED_ENTRY = CatalogEntry(
     percent_reader("queries.outdated"),
     "outdated answers",
     "%",
     "Share of the answers that lacked an update which had been published when the read finished.",
+    applies=conditions.ANSWERED_READS,
 )
 RECOVERY_ENTRY = CatalogEntry(
     "recovery.seconds",
@@ -428,6 +349,9 @@ RECOVERY_ENTRY = CatalogEntry(
     "s",
     "At most this long after the last partition, no node lacks an earlier update or a live node.",
     is_pending=partial(is_pending, "recovery"),
+    applies=conditions.HEALED_PARTITION,
+    network_tolerance=Tolerance(0.35, min_seconds=2),
+    headline=HeadlineRule(8.1, headline_texts.explain_recovery, chance=3, is_about_faults=True),
 )
 AGREEMENT_ENTRY = CatalogEntry(
     "agreement.seconds",
@@ -435,15 +359,19 @@ AGREEMENT_ENTRY = CatalogEntry(
     "s",
     "At most this long after the last fault, all have the earlier updates and know who is live.",
     is_pending=partial(is_pending, "agreement"),
+    applies=conditions.FAULTS,
+    headline=HeadlineRule(8.2, headline_texts.explain_agreement, chance=3, is_about_faults=True),
 )
 
-ALARM_ENTRIES = (
+ALARM_ENTRIES = only_with(
+    conditions.THRESHOLDS,
     CatalogEntry(
-        alarm_delays,
+        "alarm_seconds",
         "alarm",
         "s",
         "Time from the publication of an alarm until 99% of the nodes know.",
         parts=QUANTILE_PARTS,
+        count_key="alarm_seconds.count",
     ),
     CatalogEntry(
         "alarm_seconds",
@@ -451,13 +379,22 @@ ALARM_ENTRIES = (
         "",
         "Share of the alarms that reach 99% of the nodes in time.",
         parts=IN_TIME_PARTS,
-        formatter=_format_alarms_in_time,
+        formatter=format_alarms_in_time,
+        count_key="alarm_seconds.count",
+        higher_is_better=True,
+        defined_by=ALARM_SETTINGS,
     ),
 )
-"""Entries for runs whose metrics have alarm thresholds."""
 
-TRUE_ERROR_ENTRY = CatalogEntry(worst_true_error_reader("p99"), "true error p99", "bounds")
-TRUE_ALARM_ENTRIES = (
+TRUE_ERROR_ENTRY = CatalogEntry(
+    worst_true_error_reader("p99"),
+    "true error p99",
+    "bounds",
+    applies=conditions.TRUE_VALUES,
+    defined_by=ANY_BOUND,
+)
+TRUE_ALARM_ENTRIES = only_with(
+    conditions.TRUE_THRESHOLDS,
     CatalogEntry(
         "truth.alarms.reaction_seconds",
         "alarm reaction time",
@@ -465,6 +402,9 @@ TRUE_ALARM_ENTRIES = (
         "Time from the true value crossing its alarm threshold until another node knows.",
         parts=QUANTILE_PARTS,
         count_key="truth.alarms.reaction_seconds.count",
+        strict_tolerance=REACTION_TOLERANCE,
+        headline=HeadlineRule(4, kind=REACTION, is_alarm=True),
+        defined_by=ANY_THRESHOLD,
     ),
     CatalogEntry(
         percent_reader("truth.alarms.in_time"),
@@ -472,33 +412,47 @@ TRUE_ALARM_ENTRIES = (
         "%",
         "Share of the true crossings of a threshold that 99% of the nodes know in time.",
         count_key="truth.alarms.count",
+        higher_is_better=True,
+        strict_tolerance=ACCURACY_TOLERANCE,
+        headline=HeadlineRule(5, chance=10, kind=ACCURACY, is_alarm=True),
+        defined_by=ALARM_SETTINGS,
     ),
     CatalogEntry(
         missed_reader("truth.alarms", "count"),
         "missed alarms",
         "%",
         "Share of the true crossings of a threshold that no sample saw.",
+        count_key="truth.alarms.count",
+        defined_by=ANY_THRESHOLD,
     ),
 )
 
-BUDGET_ENTRIES = (
+BUDGET_ENTRIES = only_with(
+    conditions.DATA_BUDGET,
     CatalogEntry(
         "budget_used",
         "data budget used",
         "%",
         "Share of a node's data budget that it used, prorated to the run's duration.",
         parts={"p50": "", "max": " max"},
+        headline=HeadlineRule(
+            10, "by the node that spent the largest share", chance=10, part="max"
+        ),
+        defined_by=r"data(\.budget)?|groups\..+\.data",
     ),
 )
-"""Entries for runs with data budgets."""
 
-DELIVERY_ENTRIES = (
+DELIVERY_ENTRIES = only_with(
+    conditions.DELIVERIES,
     CatalogEntry(
         percent_reader("delivery.rate"),
         "delivery rate",
         "%",
         "Share of updates that reach a node, or are superseded there, by the deadline.",
         count_key="delivery.count",
+        higher_is_better=True,
+        headline=HeadlineRule(2, headline_texts.explain_delivery, chance=2),
+        defined_by=r"measure\.deadline",
     ),
     CatalogEntry(
         "delivery",
@@ -507,43 +461,66 @@ DELIVERY_ENTRIES = (
         "Time from the publication of an update until a node has it.",
         parts=QUANTILE_PARTS,
         count_key="delivery.count",
+        tolerance=Tolerance(0.15),
+        judged_part="p50",
     ),
 )
-ACCURACY_ENTRIES = (
+ACCURACY_ENTRIES = only_with(
+    conditions.KNOWN_VALUES,
     CatalogEntry(
         percent_reader("within_bound.share"),
         "within bound",
         "%",
         "Share of the nodes' values that are within their error bound of the latest sample.",
+        higher_is_better=True,
+        strict_tolerance=ACCURACY_TOLERANCE,
+        headline=HeadlineRule(
+            5,
+            "of the values are within their error bound",
+            chance=10,
+            kind=ACCURACY,
+            is_fallback=True,
+        ),
+        defined_by=ANY_BOUND,
     ),
 )
-BOTTLENECK_ENTRIES = (
+BOTTLENECK_ENTRIES = only_with(
+    conditions.LIMITED_LINES,
     CatalogEntry(
         percent_reader("bottleneck.utilization"),
         "line utilization",
         "%",
         "Share of the time in which the busiest link is in use.",
+        needs_metrics=False,
     ),
     CatalogEntry(
         percent_reader("bottleneck.queue_loss"),
         "queue loss",
         "%",
         "Share of the datagrams that a full queue dropped.",
+        needs_metrics=False,
     ),
 )
-"""Entries for runs with limited bandwidth."""
 
 CHURN_ENTRY = CatalogEntry(
     lambda summary: sum(fault["per_minute"] for fault in summary["churn"]),
     "churn departures",
     "/min",
     "Nodes that churn stopped per minute while it lasted, summed over the churn faults.",
+    applies=conditions.CHURN,
+    needs_metrics=False,
 )
 
 COMPUTED_SAVING_ENTRY = CatalogEntry(
-    lambda summary: _ratio(summary.get("prototype_bytes_per_node_per_second"), summary[BYTES_KEY]),
+    lambda summary: ratio(summary["prototype_bytes_per_node_per_second"], summary[BYTES_KEY]),
     "saving over the prototype",
     "times",
+    applies=conditions.JOB_DONE,
+    higher_is_better=True,
+    headline=HeadlineRule(
+        7, "from encoding, protocol and filter, versus JSON", chance=1.3, same_seed_chance=1.15
+    ),
+    defined_by=r"gossip\.period",
 )
 
 PRIORITIES = tuple(priority.name.lower() for priority in Priority)
@@ -558,3 +535,12 @@ OPTIONAL_ENTRIES = {
     "alarm_seconds": ALARM_ENTRIES,
 }
 """Entries that only some runs have, by the summary key that holds their values."""
+
+CLOSING_ENTRIES = (
+    RECOVERY_ENTRY,
+    AGREEMENT_ENTRY,
+    OUTDATED_ENTRY,
+    COMPUTED_SAVING_ENTRY,
+    CHURN_ENTRY,
+)
+"""The entries that reports list last, each with a condition of its own."""

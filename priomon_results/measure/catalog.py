@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from difflib import get_close_matches
-from typing import Any
+from functools import lru_cache
+from itertools import chain
+from typing import Any, NamedTuple
 
 from priomon_core.errors import SettingError
 from priomon_results.formatting import (
@@ -12,49 +14,73 @@ from priomon_results.formatting import (
     format_seconds,
 )
 from priomon_results.measure.built_in import (
-    AGREEMENT_ENTRY,
-    BOTTLENECK_ENTRIES,
-    CHURN_ENTRY,
+    CLOSING_ENTRIES,
     COLD_START_ENTRIES,
     COMMON_ENTRIES,
-    COMPUTED_SAVING_ENTRY,
     CRASH_ENTRIES,
     OPTIONAL_ENTRIES,
-    OUTDATED_ENTRY,
     PRIORITIES,
     QUANTILE_PARTS,
-    RECOVERY_ENTRY,
-    TRAFFIC_ENTRIES,
-    TRUE_ALARM_ENTRIES,
-    TRUE_ERROR_ENTRY,
     WARMUP_ENTRIES,
-    alarm_delays,
-    missed_reader,
-    percent_reader,
-    published_percent,
-    worst_true_error_reader,
 )
-from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.entry import (
     CatalogEntry,
     Measure,
+    Missing,
     Summary,
 )
+from priomon_results.measure.entry import spreads_metrics as spreads_metrics
+from priomon_results.measure.families import priority_entries, reaction_entry, truth_entries_for
 from priomon_results.measure.names import (
     FORMER_LABELS,
     NAME_ALIASES,
+    RESERVED_IDENTIFIERS,
     measure_identifier,
     measure_label,
 )
+from priomon_results.measure.readers import published_percent
 
 CUSTOM_PARTS = ("last", "p50", "p90", "p99", "mean", "sd", "min", "max")
 # The parts of a recorded value that tables show, for each `headline` of `record_value`.
 HEADLINE_PARTS = {"both": ("last", "mean"), "last": ("last",), "mean": ("mean",), "none": ()}
 
 
-def spreads_metrics(summary: Summary) -> bool:
-    """Return whether a run's protocol spreads metrics, so that lag, error and saving apply."""
-    return bool(summary.get("spreads_metrics", True))
+class Subjects(NamedTuple):
+    """The parts of a cluster that have measures of their own: the `metrics`, with their units."""
+
+    metrics: Mapping[str, str]
+
+
+def subjects_of(summaries: Sequence[Summary]) -> Subjects:
+    """Return the subjects that all of the runs have."""
+    metrics = [summary.get("truth", {}).get("metrics", {}) for summary in summaries] or [{}]
+    shared = [name for name in metrics[0] if all(name in each for each in metrics)]
+    return Subjects({name: metrics[0][name]["unit"] for name in shared})
+
+
+def built_in_entries(subjects: Subjects) -> list[CatalogEntry]:
+    """Return all built-in entries, whether they apply or not, in the order of reports."""
+    return [
+        *COLD_START_ENTRIES,
+        *WARMUP_ENTRIES,
+        *COMMON_ENTRIES,
+        *chain(*OPTIONAL_ENTRIES.values()),
+        *chain(*map(priority_entries, PRIORITIES)),
+        *map(reaction_entry, PRIORITIES),
+        *truth_entries_for(subjects.metrics),
+        *CLOSING_ENTRIES,
+    ]
+
+
+def find_built_in(name: str) -> Measure | None:
+    """Return the built-in measure with this name, if any. It lacks the unit of its metric."""
+    return _index_built_in(name.rpartition(": ")[0]).get(name)
+
+
+@lru_cache
+def _index_built_in(subject: str) -> dict[str, Measure]:
+    entries = built_in_entries(Subjects({subject: ""} if subject else {}))
+    return {measure.name: measure for measure in measures_in(entries)}
 
 
 def describe_yardstick(summaries: Iterable[Summary]) -> str:
@@ -63,136 +89,41 @@ def describe_yardstick(summaries: Iterable[Summary]) -> str:
     return "" if is_true else " (against the samples)"
 
 
+def applicable_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
+    """Return the built-in entries that apply to all of the runs, and that any of them stored."""
+    taken = taken_identifiers(each.name for each in measures_in(custom_entries(summaries)))
+    return [
+        entry
+        for entry in built_in_entries(subjects_of(summaries))
+        if all(map(entry.applies_to, summaries))
+        and any(entry.explain_absence(each) is not Missing.NOT_STORED for each in summaries)
+        and not gives_way(entry, taken)
+    ]
+
+
 def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
-    """Return the catalog entries that all of the runs have. Older releases recorded fewer.
+    """Return the built-in and custom entries for a table of these runs.
 
     The alarm entries are omitted if no run had an alarm.
     """
-    custom = custom_entries(summaries)
-    churn = _unless_taken([CHURN_ENTRY], custom) if all(s.get("churn") for s in summaries) else []
-    if not all(map(spreads_metrics, summaries)):
-        is_limited = all(summary.get("bottleneck") for summary in summaries)
-        bottleneck = BOTTLENECK_ENTRIES if is_limited else ()
-        return [*TRAFFIC_ENTRIES, *bottleneck, *churn, *custom]
-    entries: list[CatalogEntry] = []
-    if all(summary.get("start") != "known" for summary in summaries):
-        entries += COLD_START_ENTRIES
-    if all(summary.get("start_up") for summary in summaries):
-        entries += WARMUP_ENTRIES
-    entries += COMMON_ENTRIES
-    for key, optional in OPTIONAL_ENTRIES.items():
-        if not all(summary.get(key) for summary in summaries):
-            continue
-        if key != "alarm_seconds" or any(map(alarm_delays, summaries)):
-            entries += optional
-    by_priority = [(summary.get("delivery") or {}).get("by_priority", {}) for summary in summaries]
-    for priority in PRIORITIES:
-        if all(priority in deliveries for deliveries in by_priority):
-            entries += priority_entries(priority)
-    unreserved = _reaction_entries(summaries) + truth_entries(summaries)
-    for key, entry in (("recovery", RECOVERY_ENTRY), ("agreement", AGREEMENT_ENTRY)):
-        if all(summary.get(key) for summary in summaries):
-            unreserved.append(entry)
-    if all(OUTDATED_ENTRY.value(summary) is not None for summary in summaries):
-        unreserved.append(OUTDATED_ENTRY)
-    if all(COMPUTED_SAVING_ENTRY.value(each) and allows_saving(each) for each in summaries):
-        unreserved.append(COMPUTED_SAVING_ENTRY)
-    return entries + _unless_taken(unreserved, custom) + churn + custom
+    entries = applicable_entries(summaries)
+    entries = [entry for entry in entries if any(map(entry.applies.has_events, summaries))]
+    return entries + custom_entries(summaries)
 
 
-def _unless_taken(
-    entries: Sequence[CatalogEntry], custom: Sequence[CatalogEntry]
-) -> list[CatalogEntry]:
-    """Leave out the entries whose names a protocol uses, as earlier releases allowed."""
-    taken = {measure_identifier(entry.name) for entry in custom}
-    return [entry for entry in entries if measure_identifier(entry.name) not in taken]
+def taken_identifiers(custom_names: Iterable[str]) -> set[str]:
+    """Return the identifiers that custom measures use: "hops mean" takes `hops` too."""
+    taken = set()
+    for name in custom_names:
+        stem, _, part = name.rpartition(" ")
+        taken |= {name, stem} if part in CUSTOM_PARTS else {name}
+    return {*map(measure_identifier, taken)} - RESERVED_IDENTIFIERS
 
 
-def _reaction_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
-    """Return the reaction time of each priority that had changes in all of the runs."""
-    return [
-        reaction_entry(priority)
-        for priority in PRIORITIES
-        if all(each.get("priorities", {}).get(priority, {}).get("updates") for each in summaries)
-    ]
-
-
-def reaction_entry(priority: str) -> CatalogEntry:
-    """Return the entry for the reaction time of one priority, such as "low"."""
-    return CatalogEntry(
-        f"priorities.{priority}.reaction_seconds",
-        f"{priority} reaction time",
-        "s",
-        f"Time from the first sample of a {priority}-priority change until a node knows.",
-        parts=QUANTILE_PARTS,
-        count_key=f"priorities.{priority}.reaction_seconds.count",
-    )
-
-
-def truth_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
-    """Return the entries against the true values that all of the runs have; see truth.py."""
-    truths = [summary.get("truth", {}) for summary in summaries]
-    if not truths or not all(truths):
-        return []
-    units = {
-        name: results["unit"]
-        for name, results in truths[0]["metrics"].items()
-        if all(name in truth["metrics"] for truth in truths)
-    }
-    alarms = [truth["alarms"] for truth in truths]
-    return truth_entries_for(units, all(alarms) and any(each["count"] for each in alarms))
-
-
-def truth_entries_for(units: Mapping[str, str], has_alarms: bool) -> list[CatalogEntry]:
-    """Return the entries against the true values, given the unit of each metric."""
-    entries = [
-        *_quality_entries("truth", ""),
-        CatalogEntry(worst_true_error_reader("mean"), "mean error", "bounds"),
-        TRUE_ERROR_ENTRY,
-    ]
-    for metric, unit in units.items():
-        key = f"truth.metrics.{metric}"
-        entries += _quality_entries(key, f"{metric}: ")
-        entries += [
-            CatalogEntry(
-                f"{key}.error.{part}",
-                f"{metric}: {name}",
-                unit,
-                f"{statistic} of the difference between a node's view and the true value.",
-            )
-            for part, name, statistic in (
-                ("mean", "mean error", "Mean"),
-                ("rms", "rms error", "Root mean square"),
-                ("p99", "true error p99", "99th percentile"),
-            )
-        ]
-    return [*entries, *(TRUE_ALARM_ENTRIES if has_alarms else ())]
-
-
-def _quality_entries(key: str, prefix: str) -> list[CatalogEntry]:
-    """Return the entries that exist both for each metric and for all metrics together."""
-    return [
-        CatalogEntry(
-            percent_reader(f"{key}.accuracy"),
-            f"{prefix}accuracy",
-            "%",
-            "Share of the time in which a node's view is within the error bound of the true value.",
-        ),
-        CatalogEntry(
-            f"{key}.reaction_seconds",
-            f"{prefix}reaction time",
-            "s",
-            "Time from the true value leaving its bound until another node knows.",
-            parts=QUANTILE_PARTS,
-            count_key=f"{key}.reaction_seconds.count",
-        ),
-        CatalogEntry(
-            missed_reader(key, "changes"),
-            f"{prefix}missed changes",
-            "%",
-            "Share of the changes that were over before they were published.",
-        ),
-    ]
+def gives_way(entry: CatalogEntry, taken: Set[str]) -> bool:
+    """Return whether a built-in entry is left out, because a custom measure has taken its name."""
+    names = (entry.name + suffix for suffix in ("", *entry.parts.values()))
+    return bool(taken) and not taken.isdisjoint(map(measure_identifier, names))
 
 
 def custom_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
@@ -237,53 +168,14 @@ def _custom_entry(name: str, details: Mapping[str, Any]) -> CatalogEntry:
             name,
             unit,
             "A custom counter: its total over the run.",
+            needs_metrics=False,
         )
     # Releases before 0.5.0 did not store the last value.
     parts = {part: f" {part}" for part in CUSTOM_PARTS if part in details}
     meaning = "A custom measure: its final value, then statistics of all its values."
     if kind == "distribution":
         meaning = "A custom distribution: its percentiles, mean and standard deviation."
-    return CatalogEntry(recorded, name, unit, meaning, parts=parts)
-
-
-def built_in_identifiers() -> set[str]:
-    """Return the reserved identifiers, which custom measures must not use."""
-    entries = [
-        *COLD_START_ENTRIES,
-        *WARMUP_ENTRIES,
-        *COMMON_ENTRIES,
-        *(entry for group in OPTIONAL_ENTRIES.values() for entry in group),
-    ]
-    entries += [entry for priority in PRIORITIES for entry in priority_entries(priority)]
-    names = [
-        *(entry.name for entry in entries),
-        *(measure.name for measure in measures_in(entries)),
-        *NAME_ALIASES,
-    ]
-    # The last four are columns of a sweep.
-    return {measure_identifier(name) for name in (*names, "saving", "point", "role", "seed")}
-
-
-def priority_entries(priority: str) -> list[CatalogEntry]:
-    """Return the delivery rate and latency entries for one priority, such as "critical"."""
-    key = f"delivery.by_priority.{priority}"
-    return [
-        CatalogEntry(
-            percent_reader(f"{key}.rate"),
-            f"{priority} delivery rate",
-            "%",
-            f"Delivery rate of {priority}-priority updates.",
-            count_key=f"{key}.count",
-        ),
-        CatalogEntry(
-            key,
-            f"{priority} latency",
-            "s",
-            f"Latency of {priority}-priority updates.",
-            parts=QUANTILE_PARTS,
-            count_key=f"{key}.count",
-        ),
-    ]
+    return CatalogEntry(recorded, name, unit, meaning, parts=parts, needs_metrics=False)
 
 
 def describe_warmup(summary: Summary) -> str:
@@ -367,7 +259,7 @@ def metric_measures(metric: str) -> list[Measure]:
 
 def metric_error_measure(metric: str, unit: str) -> Measure:
     """Return the measure for the p99 error of a metric, in the metric's own unit."""
-    return Measure(f"{metric}: error p99", unit, lambda summary: summary["error"][metric]["p99"])
+    return CatalogEntry(f"error.{metric}.p99", f"{metric}: error p99", unit).measure()
 
 
 def resolve_measure_name(text: str, names: Iterable[str]) -> str:

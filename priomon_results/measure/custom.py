@@ -20,8 +20,8 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from priomon_core.errors import SettingError
-from priomon_results.measure.catalog import HEADLINE_PARTS, built_in_identifiers
-from priomon_results.measure.names import measure_identifier
+from priomon_results.measure.catalog import HEADLINE_PARTS
+from priomon_results.measure.names import RESERVED_IDENTIFIERS, measure_identifier
 from priomon_results.stats.frequencies import Frequencies
 
 MAX_MEASURES = 100
@@ -223,7 +223,7 @@ class CustomMeasures:
     def _check_new_name(self, name: str, existing: int) -> None:
         if not isinstance(name, str) or not name.strip():
             raise SettingError(f"found the measure name {name!r}, expected text such as 'hops'")
-        if measure_identifier(name) in built_in_identifiers():
+        if measure_identifier(name) in RESERVED_IDENTIFIERS:
             raise SettingError(
                 f"measure {name!r}: a built-in measure has this name; choose another"
             )

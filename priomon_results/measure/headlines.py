@@ -1,71 +1,95 @@
 """Lists the headline measures, with which the summary, reports, comparisons and sweeps all lead.
 
-Each headline is a measure of the catalog. Results of earlier releases lack the reaction time and
-the accuracy against the workload, and show those against the samples instead. The SQL view
-`headlines` has the same list.
+A headline is an entry of the catalog that has a `HeadlineRule`. Results of earlier releases lack
+the reaction time and the accuracy against the workload, and show those against the samples instead.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from priomon_results.formatting import (
     NOT_YET,
-    format_bytes,
     format_factor,
-    format_percent,
-    format_seconds,
 )
-from priomon_results.measure.built_in import COMPUTED_SAVING_ENTRY, PRIORITIES
-from priomon_results.measure.catalog import common_entries, measures_in, metrics_of
+from priomon_results.measure.built_in import COMPUTED_SAVING_ENTRY
+from priomon_results.measure.catalog import (
+    Subjects,
+    applicable_entries,
+    built_in_entries,
+)
 from priomon_results.measure.delivery import MIN_UPDATES_PER_PRIORITY
-from priomon_results.measure.entry import Summary
-from priomon_results.measure.names import DETECTION_TIME, measure_label
+from priomon_results.measure.entry import (
+    CatalogEntry,
+    HeadlineRule,
+    Measure,
+    Missing,
+    Summary,
+    format_value,
+    value_or_none,
+)
+from priomon_results.measure.names import ACCURACY, REACTION, measure_label
 from priomon_results.stats.quantiles import median
 
+# The kinds of headlines that some view treats specially.
 CONVERGENCE = "convergence time"
-DELIVERY = "delivery rate"
-REACTION = "reaction time"
-ACCURACY = "accuracy"
 TRAFFIC = "traffic"
-SAVING = "bandwidth saving"
 DETECTION = "detection time"
 RECOVERY = "recovery"
 AGREEMENT = "agreement time"
-QUERIES = "query success"
-BUDGET = "data budget used"
-HIGHER_IS_BETTER = (DELIVERY, ACCURACY, SAVING, QUERIES)
-AWAITED = (CONVERGENCE, REACTION, DETECTION, RECOVERY, AGREEMENT)  # a missing value means never
-IN_PERCENT = (DELIVERY, ACCURACY, QUERIES, BUDGET)
 
 
-class Headline(NamedTuple):
-    """A headline measure of a `kind` such as `REACTION`, and its `name` in the catalog.
+@dataclass(frozen=True, slots=True)
+class Headline:
+    """A headline: its stored `name`, its `measure` as tables show it, and its declaration."""
 
-    It covers one `metric`, the alarms, or else the whole run.
-    """
-
-    kind: str
     name: str
-    metric: str = ""
-    is_alarm: bool = False
+    measure: Measure = field(compare=False, repr=False)
+    entry: CatalogEntry = field(compare=False, repr=False)
+    rule: HeadlineRule = field(compare=False, repr=False)
 
     @property
     def label(self) -> str:
         """The name that every view shows."""
         return measure_label(self.name)
 
+    @property
+    def kind(self) -> str:
+        """The name that related headlines share, such as `REACTION`."""
+        return self.rule.kind or self.label
+
+    @property
+    def metric(self) -> str:
+        """The only metric that the headline covers, or else ""."""
+        return self.rule.metric
+
+    @property
+    def is_alarm(self) -> bool:
+        """Whether the headline covers only the alarms."""
+        return self.rule.is_alarm
+
+    @property
+    def is_percent(self) -> bool:
+        """Whether the values are percentages, which differ by points and not by a factor."""
+        return self.measure.unit == "%"
+
+    @property
+    def is_awaited(self) -> bool:
+        """Whether the headline is a time, for which "never" is a result too."""
+        return self.measure.unit == "s"
+
+    def explain(self, summary: Summary) -> str:
+        """Return the text that follows the value in a run's summary."""
+        return self.rule.text(summary) if callable(self.rule.text) else self.rule.text
+
     def format(self, value: float) -> str:
         """Format a value of this measure with its unit."""
-        if self.kind in IN_PERCENT:
-            return format_percent(value / 100)
-        if self.kind == TRAFFIC:
-            return f"{format_bytes(value)}/s"
-        if self.kind == SAVING:
+        if self.measure.unit == "times":
             return format_factor(value)
-        return format_seconds(None if math.isinf(value) else value)
+        return Missing.NEVER if math.isinf(value) else format_value(value, self.measure.unit)
 
 
 class Figure(NamedTuple):
@@ -96,57 +120,69 @@ class Figure(NamedTuple):
         return self.headline.format(self.median)
 
 
+def _find_headlines(entries: Iterable[CatalogEntry]) -> Iterator[Headline]:
+    for entry in entries:
+        if rule := entry.headline:
+            measure = entry.measure(rule.part).for_display()
+            yield Headline(measure.name, measure, entry, rule)
+
+
+def _arrange(headlines: Sequence[Headline]) -> list[Headline]:
+    """Sort headlines as all views do, and drop the fallbacks unless they are needed."""
+    metrics = [headline.metric for headline in headlines]
+    return sorted(
+        (each for each in headlines if not (each.rule.is_fallback and any(metrics))),
+        key=lambda each: (each.rule.position, metrics.index(each.metric), each.kind != REACTION),
+    )
+
+
 def select_headlines(names: Collection[str], metrics: Iterable[str]) -> list[Headline]:
-    """Return the headlines among the measures with these `names`, in the order of all views."""
-    by_metric = [
-        Headline(kind, f"{metric}: {name}", metric)
-        for metric in metrics
-        for kind, name in ((REACTION, "reaction time p50"), (ACCURACY, "accuracy"))
-    ]
-    if any(headline.name in names for headline in by_metric):
-        quality = [
-            *by_metric,
-            Headline(REACTION, "alarm reaction time p50", is_alarm=True),
-            Headline(ACCURACY, "alarm accuracy", is_alarm=True),
-        ]
-    else:
-        quality = [Headline(REACTION, f"{priority} reaction time p50") for priority in PRIORITIES]
-        quality.append(Headline(ACCURACY, "within bound"))
-    headlines = [
-        Headline(CONVERGENCE, "convergence time"),
-        Headline(DELIVERY, "delivery rate"),
-        *quality,
-        Headline(TRAFFIC, "bytes per node"),
-        # A sweep can have a baseline of its own.
-        Headline(SAVING, "saving" if "saving" in names else COMPUTED_SAVING_ENTRY.name),
-        Headline(DETECTION, DETECTION_TIME),
-        Headline(RECOVERY, RECOVERY),
-        Headline(AGREEMENT, AGREEMENT),
-        Headline(QUERIES, "query success"),
-        Headline(BUDGET, "data budget used max"),
-    ]
-    return [headline for headline in headlines if headline.name in names]
+    """Return the headlines among the measures of a sweep, which have these `names`."""
+    entries = built_in_entries(Subjects(dict.fromkeys(metrics, "")))
+    if "saving" in names:  # the sweep has a baseline of its own
+        entries.remove(COMPUTED_SAVING_ENTRY)
+        entries.append(replace(COMPUTED_SAVING_ENTRY, name="saving"))
+    return _arrange([each for each in _find_headlines(entries) if each.name in names])
+
+
+def list_headlines(summaries: Sequence[Summary]) -> list[Headline]:
+    """Return the headlines of some runs, including those with nothing to time."""
+    headlines = _find_headlines(applicable_entries(summaries))
+    return _arrange([each for each in headlines if any(map(each.rule.is_shown, summaries))])
 
 
 def read_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]:
     """Return the figure of each headline for which at least one run had something to measure."""
-    measures = {measure.name: measure for measure in measures_in(common_entries(summaries))}
     figures = {}
-    custom = {name for summary in summaries for name in summary.get("custom_measures", ())}
-    for headline in select_headlines(measures.keys() - custom, metrics_of(summaries[0])):
-        measure = measures[headline.name].for_display()
-        values = {
-            position: math.inf if value is None else value
-            for position, summary in enumerate(summaries)
-            if not measure.lacks_changes(summary)
-            and ((value := measure.read(summary)) is not None or headline.kind in AWAITED)
-        }
+    for headline in list_headlines(summaries):
+        values = {}
+        for position, reading in enumerate(map(headline.measure.reading, summaries)):
+            if not isinstance(reading, Missing):
+                values[position] = reading
+            elif headline.is_awaited and reading in (Missing.NEVER, Missing.NOT_YET):
+                values[position] = math.inf
         if values:
             results = [_results_of(headline, summary) for summary in summaries]
             figure = _create_figure(headline, [*values.values()], results)
-            is_pending = measure.describe_missing(summaries) == NOT_YET
+            is_pending = headline.measure.describe_missing(summaries) is Missing.NOT_YET
             figures[headline] = figure._replace(positions=[*values], is_pending=is_pending)
     return figures
+
+
+def headline_rows(summary: Summary) -> Iterator[tuple[Any, ...]]:
+    """Yield a run's rows of the table `headline`."""
+    for headline in list_headlines([summary]):
+        reading, results = headline.measure.reading(summary), _results_of(headline, summary)
+        events = results.get("count" if headline.is_alarm else "changes")
+        yield (
+            headline.label,
+            headline.rule.position,
+            results.get("priority", ""),
+            value_or_none(reading),
+            headline.measure.unit,
+            100 * results["missed"] / events if events and headline.kind == REACTION else None,
+            reading.value if isinstance(reading, Missing) else "",
+        )
 
 
 def _results_of(headline: Headline, summary: Summary) -> Any:

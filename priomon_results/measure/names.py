@@ -10,6 +10,7 @@ import re
 
 DETECTION_TIME = "99 % hold it dead"
 SETTLED_ERROR = "settled error"
+REACTION, ACCURACY = "reaction time", "accuracy"  # also kinds of headlines
 NAME_ALIASES = {
     "bytes": "bytes per node",
     "error_max": SETTLED_ERROR,
@@ -30,6 +31,9 @@ LABELS = {
     "saving over the prototype": "bandwidth saving",
     "within bound": "accuracy against the samples",
     "all hold it dead": "crash detected by all",
+    "error p50": "error p50 in bounds",
+    "error p99": "error p99 in bounds",
+    "true error p99": "true error p99 in bounds",
     "dissemination to 50 %": "dissemination to 50%",
     "dissemination to 99 %": "dissemination to 99%",
     "dissemination to 100 %": "dissemination to 100%",
@@ -41,9 +45,34 @@ SHARE_MEASURES = frozenset(
 """The measures that are stored as a share from 0 to 1. Tables and plots show them in percent."""
 FORMER_LABELS = {"crash_detected_by_99": DETECTION_TIME}
 
+_RESERVED = """
+    99_hold_it_dead age age_of_answers age_of_answers_p50 age_of_answers_p99 age_p50 age_p99 alarm
+    alarm_p50 alarm_p99 alarms alarms_in_time all_hold_it_dead busiest_node bytes bytes_in_the_start
+    bytes_over_every_update_once bytes_over_the_lower_bound bytes_per_message bytes_per_node
+    convergence convergence_time coverage_at_the_end crash_suspected crashes critical_delivery_rate
+    critical_latency critical_latency_p50 critical_latency_p99 data_budget_used data_budget_used_max
+    datagrams_lost delivery_rate dissemination dissemination_to_100 dissemination_to_50
+    dissemination_to_99 error error_max error_p50 error_p99 every_update_once false_deaths
+    false_deaths_all_healthy false_suspicions false_suspicions_all_healthy first_holds_it_dead
+    high_delivery_rate high_latency high_latency_p50 high_latency_p99 lag lag_in_the_start
+    lag_in_the_start_p50 lag_in_the_start_p99 lag_p50 lag_p99 latency latency_p50 latency_p99
+    line_utilization low_delivery_rate low_latency low_latency_p50 low_latency_p99 lower_bound
+    medium_delivery_rate medium_latency medium_latency_p50 medium_latency_p99 messages_per_node
+    messages_per_query partial_answers point published queries query_latency query_latency_p50
+    query_latency_p99 query_success queue_loss redundancy role saving seed settled_error start
+    unnoticed_crashes within_bound
+"""
+RESERVED_IDENTIFIERS = frozenset(_RESERVED.split())
+"""Custom measures cannot have these names. Never add one: a user's program may record it already.
 
-def measure_label(name: str) -> str:
+Any other built-in measure gives way to a custom measure of the same name.
+"""
+
+
+def measure_label(name: str, unit: str = "") -> str:
     """Return the label that tables and plots show for a measure."""
+    if unit == "bounds" and name.endswith(("error p50", "error p99")):
+        return f"{name} in bounds"  # in a sweep, "cpu: error p99" has the metric's unit
     if name.endswith((": reaction time p50", "alarm reaction time p50")):
         return name.removesuffix(" p50")  # the median is the headline
     if match := re.fullmatch(r"(critical|high|medium|low) reaction time(?: p50)?( p99)?", name):

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Literal, SupportsFloat
 
 from priomon_core.errors import PriomonError, SettingError
-from priomon_results.formatting import short_class_name
+from priomon_results.formatting import short_class_name, with_unit
 from priomon_results.measure.names import measure_label
 from priomon_results.plots.chart import Axis, Chart, Floats, Panel, share_axes
 from priomon_results.plots.render import save_chart
@@ -113,8 +113,8 @@ class PlotSpec:
             if (last := old.rpartition(".")[2]).isidentifier():  # legends shorten a setting's path
                 replacements.setdefault(last, new)
             # A measure's name, with or without a unit, stands for the label that it has now.
-            name, bracket, unit = old.partition(" (")
-            replacements.setdefault(measure_label(name) + bracket + unit, new)
+            name, _, unit = old.partition(" (")
+            replacements.setdefault(with_unit(measure_label(name), unit.removesuffix(")")), new)
         choices = "|".join(map(re.escape, sorted(replacements, key=len, reverse=True)))
         pattern = rf"(?<![\w.])(?:{choices})(?![\w.])"
         return re.sub(pattern, lambda match: replacements[match[0]], text).strip()

@@ -6,8 +6,7 @@ import json
 from collections import defaultdict
 from itertools import groupby
 
-from priomon_results.measure.built_in import AGREEMENT_ENTRY, CRASH_ENTRIES, RECOVERY_ENTRY
-from priomon_results.measure.catalog import measures_in
+from priomon_results.measure.catalog import find_built_in
 from priomon_results.measure.caveats import CAVEATS, Caveat, find_caveats
 from priomon_results.slowdown import SLOWDOWN, name_slowdown
 from priomon_results.store import Store
@@ -60,15 +59,19 @@ def describe_slowdown(store: Store, sweep: int) -> str:
 
 
 def read_missing_words(store: Store, sweep: int) -> dict[tuple[int, str], str]:
-    """Return the word for a missing time after a fault, by the point's number and the measure."""
-    measures = measures_in([*CRASH_ENTRIES, RECOVERY_ENTRY, AGREEMENT_ENTRY])
-    rows = store.each(
-        "SELECT number, summary FROM point WHERE sweep = ? AND status = 'complete'"
-        " AND number IS NOT NULL AND json_extract(summary, '$.faults') ORDER BY number",
+    """Return the word for the missing values of a built-in measure, by point and measure."""
+    rows = store.query(
+        "SELECT DISTINCT number, measure FROM point JOIN point_value ON point = id"
+        " WHERE sweep = ? AND number IS NOT NULL AND value IS NULL"
+        " AND (point, measure) NOT IN (SELECT point, measure FROM point_unchanged)"
+        " AND (sweep, measure) NOT IN (SELECT sweep, measure FROM sweep_measure) ORDER BY number",
         sweep,
     )
+    query = "SELECT summary FROM point WHERE (sweep, number, status) = (?, ?, 'complete')"
     words: dict[tuple[int, str], str] = {}
-    for point, runs in groupby(rows, lambda row: row[0]):
-        summaries = [json.loads(summary) for _, summary in runs]
-        words |= {(point, each.name): each.describe_missing(summaries) for each in measures}
+    for point, missing in groupby(rows, lambda row: row[0]):
+        summaries = [json.loads(summary) for (summary,) in store.each(query, sweep, point)]
+        for _, name in missing:
+            if measure := find_built_in(name):
+                words[point, name] = measure.describe_missing(summaries)
     return words

@@ -7,34 +7,29 @@ missing. Each result is committed immediately, so a killed sweep loses only its 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, fields
 from datetime import UTC, datetime
-from itertools import chain
 from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
 from priomon_core.errors import PriomonError
-from priomon_results.measure.built_in import (
-    CHURN_ENTRY,
-    COLD_START_ENTRIES,
-    COMMON_ENTRIES,
-    COMPUTED_SAVING_ENTRY,
-    OPTIONAL_ENTRIES,
-    PRIORITIES,
-)
 from priomon_results.measure.catalog import (
+    Subjects,
+    built_in_entries,
     common_entries,
     custom_entries,
+    find_built_in,
+    gives_way,
     main_custom_measures,
     measures_in,
     metric_error_measure,
     metrics_of,
-    priority_entries,
-    reaction_entry,
+    taken_identifiers,
 )
 from priomon_results.measure.curves import MeasureCurve
+from priomon_results.measure.entry import Measure, Missing, value_or_none
 from priomon_results.store import Store
 
 PointStatus = Literal["pending", "complete", "failed"]
@@ -115,16 +110,7 @@ def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
     If a sweep with the same scenario, varied settings and code version exists, its results are
     kept.
     """
-    entries = [
-        *COLD_START_ENTRIES,
-        *COMMON_ENTRIES,
-        CHURN_ENTRY,
-        COMPUTED_SAVING_ENTRY,
-        *chain(*OPTIONAL_ENTRIES.values()),
-    ]
-    for priority in PRIORITIES:
-        entries += [*priority_entries(priority), reaction_entry(priority)]
-    measures = measures_in(entries)
+    measures = measures_in(built_in_entries(Subjects({})))
     measures += [
         metric_error_measure(name, metric.get("unit", ""))
         for name, metric in sweep.parameters.get("metrics", {}).items()
@@ -199,28 +185,61 @@ def record_outcomes(store: Store, outcomes: Iterable[Outcome]) -> None:
 
 
 def _store_measures(store: Store, point: int, summary: Mapping[str, Any]) -> None:
-    _declare_custom_measures(store, point, summary)
-    measures = measures_in(common_entries([summary]))
-    _add_units(store, {measure.name: measure.unit for measure in measures})
-    measures += [metric_error_measure(metric, "") for metric in metrics_of(summary)]
-    rows = (
-        {"point": point, "measure": measure.name, "value": measure.read(summary)}
-        for measure in measures
-    )
-    store.db.table("point_value").insert_all(rows, replace=True)
+    custom = measures_in(custom_entries([summary]))
+    taken = _declare_custom_measures(store, point, custom)
+    built_in = measures_in(common_entries([{**summary, "custom_measures": {}}]))
+    own = [measure for measure in custom if not find_built_in(measure.name)]
+    _add_units(store, {measure.name: measure.unit for measure in (*built_in, *own)})
+    built_in += [metric_error_measure(metric, "") for metric in metrics_of(summary)]
+    measures = [measure for measure in built_in if not _gives_way(measure, taken)] + custom
+    readings = {measure.name: measure.reading(summary) for measure in measures}
     store.connection.executemany(
-        "INSERT OR IGNORE INTO point_unchanged VALUES (?, ?)",
-        [(point, measure.name) for measure in measures if measure.lacks_changes(summary)],
+        "INSERT OR REPLACE INTO point_value (point, measure, value) VALUES (?, ?, ?)",
+        [(point, name, value_or_none(reading)) for name, reading in readings.items()],
+    )
+    store.connection.executemany(
+        "INSERT OR IGNORE INTO point_unchanged (point, measure) VALUES (?, ?)",
+        [(point, name) for name, reading in readings.items() if reading is Missing.NOTHING_TO_TIME],
     )
 
 
-def _declare_custom_measures(store: Store, point: int, summary: Mapping[str, Any]) -> None:
-    """Add a run's custom measures to its sweep, so that the runs that lack them count too."""
-    measures = measures_in(custom_entries([summary]))
-    store.connection.executemany(
-        "INSERT OR IGNORE INTO sweep_measure SELECT sweep, ?, ? FROM point WHERE id = ?",
-        [(measure.name, measure.read({}), point) for measure in measures],
-    )
+def _gives_way(measure: Measure | None, taken: Set[str]) -> bool:
+    return bool(measure and measure.entry and gives_way(measure.entry, taken))
+
+
+def _declare_custom_measures(store: Store, point: int, measures: Sequence[Measure]) -> set[str]:
+    """Add a run's custom measures to its sweep, so that the runs that lack them count too.
+
+    Return the identifiers that the sweep's custom measures have taken.
+    """
+    [(sweep,)] = store.query("SELECT sweep FROM point WHERE id = ?", point)
+    declared = {row["measure"] for row in store.select("sweep_measure", "sweep = ?", sweep)}
+    new = {measure.name: measure for measure in measures if measure.name not in declared}
+    taken = taken_identifiers([*declared, *new])
+    execute = store.connection.execute
+    for name, measure in new.items():
+        execute(
+            "INSERT INTO sweep_measure (sweep, measure, fallback) VALUES (?, ?, ?)",
+            (sweep, name, measure.read({})),
+        )
+        execute(
+            "INSERT INTO sweep_unit (sweep, measure, own_unit) VALUES (?, ?, ?)",
+            (sweep, name, measure.unit),
+        )
+    if new:  # the runs so far did not record these, and may have built-in measures in their place
+        for (name,) in store.query("SELECT name FROM measure"):
+            if name not in declared and _gives_way(find_built_in(name), taken):
+                _delete_values(store, sweep, name)
+    return taken
+
+
+def _delete_values(store: Store, sweep: int, measure: str) -> None:
+    for table in ("point_value", "point_unchanged"):
+        store.connection.execute(
+            f"DELETE FROM {table} WHERE measure = ?"
+            " AND point IN (SELECT id FROM point WHERE sweep = ?)",
+            (measure, sweep),
+        )
 
 
 def _store_curves(store: Store, point: int, curves: Iterable[MeasureCurve]) -> None:

@@ -33,8 +33,9 @@ from priomon_results.formatting import with_unit as with_unit
 from priomon_results.measure.built_in import CHURN_ENTRY
 from priomon_results.measure.caveats import CAVEATS, UNNOTICED, Caveat
 from priomon_results.measure.definitions import explain_redefinition, find_redefining
-from priomon_results.measure.headlines import AGREEMENT, CONVERGENCE, RECOVERY, select_headlines
-from priomon_results.measure.names import DETECTION_TIME, SHARE_MEASURES, measure_label
+from priomon_results.measure.entry import Missing
+from priomon_results.measure.headlines import AGREEMENT, RECOVERY, select_headlines
+from priomon_results.measure.names import SHARE_MEASURES, measure_label
 from priomon_results.settings import flatten_settings
 from priomon_results.stats.quantiles import (
     MIN_VALUES_FOR_INTERVAL,
@@ -101,6 +102,12 @@ class SweepRow:
     def is_live(self) -> bool:
         """Whether the point ran on real nodes."""
         return self.axes.get(MODE) == LIVE
+
+    @property
+    def has_result(self) -> bool:
+        """Whether a run has a value, or has waited in vain for the end of a time."""
+        in_vain = not self.lacks_changes and self.missing in (Missing.NEVER, Missing.NOT_YET)
+        return self.finished > 0 or (self.unit == "s" and in_vain)
 
     def __str__(self) -> str:
         if self.lacks_changes:
@@ -385,13 +392,7 @@ def headline_measures(table: SweepTable) -> list[str]:
     Accuracy refers to a metric's error bound. If the sweep varies that bound, the metric's error in
     its own unit is shown instead.
     """
-    measured = {row.measure for row in table.rows if row.finished}
-    measured |= table.measures.keys() & {CONVERGENCE, RECOVERY, AGREEMENT}  # no value means never
-    measured -= {*table.custom}
-    if any(
-        UNNOTICED in row.caveats or row.missing == NOT_YET for row in table.rows_of(DETECTION_TIME)
-    ):
-        measured.add(DETECTION_TIME)
+    measured = {row.measure for row in table.rows if row.has_result} - {*table.custom}
     names = [headline.name for headline in select_headlines(measured, _main_metrics(table))]
     if any(row.median and UNNOTICED in row.caveats for row in table.rows_of("unnoticed crashes")):
         names.append("unnoticed crashes")

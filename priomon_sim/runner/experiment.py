@@ -32,6 +32,7 @@ from priomon_core.errors import PriomonError, SettingError
 from priomon_core.formatting import YAML_NUMBER
 from priomon_results.comparison.live_runs import FOR_LIVE_RUN, STRICT
 from priomon_results.files import replace_file
+from priomon_results.measure.headlines import headline_rows
 from priomon_results.measure.summary import Summary, compare_with_baseline
 from priomon_results.schema import RunHeader, Status
 from priomon_results.store import RunWriter, Store
@@ -341,6 +342,7 @@ def finish_run(
     saving = None if baseline is None else compare_with_baseline(summary, baseline)
     summary["saving_vs_baseline"] = saving
     summary["wall_seconds"] = time.perf_counter() - started
+    writer.add("headline", headline_rows(summary))
     writer.finish(
         status,
         summary=summary,

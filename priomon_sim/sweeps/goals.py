@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
-from priomon_results.measure import built_in, catalog
+from priomon_results.measure import catalog
 from priomon_results.measure.catalog import resolve_measure_name
 from priomon_results.measure.entry import SINGULAR_UNITS, Goal, Measure
 from priomon_results.measure.names import measure_identifier
@@ -38,27 +38,11 @@ QUANTITIES: dict[str, tuple[Quantity, int]] = {
 
 def available_measures(scenario: Scenario) -> dict[str, Measure]:
     """Return the measures that goals for this scenario can use, keyed by identifier."""
-    metrics = scenario.enabled_metrics()
-    entries = [*built_in.COMMON_ENTRIES, *built_in.DELIVERY_ENTRIES, *built_in.ACCURACY_ENTRIES]
-    if scenario.start == "cold":
-        entries = [*built_in.COLD_START_ENTRIES, *entries]
-    for priority in sorted({metric.priority for metric in metrics}):
-        entries += catalog.priority_entries(priority.name.lower())
-        entries.append(catalog.reaction_entry(priority.name.lower()))
-    has_alarms = any(metric.alarm is not None for metric in metrics)
-    entries += catalog.truth_entries_for({each.name: each.unit for each in metrics}, has_alarms)
-    if has_alarms:
-        entries += built_in.ALARM_ENTRIES
-    if scenario.detection.detector != "none":
-        entries += built_in.DETECTION_ENTRIES
-    if scenario.queries is not None:
-        entries += [*built_in.QUERY_ENTRIES, built_in.OUTDATED_ENTRY]
-    if any(fault.kind != "spike" for fault in scenario.faults):
-        entries.append(built_in.AGREEMENT_ENTRY)
-    if any(fault.kind == "partition" for fault in scenario.faults):
-        entries.append(built_in.RECOVERY_ENTRY)
-    measures = list(catalog.measures_in(entries))
-    measures += [catalog.metric_error_measure(metric.name, metric.unit) for metric in metrics]
+    units = {metric.name: metric.unit for metric in scenario.enabled_metrics()}
+    settings = scenario.dump()
+    entries = catalog.built_in_entries(catalog.Subjects(units))
+    measures = catalog.measures_in(each for each in entries if each.applies.to_scenario(settings))
+    measures += [catalog.metric_error_measure(name, unit) for name, unit in units.items()]
     return {measure_identifier(measure.name): measure for measure in measures}
 
 

@@ -16,7 +16,7 @@ from random import Random
 from typing import Any, TypeVar
 
 from priomon_core.errors import SettingError
-from priomon_results.measure.entry import Goal
+from priomon_results.measure.entry import Goal, Measure
 from priomon_results.measure.saving import DIGEST_STRATEGY, PROTOTYPE_FANOUT, PROTOTYPE_STRATEGY
 from priomon_results.workload_speed import note_different_speeds
 from priomon_sim.runner.build import require_replicas
@@ -254,8 +254,6 @@ def make_plan(
         candidates = _expand(sweep, limit)
     with _report_at(source, "sweep", "skip_where"):
         selected = _drop_skipped(candidates, sweep.skip_where, paths)
-    with _report_at(source, "sweep", "goal"):
-        goals = parse_goals([sweep.goal] if sweep.goal else [], available_measures(scenario))
     if limit:
         selected = sample_in_order(selected, limit)
 
@@ -266,12 +264,29 @@ def make_plan(
         unique[_point_key(values)] = values
     points = _number_points(unique, sweep.baseline)
     seeds = range(scenario.seed, scenario.seed + sweep.seeds)
-    plan = Plan(
-        BaseScenario(source, folder, sweep.time_limit), scenario, paths, points, seeds, goals
-    )
-    if invalid := _check_points(plan.base, points, scenario.seed):
+    base = BaseScenario(source, folder, sweep.time_limit)
+    if invalid := _check_points(base, points, scenario.seed):
         raise ScenarioError(invalid)
-    return plan
+    variants = (base.variant(point.values, scenario.seed) for point in points)
+    with _report_at(source, "sweep", "goal"):
+        goals = _parse_sweep_goals(sweep, scenario, variants)
+    return Plan(base, scenario, paths, points, seeds, goals)
+
+
+def _parse_sweep_goals(
+    sweep: Sweep, scenario: Scenario, variants: Iterable[Scenario]
+) -> list[Goal]:
+    """Parse goals for the measures that any point of a sweep has. Raises `SettingError`."""
+    if not sweep.goal:
+        return []
+    known = available_measures(scenario)
+    if sweep.baseline:  # the store computes this measure from two runs
+        known["saving"] = Measure("saving", "times", lambda _: None)
+    with suppress(SettingError):  # building all variants is slow, and rarely needed
+        return parse_goals([sweep.goal], known)
+    for variant in variants:
+        known |= available_measures(variant)
+    return parse_goals([sweep.goal], known)
 
 
 @contextmanager

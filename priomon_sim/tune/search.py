@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import PriomonError, SettingError
-from priomon_results.measure.entry import Goal, Measure
+from priomon_results.measure.entry import Goal, Measure, Summary
 from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points, reset_failed_points
@@ -147,7 +147,8 @@ class Trial:
 
     For each goal, the field `worst` has the worst value of any seed, and `misses` has the fraction
     of the limit by which that value misses the goal. `cost` is the median of the objective. A run
-    that failed or has no value counts as infinitely bad.
+    that failed or has no value counts as infinitely bad. One with nothing to time is left out,
+    unless all are.
     """
 
     number: int
@@ -257,30 +258,25 @@ def _read_trials(
     problem: TuningProblem, seed_counts: Mapping[Candidate, int], store: Store, sweep: int
 ) -> Iterator[Trial]:
     """Yield each candidate's trial, computed from the stored runs."""
-    stored: dict[tuple[int, str], list[float | None]] = defaultdict(list)
-    query = "SELECT number, measure, value FROM point_measure WHERE sweep = ?"
-    for number, name, value in store.query(query, sweep):
-        stored[number, name].append(value)
     errors = {point.number: point.error for point in planned_points(store, sweep, ["failed"])}
-    truths: dict[int, list[dict[str, Any]]] = defaultdict(list)  # by point, seed and metric
+    summaries: dict[int, list[Summary]] = defaultdict(list)  # by point, in the order of the seeds
     query = (
-        "SELECT number, json_extract(summary, '$.truth.metrics') FROM point "
-        "WHERE sweep = ? AND status = 'complete' ORDER BY seed"
+        "SELECT number, summary FROM point WHERE sweep = ? AND status = 'complete' ORDER BY seed"
     )
-    for number, text in store.query(query, sweep):
-        truths[number].append(json.loads(text or "{}"))
+    for number, text in store.each(query, sweep):
+        summaries[number].append(json.loads(text))
     names = [metric.name for metric in problem.plan.scenario.enabled_metrics()]
 
     def values_of(measure: Measure, number: int, candidate: Candidate) -> list[float | None]:
-        values = stored[number, measure.name]
+        values = measure.read_all(summaries[number])
         # Convert errors from the candidate's scaled bounds back to the scenario's original ones.
         factors = {name: problem.space.bound_factor(candidate, name) for name in names}
         if statistic := WORST_METRIC_ERRORS.get(measure.name):
-            values = [_find_worst_error(each, statistic, factors) for each in truths[number]]
+            values = [_find_worst_error(each, statistic, factors) for each in summaries[number]]
         elif measure.unit == "bounds":
             factor = max(factors.values(), default=1.0)
             values = [None if value is None else value * factor for value in values]
-        failed_runs = seed_counts[candidate] - len(values)
+        failed_runs = seed_counts[candidate] - len(summaries[number])
         return values + [None] * failed_runs
 
     for number, (candidate, seeds) in enumerate(seed_counts.items(), 1):
@@ -291,17 +287,21 @@ def _read_trials(
             goal.shortfall(value) for goal, value in zip(problem.goals, worst, strict=True)
         )
         cost = median(values_of(problem.objective, number, candidate))
-        metrics = next(iter(truths[number]), {})
+        metrics = _true_metrics(summaries[number][0]) if summaries[number] else {}
         yield Trial(number, candidate, seeds, worst, misses, cost, errors.get(number, ""), metrics)
 
 
+def _true_metrics(summary: Summary) -> Any:
+    return summary.get("truth", {}).get("metrics", {})
+
+
 def _find_worst_error(
-    metrics: Mapping[str, Any], statistic: str, factors: Mapping[str, float]
+    summary: Summary, statistic: str, factors: Mapping[str, float]
 ) -> float | None:
     """Return the largest error of any metric, after scaling each by the factor of its bound."""
     errors: list[float] = [
         error * factors[name]
-        for name, results in metrics.items()
+        for name, results in _true_metrics(summary).items()
         if (error := results["error_in_bounds"][statistic]) is not None
     ]
     return max(errors, default=None)

@@ -19,8 +19,9 @@ from typing import Any
 from priomon_core.config import SECOND, STRATEGIES
 from priomon_core.errors import SettingError
 from priomon_core.metrics import Metric, Priority
-from priomon_results.measure.catalog import measures_in, truth_entries_for
+from priomon_results.measure.catalog import measures_in
 from priomon_results.measure.entry import Goal, Measure
+from priomon_results.measure.families import truth_entries_for
 from priomon_results.measure.names import SETTLED_ERROR
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import ScenarioError, unknown_name_message

@@ -239,7 +239,7 @@ def test_alarm_entries_are_omitted_without_alarms(make_run: MakeRun) -> None:
         entry.name: (entry.format(summary), entry.format(quiet))
         for entry in common_entries([summary, quiet])
     }
-    assert both["alarm"] == ("6 s (p50), 9 s (p99), 9.5 s (max)", "-")
+    assert both["alarm"] == ("6 s (p50), 9 s (p99), 9.5 s (max)", "no changes")
 
 
 def test_summary_includes_the_result_of_the_invariant_checks(make_run: MakeRun) -> None:

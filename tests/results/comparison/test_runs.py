@@ -89,7 +89,6 @@ def test_tolerances_have_their_documented_values() -> None:
     assert held == {
         "convergence": "1 round",
         "bytes per node": "5%",
-        "lag p50": "15%",
         "lag p99": "15%",
     }
 

@@ -1,0 +1,72 @@
+"""The texts beside those headlines of a summary whose explanation depends on the run."""
+
+from __future__ import annotations
+
+from priomon_results.formatting import (
+    format_bytes,
+    format_count,
+    format_moment,
+    format_percent,
+    format_seconds,
+)
+from priomon_results.measure.bottleneck import is_congested
+from priomon_results.measure.caveats import UNNOTICED, count_unnoticed_crashes
+from priomon_results.measure.entry import Summary
+from priomon_results.measure.pending import count_pending_crashes, has_nothing_to_detect, is_pending
+
+
+def explain_delivery(summary: Summary) -> str:
+    """Explain the delivery rate, with its deadline."""
+    deadline = format_seconds(summary["delivery"]["deadline"])
+    return f"of the sent updates reach a node within {deadline}"
+
+
+def explain_queries(summary: Summary) -> str:
+    """Explain the query success, with the number of reads."""
+    count, outdated = summary["queries"]["count"], summary["queries"].get("outdated")
+    if outdated is None:
+        return f"of {format_count(count, 'quorum read')} succeed in time"
+    return f"of {format_count(count, 'read')}; {format_percent(outdated)} of answers were outdated"
+
+
+def explain_detection(summary: Summary) -> str:
+    """Explain the detection time, and say which crashes its median hides."""
+    if has_nothing_to_detect(summary):
+        return "nothing to detect: back soon, unknown or cut off"
+    crashes = summary["detection"]["crashes"]
+    if unnoticed := count_unnoticed_crashes(summary):
+        return f"median; {unnoticed:,} of {crashes:,} crashes went unnoticed"
+    if UNNOTICED.applies(summary):
+        return "median; some nodes never knew of some crashes"
+    if pending := count_pending_crashes("t99", summary):
+        return f"median; the run ended too soon for {pending:,} of {crashes:,}"
+    return "until 99% of the nodes know of a crash (median)"
+
+
+def explain_recovery(summary: Summary) -> str:
+    """Explain the time of recovery."""
+    return _explain_wait("recovery", "catch up", "the partition's end", summary)
+
+
+def explain_agreement(summary: Summary) -> str:
+    """Explain the agreement time, and say when it began."""
+    since = format_moment(summary["agreement"]["since"])
+    return _explain_wait("agreement", "agree", f"the event at {since}", summary)
+
+
+def _explain_wait(key: str, verb: str, event: str, summary: Summary) -> str:
+    """Explain the time of "recovery" or "agreement", which is rounded up to a probe."""
+    if is_pending(key, summary):
+        return "the run ended too soon to tell"
+    if summary[key]["seconds"] is None:
+        return f"from {event} until all {verb}"
+    return f"at most, to {verb} after {event}"
+
+
+def explain_traffic(summary: Summary) -> str:
+    """Explain the mean traffic, and give that of the busiest node."""
+    if not (rate := summary.get("busiest_node_bytes_per_second")):
+        return "mean per node, with headers"
+    if is_congested(summary):
+        return f"mean, limited by the network; busiest {format_bytes(rate)}/s"
+    return f"mean per node; the busiest sent {format_bytes(rate)}/s"

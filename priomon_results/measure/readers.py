@@ -1,0 +1,157 @@
+"""Reads and formats the built-in measures that are more than one number in a run's summary."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from priomon_results.formatting import PLACEHOLDER, format_count, format_percent, format_seconds
+from priomon_results.measure.entry import Summary, look_up
+
+
+def ratio(part: float | None, whole: float | None) -> float | None:
+    """Return a quotient, or None if it is undefined."""
+    return part / whole if part is not None and whole else None
+
+
+def published_percent(summary: Summary) -> float | None:
+    """Return the percentage of all samples that were published."""
+    published, filtered = (sum(summary[part].values()) for part in ("published", "filtered"))
+    return ratio(100 * published, published + filtered)
+
+
+def worst_metric_reader(errors: str) -> Callable[[Summary], Any]:
+    """Return a function that reads the worst p50, p99 and maximum error from a run's summary.
+
+    Each of the three is the highest over all metrics. `errors` is the summary key to read.
+    """
+
+    def read(summary: Summary) -> dict[str, float | None]:
+        metrics = summary[errors].values()
+        return {
+            name: max(
+                (quantiles[name] for quantiles in metrics if quantiles[name] is not None),
+                default=None,
+            )
+            for name in ("p50", "p99", "max")
+        }
+
+    return read
+
+
+def false_positive_reader(kind: str, accusation: str) -> Callable[[Summary], Any]:
+    """Return a function that reads the false-positive counts from a run's summary.
+
+    The counts are the total, one count per circumstance, and the number of wrongly accused nodes.
+    """
+
+    def read(summary: Summary) -> dict[str, int] | None:
+        if not summary["detection"]:
+            return None
+        counts = summary["detection"][f"false_{kind}"]
+        nodes = summary["detection"].get("accused", {}).get(accusation, 0)
+        return {"all": sum(counts.values()), **counts, "nodes": nodes}
+
+    return read
+
+
+def format_false_positives(counts: Mapping[str, int]) -> str:
+    """Format the number of false positives, with their circumstances.
+
+    For example: "12 (2 healthy, 10 parted) about 3 nodes, counted at each observer".
+    """
+    text = f"{counts['all']:,}"
+    by_circumstance = [
+        f"{count:,} {name}"
+        for name, count in counts.items()
+        if count and name not in ("all", "nodes")
+    ]
+    if by_circumstance:
+        text += f" ({', '.join(by_circumstance)})"
+    if counts.get("nodes"):
+        text += f" about {format_count(counts['nodes'], 'node')}, counted at each observer"
+    return text
+
+
+def detection_reader(stage: str) -> Callable[[Summary], Any]:
+    """Return a function that reads the times until crashes reached a stage of detection.
+
+    The stored maximum leaves out the crashes that never did, so it is replaced by "never".
+    """
+
+    def read(summary: Summary) -> Any:
+        detection = summary["detection"] or {}
+        times = detection.get("seconds", {}).get(stage)
+        # Before 0.9.0, only the percentiles showed such crashes.
+        if times and (detection.get("never", {}).get(stage) or None in times.values()):
+            return times | {"max": None}
+        return times
+
+    return read
+
+
+def format_crashes(detection: Mapping[str, Any]) -> str:
+    """Format the crash count and the first few node names, such as "2: node07, node12"."""
+    names = detection.get("crashed", [])
+    count = detection["crashes"]
+    if not names:
+        return f"{count:,}"
+    text = f"{count:,}: {', '.join(names)}"
+    if count > len(names):
+        text += f" and {count - len(names):,} more"
+    return text
+
+
+def format_precise_percent(share: float | None) -> str:
+    """Format a share as a percentage with five digits."""
+    return PLACEHOLDER if share is None else f"{share * 100:.5g}%"
+
+
+def format_alarms_in_time(alarms: Mapping[str, float | None]) -> str:
+    """Format the share of alarms that met the deadline, such as "94% of 57 within 5 s"."""
+    share = alarms.get("in_time")
+    if share is None:
+        return PLACEHOLDER
+    limit = format_seconds(alarms["within"])
+    return f"{format_percent(share)} of {alarms['count']:,} within {limit}"
+
+
+def every_update_once(summary: Summary) -> float | None:
+    """Return the traffic (B/s per node) needed to send every update to every node exactly once.
+
+    PrioMon 0.1.0 stored this value under another summary key, which is used as a fallback.
+    """
+    old_value = summary.get("lower_bound_bytes_per_node_per_second")
+    value: float | None = summary.get("every_update_once_bytes_per_node_per_second", old_value)
+    return value
+
+
+def percent_reader(key: str) -> Callable[[Summary], float | None]:
+    """Return a function that reads a share from a summary and converts it to percent."""
+
+    def read(summary: Summary) -> float | None:
+        share = look_up(summary, key)
+        return None if share is None else 100 * share
+
+    return read
+
+
+def missed_reader(key: str, total: str) -> Callable[[Summary], float | None]:
+    """Return a function that reads which percentage of the `total` under `key` was missed."""
+
+    def read(summary: Summary) -> float | None:
+        results = look_up(summary, key)
+        return None if results is None else 100 * results["missed"] / max(results[total], 1)
+
+    return read
+
+
+def worst_true_error_reader(part: str) -> Callable[[Summary], float | None]:
+    """Return a function that reads a statistic of the error in bounds, for the worst metric."""
+
+    def read(summary: Summary) -> float | None:
+        metrics = summary["truth"]["metrics"].values()
+        errors: list[float | None] = [metric["error_in_bounds"][part] for metric in metrics]
+        return max((error for error in errors if error is not None), default=None)
+
+    return read
