@@ -15,6 +15,7 @@ from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.filter import load_filter
 from priomon_core.metrics import MAX_METRICS, Metric
+from priomon_core.reads import parse_level
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.strategy import needs_streams
@@ -36,6 +37,15 @@ MAX_DURATION_NS = 3600 * SECOND
 MAX_TIMEOUT_NS = 300 * SECOND
 # The minimum sampling, snapshot and gossip interval. A shorter one would overload the agent.
 MIN_INTERVAL_NS = SECOND // 1000
+
+
+@dataclass(frozen=True, slots=True)
+class PlannedReads:
+    """A node's quorum reads. `starts` has the time of each, and the name of the node to read."""
+
+    level: str
+    deadline: int
+    starts: tuple[tuple[int, str], ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,6 +81,8 @@ class Assignment:
         real_delays: The delay that the real network has to each node, and that is not emulated.
         is_sparse: Whether any node lacks some other node among its `peers`.
         slowdown: The real seconds that one second of the run takes. Only the starts are real times.
+        budget: The node's data budget in bytes per month, or 0 for none.
+        reads: The quorum reads that the node starts.
     """
 
     run: str
@@ -106,11 +118,18 @@ class Assignment:
     real_delays: tuple[int, ...] = field(default=(), metadata={"optional": True})
     is_sparse: bool = field(default=False, metadata={"optional": True})
     slowdown: int = field(default=1, metadata={"optional": True})
+    budget: int = field(default=0, metadata={"optional": True})
+    reads: PlannedReads | None = field(default=None, metadata={"optional": True})
 
     @property
     def address(self) -> Address:
         """The address of this node."""
         return self.nodes[self.node]
+
+    def create_identity(self, generation: int) -> Identity:
+        """Return the identity of one of this node's generations. Raises `SettingError`."""
+        description = format_description(self.metrics, budget=self.budget)
+        return Identity(self.name, generation, self.address, description)
 
     def row_at(self, now: int) -> int:
         """Return the number of the row that holds at the time `now`. The `samples` repeat."""
@@ -242,16 +261,17 @@ def check_assignment(assignment: Assignment) -> None:
         {*averaging.metrics} <= {*range(len(names))} and averaging.check_rows > 0
     ):
         reject_value("averaging", averaging, "indexes of metrics, and at least one row")
+    if assignment.budget < 0:
+        reject_value("budget", assignment.budget, "0 or more bytes per month")
+    if assignment.reads is not None:
+        parse_level(assignment.reads.level)
+        if assignment.reads.deadline <= 0:
+            reject_value("reads.deadline", assignment.reads.deadline, "more than 0 ns")
     links = assignment.new_links()
     for _, action in (0, StartNode(assignment.node, 1)), *assignment.actions:
         if isinstance(action, StartNode):
             # The constructor validates the name, the generation and the metrics.
-            Identity(
-                assignment.name,
-                action.generation,
-                assignment.address,
-                format_description(assignment.metrics),
-            )
+            assignment.create_identity(action.generation)
         if isinstance(action, SkewClock) and not 0.1 < action.rate < 10:
             reject_value("actions", action, "a rate between 0.1 and 10")
         try:

@@ -26,6 +26,8 @@ A trace is a list of entries. The first element of an entry is its type:
         The filter got this sample, when the node's newest update was `version`.
     ["checked", ns, version, [value, ...]]
         The same for a check between samples that was published. Its other values are unchanged.
+    ["read", ns, target, level, [end, is met, messages, key, version]]
+        A quorum read of the node with this name. The list is null if the read could not start.
     ["failed", ns, reason]
         The agent could not carry out the action that was due at this time.
     ["over", ns, {...}]
@@ -51,14 +53,16 @@ from errno import EHOSTUNREACH
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from priomon_core.config import SECOND, UDP_IPV4_HEADERS
+from priomon_core.config import UDP_IPV4_HEADERS
 from priomon_core.state.identity import Address
 from priomon_lab.experiment.amendments import NewActions, NewSpike
 from priomon_lab.experiment.assignment import Assignment, check_assignment
 from priomon_lab.experiment.processing import ProcessingTimes
-from priomon_lab.experiment.run_clock import RunClock
+from priomon_lab.experiment.queries import Reader
+from priomon_lab.experiment.run_clock import MAX_STALL_NS, RunClock
 from priomon_lab.experiment.traced_agent import Trace, TracedAgent
 from priomon_node.agent import Agent
+from priomon_node.cluster.data_usage import DataUsage
 from priomon_node.runtime.concurrency import now_ns
 from priomon_sim.faults.actions import (
     Action,
@@ -78,9 +82,6 @@ if TYPE_CHECKING:
 Sampler = Callable[[int], Sequence[float]]
 # A snapshot delayed by more than this is late. It is roughly the live scenarios' network latency.
 LATE_NS = 20_000_000
-# A process that stalls for longer counts as down for the whole stall, for example after SIGSTOP.
-# The orchestrator waits equally long for an agent that does not respond.
-MAX_STALL_NS = 3 * SECOND
 PAUSE_STEP_SECONDS = 0.1  # a signal does not end a sleep, so a pause consists of short ones
 
 
@@ -160,6 +161,8 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         )
         self._probe_timer: asyncio.TimerHandle | None = None
         self._action_timer: asyncio.TimerHandle | None = None
+        self._data_usage: DataUsage | None = None
+        self._reader = assignment.reads and Reader(assignment.reads, self.clock, self._find_running)
         program.agent.connection_lost(None)
         self._run_actions()
         self._schedule_probe()
@@ -168,11 +171,16 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         """Return the nanoseconds since the start of the run (negative before it)."""
         return self.clock.now()
 
+    def _find_running(self) -> TracedAgent | None:
+        return self.current if self._is_running else None
+
     def close(self) -> None:
         """Stop immediately and drop datagrams in flight. The trace is kept."""
         for timer in (self._probe_timer, self._action_timer):
             if timer is not None:
                 timer.cancel()
+        if self._reader is not None:
+            self._reader.close()
         self._closed = True
         self._program.agent.connection_lost(None)
 
@@ -312,6 +320,9 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
             self._program,
             self.now,
         )
+        if self.assignment.budget:
+            spent_bytes = self._data_usage.spent_bytes if self._data_usage else 0
+            self._data_usage = self.current.limit_data(spent_bytes)
         replace_agent(self._program, self.current.agent, self)
         self._program.transport.set_protocol(self)
         if self._clock_rate != 1.0:
@@ -338,7 +349,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
 
     def _probe(self, due: int) -> None:
         assignment = self.assignment
-        agent = self.current if self._is_running else None
+        agent = self._find_running()
         if due > assignment.duration:
             self.close()
             timing = {"hop_delay": self._processing.per_hop()}

@@ -9,6 +9,9 @@ from priomon_core.config import SECOND
 
 SLEW_RATE = 0.02  # a correction of 1 ms takes 50 ms
 MAX_SLOWDOWN = 1000
+# A process that stalls for longer counts as down for the whole stall, for example after SIGSTOP.
+# The orchestrator waits equally long for an agent that does not respond.
+MAX_STALL_NS = 3 * SECOND
 
 
 class RunClock:

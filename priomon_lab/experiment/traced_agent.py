@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import math
+import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from random import Random
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.alarm_checks import Reading
-from priomon_core.config import UDP_IPV4_HEADERS
+from priomon_core.config import SECOND, UDP_IPV4_HEADERS
+from priomon_core.errors import QueryError
 from priomon_core.events import Event
-from priomon_core.state.description import format_description
-from priomon_core.state.identity import Address, Identity
+from priomon_core.reads import parse_level
+from priomon_core.state.identity import Address
 from priomon_core.tree.strategy import Tree
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_node.agent import Agent, Tracer
+from priomon_node.cluster.data_usage import DataUsage, Month
 from priomon_node.network.peers import Peers
 from priomon_node.runtime.concurrency import now_ns
 from priomon_node.runtime.logs import event_type_name
@@ -28,6 +31,8 @@ if TYPE_CHECKING:
     from priomon_node.run import Program
 
 Trace = list[list[Any]]
+# For its data budget, a run starts with a month of 31 days, as in the simulator.
+BUDGET_MONTH = "2001-01"
 
 
 class FixedPeers(Peers):
@@ -89,12 +94,7 @@ class TracedAgent(Tracer):
             f" {generation}" if generation > 1 else ""
         )
         self.agent = Agent(
-            Identity(
-                assignment.name,
-                generation,
-                assignment.address,
-                format_description(assignment.metrics),
-            ),
+            assignment.create_identity(generation),
             assignment.metrics,
             assignment.gossip,
             assignment.detection,
@@ -118,6 +118,31 @@ class TracedAgent(Tracer):
         self.agent.replica.trusts = True
         if assignment.is_sparse and self.agent.detection is not None:
             self.agent.detection.watch_beyond_neighbours()
+
+    def limit_data(self, spent_bytes: int) -> DataUsage:
+        """Keep the agent within its budget, of which earlier generations have spent a part."""
+        start = time.mktime(time.strptime(BUDGET_MONTH, "%Y-%m"))
+        usage = DataUsage(
+            self.agent,
+            self._assignment.budget,
+            self._program.log.report,
+            lambda: start + self._run_time() / SECOND,
+        )
+        usage.restore([Month(BUDGET_MONTH, start, spent_bytes)])
+        self.agent.before_sampling = usage.update
+        return usage
+
+    async def read(self, target: str, level: str, deadline: int) -> None:
+        """Read a node's state from a quorum, and trace the outcome unless this node stops first."""
+        entry = ["read", self._run_time(), target, level]
+        try:
+            outcome = await self.agent.query(target, parse_level(level), deadline)
+        except QueryError:
+            if self.agent.last_round is not None:
+                self._trace.append([*entry, None])
+            return
+        result = outcome.met, outcome.messages, outcome.target, outcome.result.version
+        self._trace.append([*entry, [self._run_time(), *result]])
 
     def _local_time(self) -> int:
         return self._local_time_at_change + int(

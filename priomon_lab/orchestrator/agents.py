@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -54,6 +55,11 @@ class Member(NamedTuple):
     def code(self) -> str:
         """The release and the hash of the agent's code."""
         return "a release before 0.8.0" if self.greeting is None else self.greeting.code
+
+    def has_release(self, major: int, minor: int) -> bool:
+        """Return whether the agent has this release or a later one. Ask only for 0.8 and later."""
+        found = re.match(r"(\d+)\.(\d+)", self.code)
+        return found is not None and (int(found[1]), int(found[2])) >= (major, minor)
 
 
 class Roster(list[Member]):

@@ -7,10 +7,11 @@ from dataclasses import replace
 from statistics import fmean
 
 from priomon_core.alarm_checks import select_checked
-from priomon_lab.experiment.assignment import Assignment
+from priomon_lab.experiment.assignment import Assignment, PlannedReads
 from priomon_lab.experiment.underlay import Underlay
 from priomon_lab.kernel.layout import Delay, Layout
 from priomon_lab.orchestrator.agents import Member
+from priomon_lab.orchestrator.supported import BUDGETS_AND_READS_SINCE
 from priomon_sim.faults.actions import Action, DegradeEdges, DegradeLinks
 from priomon_sim.network.conditions import IDEAL_LINK, LinkChange, LinkModel, Loss
 from priomon_sim.network.latency import CONSTANT
@@ -33,6 +34,7 @@ def create_assignment(
     monotonic_start: int | None = None,
     real: bool = False,
     slowdown: int = 1,
+    reads: PlannedReads | None = None,
 ) -> Assignment:
     """Return the assignment of a node. If `real`, the plan describes the agents' real network.
 
@@ -82,17 +84,14 @@ def create_assignment(
         spikes=tuple(spike for owner, spike in plan_spikes(plan) if owner == node),
         monotonic_start=monotonic_start,
         lists_versions=members[node].greeting is None,  # older agents reject the field
-        is_sparse=_can_watch(members[node]) and is_sparse(plan.peers),
+        is_sparse=members[node].has_release(0, 9) and is_sparse(plan.peers),
         slowdown=slowdown,
     )
+    if members[node].has_release(*BUDGETS_AND_READS_SINCE):
+        assignment = replace(assignment, budget=plan.budgets[node], reads=reads)
     if real:
         return _with_only_faults(assignment, plan)
     return assignment if network is None else _with_only_delay(assignment, network.layout)
-
-
-def _can_watch(member: Member) -> bool:
-    """Return whether an agent accepts `is_sparse`, as those after release 0.8 do."""
-    return member.greeting is not None and not member.greeting.code.startswith("0.8.")
 
 
 def describe_underlay(plan: ClusterPlan) -> Underlay | None:

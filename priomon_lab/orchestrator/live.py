@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import escape_terminal, format_names
+from priomon_core.state.description import format_description
 from priomon_lab.experiment.assignment import MAX_TIMEOUT_NS, Assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_lab.experiment.processing import estimate_update_delay
@@ -26,8 +27,10 @@ from priomon_lab.orchestrator.contact import Contact
 from priomon_lab.orchestrator.controls import Controls, reserve_generations
 from priomon_lab.orchestrator.detection import RevisableDispatcher, describe_stops
 from priomon_lab.orchestrator.history import History
+from priomon_lab.orchestrator.queries import plan_reads
 from priomon_lab.orchestrator.script import Script
 from priomon_lab.orchestrator.slowdown import find_obstacle, suggest_slowdown
+from priomon_lab.orchestrator.supported import note_unapplied
 from priomon_lab.orchestrator.traces import TraceMerger
 from priomon_lab.orchestrator.view import ClusterView
 from priomon_node.client.http_client import ClientError
@@ -133,15 +136,12 @@ class LiveRun:
         self._slowdown = slowdown
         self._writer = writer
         self._network = members[0].network
-        degraded = [fault.conditions for fault in scenario.faults if fault.kind == "degrade"]
-        is_limited = any(layer.bandwidth for layer in (*scenario.network.links, *degraded))
-        if is_limited and plan.network.is_underlay and self._network is None:
-            writer.add_note(
-                "each agent has the whole bandwidth of an underlay's edges; "
-                "to share it, use `cluster --network kernel`"
-            )
+        for note in note_unapplied(scenario, plan, members):
+            writer.add_note(note)
+        self._reads = plan_reads(scenario, plan)
+        descriptions = [format_description(plan.metrics, budget=each) for each in plan.budgets]
         self._generations = generations = Generations.of(
-            reserve_generations(plan), labels=plan.names
+            reserve_generations(plan), descriptions, plan.names
         )
         measure, detection = scenario.measure, scenario.detection.settings()
         self.script = Script(scenario, plan)
@@ -304,7 +304,7 @@ class LiveRun:
         actions = self._dispatcher.applied
         summary |= summarise_faults(self._scenario, self._plan, actions, self.observer, self.now)
         summary |= summarise_spikes(self._plan, self._spikes.list_results())
-        summary |= self._plan.workload_summary
+        summary |= self._plan.workload_summary | self._plan.measured
         endings = [ending for _, ending in self.traces.endings.values() if ending]
         hop_delays = [ending["hop_delay"] for ending in endings if "hop_delay" in ending]
         snapshot_interval = self._scenario.measure.spread_every
@@ -354,6 +354,7 @@ class LiveRun:
     def write_final_tables(self) -> None:
         """Store the tables and the recording that are only complete at the end."""
         layout = self.topology_layout()
+        self.observer.record_queries(self.traces.list_queries())
         self.observer.write_final_tables(
             **layout, samples=self.traces.samples(), faults=self._dispatcher.fault_rows()
         )
@@ -442,6 +443,7 @@ class LiveRun:
             monotonic_start=clock.convert(self._monotonic_start) if clock else None,
             real=self._is_real,
             slowdown=self._slowdown,
+            reads=self._reads.get(node),
         )
 
     def _collect_traces(self, threads: ThreadPoolExecutor, start: float, stop: Event) -> None:

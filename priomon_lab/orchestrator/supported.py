@@ -1,15 +1,25 @@
-"""Refuses the scenarios that only the simulator can run."""
+"""Refuses the scenarios that only the simulator can run, and notes what agents leave out.
+
+tests/lab/orchestrator/scenario_keys.yaml declares the effect of every key on a live run.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
+from priomon_core.formatting import format_names
 from priomon_core.strategy import needs_streams
 from priomon_lab.experiment.assignment import MAX_DURATION_NS
+from priomon_lab.orchestrator.agents import Member
+from priomon_lab.orchestrator.queries import MAX_READS, has_too_many_reads
 from priomon_sim.planning.plan import create_plan
+from priomon_sim.runner.build import ClusterPlan
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.levels import LEVEL_NAMES
 
+BUDGETS_AND_READS_SINCE = (0, 11)  # older agents reject these fields of an assignment
 OTHER_WAYS_TO_RUN = {
     "lean": "run it on real sockets with `python -m priomon_lab cluster`",
     "array": "simulate it with `python -m priomon_sim`",
@@ -55,6 +65,12 @@ def check_live_scenario(scenario: Scenario, kernel: bool = False, real: bool = F
         raise SettingError(
             "network.routers: real agents cannot emulate routers; remove this setting"
         )
+    if scenario.groups:
+        network = create_plan(scenario).network
+        if network.firewalls or any(network.nat_groups or ()):
+            raise SettingError(
+                "groups: real agents cannot emulate `nat` and `reaches`; remove these settings"
+            )
     is_emulated_underlay = scenario.topology.role == "underlay" and not kernel
     if is_emulated_underlay and scenario.network.bandwidth is not None:
         raise SettingError(
@@ -71,6 +87,39 @@ def check_live_scenario(scenario: Scenario, kernel: bool = False, real: bool = F
             "topology: real agents cannot emulate lines with their own conditions; "
             "use `cluster --network kernel`, or set topology.role to overlay"
         )
+
+
+def note_unapplied(scenario: Scenario, plan: ClusterPlan, members: Sequence[Member]) -> list[str]:
+    """Return a note on each setting that the simulations apply, but these agents do not."""
+    notes = []
+    if older := [
+        member.name
+        for member, budget in zip(members, plan.budgets, strict=True)
+        if (budget or scenario.queries) and not member.has_release(*BUDGETS_AND_READS_SINCE)
+    ]:
+        notes.append(
+            "agents before release 0.11.0 ignore `data` and `queries`; "
+            f"upgrade {format_names(older)}"
+        )
+    if has_too_many_reads(scenario):
+        notes.append(
+            f"the agents run no queries, because their limit is {MAX_READS:,} in a run; "
+            "lower `queries.rate`"
+        )
+    if scenario.shared_state is not None:
+        notes.append("`shared_state` has no effect on agents, which are separate processes")
+    if scenario.measure.custom_after:
+        notes.append(
+            "`measure.custom_after` has no effect on agents, which record no custom measures"
+        )
+    degraded = [fault.conditions for fault in scenario.faults if fault.kind == "degrade"]
+    is_limited = any(layer.bandwidth for layer in (*scenario.network.links, *degraded))
+    if is_limited and plan.network.is_underlay and members[0].network is None:
+        notes.append(
+            "each agent has the whole bandwidth of an underlay's edges; "
+            "to share it, use `cluster --network kernel`"
+        )
+    return notes
 
 
 def _has_physical_topology(scenario: Scenario) -> bool:

@@ -33,11 +33,13 @@ from priomon_lab.kernel.network import Counters
 from priomon_lab.kernel.schedule import Schedule
 from priomon_lab.orchestrator.arrivals import ArrivalLog
 from priomon_lab.orchestrator.history import History, count_published
+from priomon_lab.orchestrator.queries import parse_reads
 from priomon_node.runtime.logs import EVENT_TYPES
 from priomon_results.measure.arrays import CappedCells
 from priomon_results.measure.intervals import Sample
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.overload import MAX_LATE_SHARE
+from priomon_results.measure.queries import Query
 from priomon_results.measure.staleness import Publications
 from priomon_results.measure.warmup import SampleCounts, Traffic
 from priomon_results.recording import Recorder
@@ -141,6 +143,7 @@ class TraceMerger:
         self._events: list[MembershipEvent] = []
         self._sampled: list[list[list[float]]] = [[] for _ in range(nodes)]
         self._offered: list[list[Sample]] = [[] for _ in range(origins)]  # by slot
+        self._reads: list[tuple[int, Sequence[Any]]] = []  # each entry with its node
 
     def add_entries(self, node: int, entries: Sequence[Sequence[Any]]) -> None:
         """Parse newly received entries of a node's trace, and queue its snapshots for merging."""
@@ -182,6 +185,8 @@ class TraceMerger:
                     sample = now, node, version, np.array(values, float).tolist()
                     self._offered[slot].append(sample)
                     value_log.record_reading(slot, now, version, sample[3], kind == "offered")
+                case "read":
+                    self._reads.append((node, content))
                 case "over":
                     self._last_snapshots[slot] = content[0], content[1]
                 case "ending":
@@ -434,6 +439,11 @@ class TraceMerger:
     def published(self) -> list[tuple[Any, Any]]:
         """Return the updates that the tracked nodes published, as input for `Recorder.finish`."""
         return publications_of(self._publications, self._recorder.tracks)
+
+    def list_queries(self) -> list[Query]:
+        """Return the quorum reads that have ended, sorted by their start."""
+        queries = parse_reads(self._reads, self._generations, self._publications)
+        return sorted(queries, key=lambda query: query.at)
 
     def measured_series(self) -> list[NDArray[np.float64]]:
         """Return each node's samples of its machine, as float64 [samples, metrics].

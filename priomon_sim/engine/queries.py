@@ -8,7 +8,7 @@ caller is left to see them fail.
 
 from __future__ import annotations
 
-from collections.abc import Generator
+from collections.abc import Generator, Sequence
 from dataclasses import dataclass
 from random import Random
 from typing import Any
@@ -22,6 +22,7 @@ from priomon_core.reads import Level, Outcome, Reads, parse_level
 from priomon_results.measure.queries import Query
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.generations import Addresses
+from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.faults.targets import parse_targets
 from priomon_sim.scenario.faults import Queries
 
@@ -40,6 +41,37 @@ class _PendingRead:
     number: int
 
 
+class QueryDraws:
+    """The random times and nodes of reads, which are the same for simulated and real nodes."""
+
+    def __init__(self, settings: Queries, names: Sequence[str], seed: int) -> None:
+        self._rate = settings.rate
+        self._random = Random(f"{seed} queries")
+        self._readers, self._targets = (
+            parse_targets(str(selector)).choose(names, [True] * len(names), self._random)
+            for selector in (settings.readers, settings.targets)
+        )
+
+    def draw_gap(self) -> int:
+        """Return the time (ns) until the next read of a Poisson process."""
+        return round(self._random.expovariate(self._rate) * 1e9)
+
+    def draw_nodes(self, awake: Sequence[int], running: Sequence[int]) -> tuple[int, int] | None:
+        """Return a reader that is awake and a target that is running, if there are any."""
+        readers = [node for node in self._readers if awake[node]]
+        targets = [node for node in self._targets if running[node]]
+        if not (readers and targets):
+            return None
+        return self._random.choice(readers), self._random.choice(targets)
+
+
+def measure_staleness(log: PublicationLog, slot: int, version: int, now: int) -> tuple[int, int]:
+    """Return the age (ns) of a version, and the number of newer versions at the time `now`."""
+    times = log.times[slot, 1 : log.newest[slot] + 1]
+    published = int(np.searchsorted(times, now, side="right"))
+    return now - int(log.times[slot, version]), max(0, published - version)
+
+
 class QueryLoad:
     """A generator of random quorum reads, in which one node asks others for a node's state.
 
@@ -53,9 +85,7 @@ class QueryLoad:
         self._level: Level = parse_level(settings.level)
         self._settings = settings
         self._last_start = end - settings.deadline  # so that slow reads finish and are counted
-        self._random = Random(f"{seed} queries")
-        self._readers = self._choose_nodes(str(settings.readers))
-        self._targets = self._choose_nodes(str(settings.targets))
+        self._draws = QueryDraws(settings, driver.generations.names, seed)
         self._pending: list[_PendingRead] = []
         self._finished: list[Query] = []
         driver.clock.process(self._generate_reads())
@@ -81,10 +111,6 @@ class QueryLoad:
         self._finished = []
         return queries
 
-    def _choose_nodes(self, selector: str) -> list[int]:
-        names = self._driver.generations.names
-        return parse_targets(selector).choose(names, [True] * len(names), self._random)
-
     def _is_reader_up(self, pending: _PendingRead) -> bool:
         """Return whether the node that started a read is running and has not restarted since."""
         driver = self._driver
@@ -94,17 +120,14 @@ class QueryLoad:
 
     def _generate_reads(self) -> Generator[simpy.Event, Any, None]:
         """Start reads between random nodes, as a Poisson process."""
-        driver, random = self._driver, self._random
+        driver = self._driver
         yield driver.clock.timeout(self._settings.after)
         while True:
-            yield driver.clock.timeout(round(random.expovariate(self._settings.rate) * 1e9))
+            yield driver.clock.timeout(self._draws.draw_gap())
             if driver.now > self._last_start:
                 return
-            awake = driver.awake_mask()
-            readers = [node for node in self._readers if awake[node]]
-            targets = [node for node in self._targets if driver.running[node]]
-            if readers and targets:
-                driver.clock.process(self._read(random.choice(readers), random.choice(targets)))
+            if pair := self._draws.draw_nodes(driver.awake_mask().tolist(), driver.running):
+                driver.clock.process(self._read(*pair))
 
     def _read(self, reader: int, target: int) -> Generator[simpy.Event, Any, None]:
         """Start one read, and run the reading node's timers until all of its reads finish."""
@@ -154,9 +177,6 @@ class QueryLoad:
         log = driver.publications
         latency = round((outcome.ended - outcome.began) / driver.clocks.rate(pending.reader))
         ended = pending.at + latency
-        version = outcome.result.version
-        times = log.times[pending.slot, 1 : log.newest[pending.slot] + 1]
-        versions_behind = int(np.searchsorted(times, ended, side="right")) - version
         return Query(
             pending.at,
             pending.reader,
@@ -166,6 +186,5 @@ class QueryLoad:
             not outcome.met,
             latency,
             outcome.messages,
-            ended - int(times[version - 1]),
-            max(0, versions_behind),
+            *measure_staleness(log, pending.slot, outcome.result.version, ended),
         )
