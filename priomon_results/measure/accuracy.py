@@ -8,13 +8,12 @@ and else *sampling*. A missing view is beyond the bound, but has no error that c
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
 
-from priomon_core.metrics import Metric
 from priomon_results.measure.arrays import Floats, Integers
+from priomon_results.measure.fleet import Fleet, Selection
 from priomon_results.measure.holders import Holders
 from priomon_results.measure.stages import Stages, published_positions
 from priomon_results.measure.staleness import Publications, to_values
@@ -75,18 +74,26 @@ class Errors:
 
 
 class AccuracyTracker:
-    """Measures the views of the tracked origins. `in_units` and `in_bounds` are by metric."""
+    """Measures the views of the tracked origins, given the `groups` and `weights` of their tracks.
 
-    def __init__(self, metrics: Sequence[Metric], windows: Windows) -> None:
-        self._metrics = metrics
-        self._durations = [WindowedSums(windows, len(Durations._fields)) for _ in metrics]
+    `in_units` and `in_bounds` are by metric.
+    """
+
+    def __init__(self, fleet: Fleet, groups: Integers, weights: Floats, windows: Windows) -> None:
+        self._metrics = metrics = fleet.metrics
+        self._groups, self._weights = groups, weights
+        width = len(Durations._fields)
+        self._durations = [[WindowedSums(windows, width) for _ in metrics] for _ in fleet.groups]
         self.in_units = [Errors(windows) for _ in metrics]
         self.in_bounds = [Errors(windows) for _ in metrics]
 
     def add(self, holders: Holders, stages: Stages, publications: Publications) -> None:
         """Add the views of one interval."""
         held, rows, durations = holders.overlap(stages)
-        times = stages.starts[rows]
+        times, tracks = stages.starts[rows], stages.tracks[rows]
+        durations *= self._weights[tracks]
+        groups = self._groups[tracks]
+        by_group = [np.flatnonzero(groups == group) for group in range(len(self._durations))]
         views = published_positions(publications, holders.slots, holders.versions)
         for index, metric in enumerate(self._metrics):
             true, view = stages.true[rows, index], views[held, index]
@@ -102,14 +109,18 @@ class AccuracyTracker:
                 is_beyond & was_published,
                 has_value & np.isnan(view),
             ]
-            self._durations[index].add(times, (np.array(cases) * durations).T)
+            by_case = np.array(cases) * durations
+            for sums, own in zip(self._durations, by_group, strict=True):
+                sums[index].add(times[own], by_case.take(own, axis=1).T)
 
             known = np.flatnonzero(~np.isnan(errors))
             in_units = stages.true_in_units[rows[known], index] - to_values(metric, view[known])
             self.in_bounds[index].add(times[known], errors[known], durations[known])
             self.in_units[index].add(times[known], np.abs(in_units), durations[known])
 
-    def durations(self, metrics: Sequence[int], since: int) -> Durations:
-        """Return the durations from `since` (ns) on, summed over some metrics."""
-        by_metric = [self._durations[metric].since(since) for metric in metrics]
-        return Durations(*np.sum(by_metric, axis=0).tolist())
+    def durations(self, selected: Selection, since: int) -> Durations:
+        """Return the durations from `since` (ns) on, summed over some metrics of some groups."""
+        total = np.zeros(len(Durations._fields))
+        for group, metric in np.argwhere(selected):
+            total += self._durations[group][metric].since(since)
+        return Durations(*total.tolist())

@@ -14,6 +14,7 @@ import numpy as np
 
 from priomon_core.config import NEVER
 from priomon_results.measure.arrays import Floats, Integers
+from priomon_results.measure.fleet import Fleet, Selection
 from priomon_results.measure.intervals import Interval
 from priomon_results.measure.stages import Stages
 from priomon_results.measure.warmup import Windows
@@ -31,21 +32,30 @@ class PublishedChanges:
 
 
 class ChangeCounts(NamedTuple):
-    """The numbers of changes, by metric. A sample saw those that are `missed_by_filter`."""
+    """The changes, as [groups, metrics]. A sample saw those that are `missed_by_filter`."""
 
     changes: Integers
     missed: Integers
     missed_by_filter: Integers
 
+    def summary(self, selected: Selection, weights: Floats) -> dict[str, int]:
+        """Return the number of selected changes. The missed shares weigh the groups."""
+        cells = selected * weights[:, None]
+        scale = self.changes[selected].sum() / ((self.changes * cells).sum() or 1)
+        return {name: round((each * cells).sum() * scale) for name, each in self._asdict().items()}
+
 
 class ChangeTracker:
-    """Follows the changes of the tracked origins' values at one stage."""
+    """Follows the changes of the tracked origins' values at one stage. `groups` is by track."""
 
-    def __init__(self, tracks: int, metrics: int, windows: Windows) -> None:
+    def __init__(self, fleet: Fleet, groups: Integers, windows: Windows) -> None:
+        tracks, metrics = len(groups), len(fleet.metrics)
+        self._groups = groups
+        self._columns = np.arange(fleet.priorities.size).reshape(-1, metrics)  # of the counts
         # [tracks, metrics]: the time at which the current change began, or `NEVER`.
         self._began: Integers = np.full((tracks, metrics), NEVER)
         self._is_live = np.zeros(tracks, np.bool_)
-        self._counts = [WindowedSums(windows, metrics) for _ in ChangeCounts._fields]
+        self._counts = [WindowedSums(windows, self._columns.size) for _ in ChangeCounts._fields]
 
     def advance(self, interval: Interval, stages: Stages, values: Floats) -> PublishedChanges:
         """Process the `values` of one of the `stages`, and return the changes that were sent."""
@@ -74,18 +84,20 @@ class ChangeTracker:
         ends = rows, metrics = np.nonzero(was_outside & ~goes_on)
         began, is_sent = began_before[ends], is_published[ends]
         was_sampled = stages.sampled_at[previous[rows]] >= began
-        by_metric = metrics[:, None] == np.arange(values.shape[1])
+        columns = self._columns[self._groups[stages.tracks[rows]], metrics]
+        by_column = columns[:, None] == self._columns.ravel()
         selections = slice(None), ~is_sent, ~is_sent & was_sampled
         for counts, selected in zip(self._counts, selections, strict=True):
-            counts.add(began[selected], by_metric[selected])
+            counts.add(began[selected], by_column[selected])
         nodes, versions = interval.origins[stages.tracks[rows]], stages.published_in[ends]
         return PublishedChanges(nodes[is_sent], versions[is_sent], metrics[is_sent], began[is_sent])
 
-    def waiting(self, metric: int, since: int) -> Integers:
+    def waiting(self, group: int, metric: int, since: int) -> Integers:
         """Return when the changes that still wait at live nodes began, if not before `since`."""
-        began: Integers = self._began[self._is_live, metric]
+        began: Integers = self._began[self._is_live & (self._groups == group), metric]
         return began.compress((began >= since) & (began != NEVER))
 
     def count(self, since: int) -> ChangeCounts:
         """Count the changes that began at or after `since` (ns), and have ended."""
-        return ChangeCounts(*(counts.since(since).astype(np.int64) for counts in self._counts))
+        sums = [counts.since(since).astype(np.int64) for counts in self._counts]
+        return ChangeCounts(*(each[self._columns] for each in sums))

@@ -13,15 +13,16 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Sequence
 from enum import Enum, auto
-from itertools import compress
+from itertools import compress, product
 
 import numpy as np
 
 from priomon_core.config import NEVER
-from priomon_core.metrics import Metric, Priority
+from priomon_core.metrics import Priority
 from priomon_results.measure.arrays import Floats, Integers, Records, expand_ranges
 from priomon_results.measure.changes import PublishedChanges
 from priomon_results.measure.dissemination import Deliveries, priorities_of, update_keys
+from priomon_results.measure.fleet import Fleet
 from priomon_results.measure.latency import Latencies
 from priomon_results.measure.warmup import Windows
 from priomon_results.measure.windowed import WindowedHistogram, WindowedSums
@@ -43,18 +44,20 @@ Timing = tuple[Start, int]  # with a priority, or the index of a metric
 
 
 class DeliveryTracker:
-    """Collects the durations of deliveries for each of its `timings`."""
+    """Collects the durations of deliveries for each of its `timings`, by the origin's group."""
 
-    def __init__(self, metrics: Sequence[Metric], windows: Windows) -> None:
-        self._metrics = metrics
+    def __init__(self, fleet: Fleet, windows: Windows) -> None:
+        self._fleet = fleet
+        self._metrics = metrics = fleet.metrics
         self.timings: list[Timing] = [
-            *((Start.PUBLICATION, priority) for priority in priorities_of(metrics)),
-            *((Start.SAMPLE, priority) for priority in priorities_of(metrics)),
+            *((Start.PUBLICATION, priority) for priority in priorities_of(fleet.used_metrics)),
+            *((Start.SAMPLE, priority) for priority in priorities_of(fleet.used_metrics)),
             *((Start.CHANGE, index) for index in range(len(metrics))),
             *((Start.ALARM, i) for i, metric in enumerate(metrics) if metric.alarm is not None),
         ]
-        self._complete = {timing: WindowedHistogram(windows) for timing in self.timings}
-        self._abandoned = {timing: WindowedHistogram(windows) for timing in self.timings}
+        keys = [*product(self.timings, range(len(fleet.groups)))]
+        self._complete = {key: WindowedHistogram(windows) for key in keys}
+        self._abandoned = {key: WindowedHistogram(windows) for key in keys}
         self._updates = WindowedSums(windows, len(Priority))
         self._shared_updates = WindowedSums(windows, len(Priority))
 
@@ -72,8 +75,8 @@ class DeliveryTracker:
         sampled_at = np.full(has_priority.shape, NEVER)
         sampled_at[:, Priority.CRITICAL] = np.where(updates["is_alarm"], published_at, NEVER)
         by_metric = np.where(alarms == NEVER, self._by_update(sampled, updates), NEVER)
-        for metric, times in zip(self._metrics, by_metric.T, strict=True):
-            sampled_at[:, metric.priority] = np.minimum(sampled_at[:, metric.priority], times)
+        priorities = self._fleet.priorities[self._fleet.group_of[updates["node"]]]
+        np.minimum.at(sampled_at, (np.arange(len(updates))[:, None], priorities), by_metric)
 
         has_change, times = sampled_at != NEVER, updates["published_at"].copy()
         self._updates.add(times, has_change)
@@ -100,17 +103,22 @@ class DeliveryTracker:
         """Add the deliveries that have ended in an interval."""
         for deliveries, histograms in ((completed, self._complete), (abandoned, self._abandoned)):
             if len(deliveries.indexes):
-                is_used = (deliveries.starts != NEVER).any(axis=0)
-                for timing, histogram in compress(histograms.items(), is_used):
-                    histogram.add(*self._time(deliveries, timing))
+                groups = self._fleet.group_of[deliveries.updates["node"]]
+                for group in range(len(self._fleet.groups)):
+                    is_used = (deliveries.starts[groups == group] != NEVER).any(axis=0)
+                    for timing in compress(self.timings, is_used):
+                        histograms[timing, group].add(*self._time(deliveries, timing, group))
 
-    def _time(self, deliveries: Deliveries, timing: Timing) -> tuple[Integers, Floats, Integers]:
-        """Return the dates (ns), durations (s) and counts of the deliveries that have a timing.
+    def _time(
+        self, deliveries: Deliveries, timing: Timing, group: int
+    ) -> tuple[Integers, Floats, Integers]:
+        """Return the dates (ns), durations (s) and counts of a group's deliveries with a timing.
 
         The date decides whether a delivery belongs to the warm-up.
         """
         starts = deliveries.starts[:, self.timings.index(timing)]
-        updates = np.flatnonzero(starts != NEVER)
+        groups = self._fleet.group_of[deliveries.updates["node"]]
+        updates = np.flatnonzero((starts != NEVER) & (groups == group))
         first, end = deliveries.indexes.searchsorted([updates, updates + 1])
         _, selected = expand_ranges(first, end)
         dates = deliveries.updates["published_at"] if timing[0] is Start.SAMPLE else starts
@@ -119,12 +127,13 @@ class DeliveryTracker:
         )
         return dates[updates].repeat(end - first), seconds, deliveries.counts[selected]
 
-    def latencies(self, timing: Timing, since: int, pending: Deliveries) -> Latencies:
+    def latencies(self, timing: Timing, group: int, since: int, pending: Deliveries) -> Latencies:
         """Return the distribution from `since` (ns) on, with the deliveries that are `pending`."""
         result = Latencies(
-            self._complete[timing].between(since), self._abandoned[timing].between(since)
+            self._complete[timing, group].between(since),
+            self._abandoned[timing, group].between(since),
         )
-        dates, seconds, counts = self._time(pending, timing)
+        dates, seconds, counts = self._time(pending, timing, group)
         result.pending.add(seconds, counts * (dates >= since))
         return result
 

@@ -146,6 +146,7 @@ class DetectionTracker:
         self._current: dict[int, int] = dict(enumerate(first))  # running node -> its instance
         self._running = set(first)
         self._suspicion_lifetime = suspicion_lifetime
+        self.started_at: dict[int, int] = {}  # by node, unless it has run from the beginning
         self._down_since: dict[int, int] = {}  # by node
         self._past_downtime = 0
         self.healed_at: int | None = None  # when the latest partition ended
@@ -196,6 +197,7 @@ class DetectionTracker:
         node = self._nodes[instance]
         self._current[node] = instance
         self._running.add(instance)
+        self.started_at[node] = at
         self._past_downtime += at - self._down_since.pop(node)
 
     def on_pause(self, node: int) -> None:

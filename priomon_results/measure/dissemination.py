@@ -23,14 +23,15 @@ from priomon_results.measure.arrays import (
     stable_order,
     to_cells,
 )
+from priomon_results.measure.fleet import Fleet
 from priomon_results.measure.intervals import Arrivals, Interval
 from priomon_results.measure.staleness import Publications
-from priomon_results.stats.histogram import Histogram
+from priomon_results.stats.histogram import Histogram, round_counts
 from priomon_results.stats.quantiles import (
     finite_or_none,
     kaplan_meier_weights,
-    median,
     percentiles,
+    quantile,
 )
 
 SHARES = (0.5, 0.99, 1.0)
@@ -94,10 +95,12 @@ class DisseminationTracker:
     them arrives somewhere or the live nodes change.
     """
 
-    def __init__(self, nodes: int, metrics: Sequence[Metric], timings: int) -> None:
+    def __init__(self, fleet: Fleet, timings: int) -> None:
+        nodes = len(fleet.group_of)
         self.first_contact: Floats = np.full(nodes, math.nan)
         self._first_published_at: int | None = None
-        self._metrics = metrics
+        self._metrics = fleet.metrics
+        self._priorities = fleet.priorities[fleet.group_of]
         self._newest: Integers = np.zeros(nodes, np.int64)
         self._live: Booleans = np.ones(nodes, np.bool_)
         self._live_since: Integers = np.zeros(nodes, np.int64)
@@ -116,7 +119,9 @@ class DisseminationTracker:
         slots = interval.slots[nodes]
         new = np.zeros(len(nodes), UPDATE)
         new["node"], new["slot"], new["version"] = nodes, slots, versions
-        new["priority"] = priorities_of_updates(publications, self._metrics, slots, versions)
+        new["priority"] = priorities_of_updates(
+            publications, self._metrics, slots, versions, self._priorities[nodes]
+        )
         new["is_alarm"] = alarm_crossings(publications, self._metrics, slots, versions).any(axis=1)
         new["is_tracked"] = interval.tracks[nodes] >= 0
         new["published_at"] = publications.times[slots, versions]
@@ -290,16 +295,16 @@ class DisseminationTracker:
                 )
                 earlier += len(own)
 
-    def histogram(self, share: float, since: int = 0) -> Histogram:
+    def histogram(self, share: float, since: int, weights: Floats) -> Histogram:
         """Return a histogram of the times that updates took to reach `share` of the nodes.
 
-        Updates that never reached that many nodes are omitted.
+        Updates that never reached that many nodes are omitted. `weights` is by node.
         """
         result = Histogram()
         for block in self._read_blocks():
             times = block["reached"][:, SHARES.index(share)]
             counts = np.isfinite(times) & block["is_tracked"] & (block["published_at"] >= since)
-            result.add(times, counts.astype(np.int64))
+            result.add(times, round_counts(counts * weights[block["node"]]))
         return result
 
 
@@ -317,39 +322,46 @@ def priorities_of(metrics: Sequence[Metric]) -> list[Priority]:
 
 
 def priorities_of_updates(
-    publications: Publications, metrics: Sequence[Metric], origins: Integers, versions: Integers
+    publications: Publications,
+    metrics: Sequence[Metric],
+    origins: Integers,
+    versions: Integers,
+    declared: Integers,
 ) -> Integers:
     """Return the priority of each update, given its origin and version.
 
     An update has the priority of its most urgent changed metric, or is critical if it crosses an
-    alarm threshold.
+    alarm threshold. `declared` has the priorities at the origins, as [updates, metrics].
     """
-    priorities = np.full(len(versions), Priority.LOW, np.int64)
-    for index, metric in enumerate(metrics):
-        if metric.priority < Priority.LOW:
-            changed = publications.last_change[origins, versions, index] == versions
-            priorities[changed & (priorities > metric.priority)] = metric.priority
+    changed = publications.last_change[origins, versions] == versions[:, None]
+    priorities: Integers = np.where(changed, declared, int(Priority.LOW)).min(axis=1)
     is_alarm = alarm_crossings(publications, metrics, origins, versions).any(axis=1)
     priorities[is_alarm] = Priority.CRITICAL
     return priorities
 
 
 def median_dissemination(
-    updates: Records, selected: Booleans | slice = np.s_[:]
+    updates: Records, weights: Floats, selected: Booleans | slice = np.s_[:]
 ) -> dict[str, float | None]:
-    """Return the median seconds to each share of the nodes, or None if half never got there."""
+    """Return the median seconds to each share of the nodes, or None if half never got there.
+
+    `weights` is by node.
+    """
+    counts = weights[updates["node"][selected]]
     return {
-        f"t{share * 100:g}": finite_or_none(median(times[selected]))
+        f"t{share * 100:g}": finite_or_none(quantile(times[selected], 0.5, counts))
         for share, times in zip(SHARES, updates["reached"].T, strict=True)
     }
 
 
 def dissemination_by_priority(
-    updates: Records, metrics: Sequence[Metric]
+    updates: Records, weights: Floats, metrics: Sequence[Metric]
 ) -> dict[str, dict[str, float | None]]:
     """Return the median dissemination times, in seconds, for each priority."""
     return {
-        priority.name.lower(): median_dissemination(updates, updates["priority"] == priority)
+        priority.name.lower(): median_dissemination(
+            updates, weights, updates["priority"] == priority
+        )
         for priority in priorities_of(metrics)
     }
 

@@ -52,8 +52,12 @@ class Holders:
         gained = np.bincount(self._gained[arrivals], minlength=len(self.versions))
         return gained - np.bincount(self._lost[arrivals], minlength=len(self.versions))
 
-    def lags(self, edges: Integers) -> Iterator[tuple[int, Histogram]]:
-        """Cut the interval at `edges` (ns), and yield the start and the lags (s) of each part."""
+    def lags(self, edges: Integers, weights: Floats) -> Iterator[tuple[int, Histogram]]:
+        """Cut the interval at `edges` (ns), and yield the start and the lags (s) of each part.
+
+        `weights` has the weight of each track.
+        """
+        weights = weights[self._tracks]
         interval, publications = self._interval, self._interval.publications
         is_old = self.versions < publications.newest[self.slots]
         next_times = publications.times[self.slots, self.versions + is_old]
@@ -65,7 +69,7 @@ class Holders:
             part = slice(*cut)
             at_start, at_end = at_end, at_end + self._net_gain(part)
             times = self._times[part]
-            ones = np.ones(len(times), np.int64)
+            moved = weights[self._gained[part]]
             lags = [
                 start - replaced_at,
                 times - replaced_at[self._gained[part]],
@@ -75,8 +79,8 @@ class Holders:
             histogram = Histogram()
             histogram.add_spans(
                 np.concatenate(lags) / 1e9,
-                np.concatenate([-at_start, -ones, ones, at_end]),
-                int(at_start.sum()) * (end - start) / 1e9,
+                np.concatenate([-at_start * weights, -moved, moved, at_end * weights]),
+                float((at_start * weights).sum()) * (end - start) / 1e9,
             )
             yield start, histogram
 

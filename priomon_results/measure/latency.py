@@ -26,15 +26,32 @@ TRUE_PREFIX = "true reaction "
 
 @dataclass(slots=True)
 class Latencies:
-    """Histograms of the latency of completed deliveries and the age of pending ones (seconds)."""
+    """Histograms of the latency of completed deliveries and the age of pending ones (seconds).
+
+    The histograms include `inferred` deliveries, which stand for untracked origins; see fleet.py.
+    """
 
     complete: Histogram = field(default_factory=Histogram)
     pending: Histogram = field(default_factory=Histogram)
+    inferred: int = 0
+
+    @property
+    def count(self) -> int:
+        """The number of deliveries that were observed."""
+        return self.complete.total + self.pending.total - self.inferred
+
+    def weigh(self, weight: float) -> None:
+        """Let each delivery stand for `weight` deliveries, which is at least 1."""
+        observed = self.count
+        self.complete.scale(weight)
+        self.pending.scale(weight)
+        self.inferred += self.count - observed
 
     def merge(self, other: Latencies) -> None:
         """Merge the histograms of `other` into this latency distribution."""
         self.complete.merge(other.complete)
         self.pending.merge(other.pending)
+        self.inferred += other.inferred
 
     def summary(self, deadline: float) -> dict[str, Any]:
         """Return the delivery count, the delivery rate and the latency percentiles.
@@ -56,7 +73,7 @@ class Latencies:
             return float(reached[0]) if len(reached) else None
 
         return {
-            "count": self.complete.total + self.pending.total,
+            "count": self.count,
             "rate": float(shares[seconds <= deadline].max(initial=0.0)),
             "p50": percentile(0.5),
             "p99": percentile(0.99),

@@ -8,8 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from itertools import count, pairwise
-from random import Random
+from itertools import count
 from typing import Any
 
 import numpy as np
@@ -19,9 +18,11 @@ from priomon_core.metrics import Metric
 from priomon_results.measure.delivery import Start
 from priomon_results.measure.detection import DetectionTracker
 from priomon_results.measure.dissemination import SHARES
+from priomon_results.measure.fleet import Fleet
 from priomon_results.measure.intervals import Arrivals, Sample
 from priomon_results.measure.intervals import ClusterSnapshot as ClusterSnapshot
 from priomon_results.measure.latency import REACTION_PREFIX, TRUE_PREFIX, named_histograms
+from priomon_results.measure.node_lags import NodeLags
 from priomon_results.measure.probe_batch import Probe, ProbeBatch
 from priomon_results.measure.queries import Query
 from priomon_results.measure.recovery import RecoveryTracker
@@ -44,21 +45,10 @@ from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.store import RunWriter
 
 
-def choose_origins(nodes: int, followed: int) -> list[int]:
-    """Return one node from each of `followed` equal ranges of the nodes, starting with node 0.
-
-    A fixed stride could fall into step with a pattern in the nodes' numbers, such as their sites,
-    their recorded machines or the phases of their workload, and so pick nodes of one kind.
-    """
-    ranges, random = min(nodes, followed), Random(0)
-    edges = [index * nodes // ranges for index in range(1, ranges + 1)]
-    return [0, *(low + int(random.random() * (high - low)) for low, high in pairwise(edges))]
-
-
 class Observer:
     """Measures a run from snapshots of the cluster, without affecting the nodes.
 
-    `tracking` follows the values of `followed` nodes, which are spread evenly over the `nodes`,
+    `tracking` follows the values of `followed` nodes, which are spread over the `fleet`'s groups,
     and compares them with the `workload`. The caller reports failure detection events to the
     `detection` attribute.
 
@@ -77,8 +67,10 @@ class Observer:
         detection: DetectionTracker | None = None,
         windows: Windows | None = None,
         workload: Workload | None = None,
+        fleet: Fleet | None = None,
     ) -> None:
         self.metrics = metrics
+        self.fleet = fleet or Fleet.without_groups(nodes, metrics)
         self.converged_at: int | None = None
         self.publications: Publications | None = None
         self.history: Publications | None = None
@@ -86,8 +78,9 @@ class Observer:
         self.coverage_curve: list[list[float]] = []
         """The [seconds, coverage] pairs from `record_coverage`."""
         self.windows = windows or Windows(len(metrics))
-        origins = choose_origins(nodes, followed)
-        self.tracking = Tracking(origins, nodes, metrics, self.windows, workload)
+        origins = self.fleet.choose_origins(followed)
+        self.tracking = Tracking(origins, self.fleet, self.windows, workload)
+        self.node_lags = NodeLags(nodes, self.windows)
         self.detection = detection
         self.views = RecoveryTracker()
         self.queries: list[Query] = []
@@ -153,6 +146,7 @@ class Observer:
         if self.detection is not None:
             downtime = self.detection.downtime(snapshot.now)
             has_unaware_observers = self.detection.has_unaware_observers()
+            self.node_lags.started_at.update(self.detection.started_at)
         self.windows.add(Window(snapshot.now, UNMEASURED, traffic, downtime), self.converged_at)
         self._probes.append(Probe(snapshot, truth, traffic, has_unaware_observers))
         if len(self._probes) >= self.batch_size:
@@ -165,9 +159,10 @@ class Observer:
         probes, self._probes = self._probes, []
         if not probes:
             return
-        batch = ProbeBatch(probes, self.metrics)
+        batch = ProbeBatch(probes, self.fleet)
         self.coverage = float(batch.staleness.coverage[-1])
         self.views.add_probes(batch)
+        self.node_lags.add(batch)
         self.windows.fill(batch.times, batch.staleness)
         self._writer.add("sample", batch.sample_rows())
         self._writer.add("node_sample", batch.node_rows())
@@ -264,8 +259,13 @@ class Observer:
                 ("error_in_bounds", tracking.accuracy.in_bounds[index]),
             ):
                 write(measure, metric.name, errors.histogram.between(since), "true_error")
+        dissemination = tracking.dissemination
         for share in SHARES:
-            write("spread", f"t{share * 100:g}", tracking.dissemination.histogram(share, since))
+            write(
+                "spread",
+                f"t{share * 100:g}",
+                dissemination.histogram(share, since, tracking.node_weights),
+            )
         prefixes = {Start.PUBLICATION: "", Start.SAMPLE: REACTION_PREFIX, Start.CHANGE: TRUE_PREFIX}
         for start, prefix in prefixes.items():
             for name, histogram in named_histograms(tracking.by_priority(start, since), prefix):

@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from priomon_core.metrics import Metric
 from priomon_results.measure.arrays import Floats, to_cells
+from priomon_results.measure.fleet import Fleet
 from priomon_results.measure.intervals import ClusterSnapshot
 from priomon_results.measure.staleness import Staleness, Views, count_known
 from priomon_results.measure.warmup import Traffic
@@ -43,10 +43,11 @@ class ProbeBatch:
     Attributes:
         times: The time (ns) of each probe.
         staleness: The measures of the `live` nodes' views of each other.
+        versions: [probes, nodes, nodes]; see `ClusterSnapshot`.
         believed_alive: [probes, live nodes]; see `ClusterSnapshot`.
     """
 
-    def __init__(self, probes: Sequence[Probe], metrics: Sequence[Metric]) -> None:
+    def __init__(self, probes: Sequence[Probe], fleet: Fleet) -> None:
         snapshots = [probe.snapshot for probe in probes]
         last = snapshots[-1]
         self.probes = probes
@@ -55,20 +56,21 @@ class ProbeBatch:
         self.believed_alive = None
         if last.believed_alive is not None:
             self.believed_alive = np.array([each.believed_alive for each in snapshots])[:, live]
-        self._metrics = metrics
+        self._metrics = fleet.metrics
         self._seconds = (self.times / 1e9).tolist()
 
         # A large cluster has up to 100 million pairs, so they are copied only if necessary.
         versions, publications = last.versions[None], last.publications
         if len(probes) > 1:
             versions = np.array([each.versions for each in snapshots])
-        self._versions = versions
+        self.versions = versions
         if not last.live.all():
             versions, publications = versions[:, live[:, None], live], publications.select(live)
         newest = np.array([each.publications.newest for each in snapshots])
         samples = np.array([probe.samples for probe in probes])
         views = Views(self.times, versions, newest[:, live], samples[:, live])
-        self.staleness = Staleness(views, publications, metrics)
+        priorities = fleet.priorities[fleet.group_of[live]]
+        self.staleness = Staleness(views, publications, fleet.metrics, priorities)
 
     def sample_rows(self) -> Iterator[Row]:
         """Yield the rows of the table `sample`."""
@@ -91,8 +93,8 @@ class ProbeBatch:
 
     def node_rows(self) -> Iterator[Row]:
         """Yield the rows of the table `node_sample`."""
-        probes, nodes, _ = self._versions.shape
-        known = count_known(self._versions.reshape(probes * nodes, nodes)).reshape(probes, nodes)
+        probes, nodes, _ = self.versions.shape
+        known = count_known(self.versions.reshape(probes * nodes, nodes)).reshape(probes, nodes)
         lags = np.full((probes, nodes), np.nan)
         lags[:, self.live] = self.staleness.lag_by_observer
         by_probe = zip(self._seconds, self.probes, known.tolist(), to_cells(lags), strict=True)

@@ -261,14 +261,22 @@ class Staleness:
 
     If a node has no data from a peer, the lag counts from the peer's first update, and there is no
     age or error. A metric that the peer does not measure has no age or error either.
+    `priorities` is [origins, metrics].
 
     Attributes:
         coverage: By probe, the share of the pairs that know each other.
         longest_lag: By probe, in seconds, or NaN if there are no pairs.
         lag_by_observer: [probes, observers], the mean lag in seconds.
+        lag_by_origin: [probes, origins], likewise.
     """
 
-    def __init__(self, views: Views, publications: Publications, metrics: Sequence[Metric]) -> None:
+    def __init__(
+        self,
+        views: Views,
+        publications: Publications,
+        metrics: Sequence[Metric],
+        priorities: Integers,
+    ) -> None:
         self._count, self._nodes = views.newest.shape
         self._metrics = metrics
         groups, self.lag_by_observer = _group_pairs(views, publications)
@@ -281,13 +289,17 @@ class Staleness:
         self._lag = _Weighted(publications.lags(origins, versions, now) / 1e9, pairs)
         self.longest_lag = np.full(self._count, np.nan)
         np.fmax.at(self.longest_lag, probes[pairs > 0], self._lag.values[pairs > 0])
+        self.lag_by_origin = np.zeros(views.newest.shape)
+        shares = pairs / max(self._nodes - 1, 1)
+        np.add.at(self.lag_by_origin, (probes, origins), self._lag.values * shares)
 
         # From here on, the arrays have a row per metric. Pairs without a value get the weight 0.
         missing = publications.find_next_changes(origins, versions, newest)
         lags = np.where(missing, now - publications.times[origins, missing], 0) / 1e9
         self._lag_by_priority = {
-            priority: _Weighted(lags[[each.priority == priority for each in metrics]].max(0), pairs)
-            for priority in sorted({metric.priority for metric in metrics})
+            priority: _Weighted((lags * has_it).max(axis=0), pairs * has_it.any(axis=0))
+            for priority in Priority
+            if (has_it := (int(priority) == priorities.T).take(origins, axis=1)).any()
         }
         changed_in = publications.last_change[origins, versions].T
         levels = publications.levels[origins, versions].T
@@ -356,7 +368,8 @@ def measure_staleness(
 ) -> Distributions:
     """Return the `Staleness` of a single snapshot at `now` (ns). `truth` has the latest samples."""
     views = Views(np.array([now]), versions[None], publications.newest[None], truth[None])
-    return Staleness(views, publications, metrics).combine(0, 1)
+    priorities = np.tile([metric.priority for metric in metrics], (len(versions), 1))
+    return Staleness(views, publications, metrics, priorities).combine(0, 1)
 
 
 def to_positions(metric: Metric, values: NDArray[np.float64]) -> NDArray[np.float64]:

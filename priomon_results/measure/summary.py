@@ -94,7 +94,10 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
     datagrams = sum(traffic.datagrams_sent)
     needed = traffic.published * (facts.nodes - 1)  # deliveries, if each update arrives once
     names = [metric.name for metric in observer.metrics]
-    dissemination = median_dissemination(observer.tracking.dissemination.updates(since))
+    tracking = observer.tracking
+    dissemination = median_dissemination(
+        tracking.dissemination.updates(since), tracking.node_weights
+    )
     once_traffic = None
     if observer.history is not None and seconds:
         once_traffic = every_update_once(
@@ -142,7 +145,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         "filtered": {name: traffic.samples[name][1] for name in names},
         "dissemination_seconds": dissemination,
         "delivery": _delivery_summary(observer, since, facts.deadline / 1e9),
-        "priorities": summarise_priorities(observer, split, traffic.samples),
+        "priorities": summarise_priorities(observer, split, traffic.samples, traffic.node_samples),
         "bottleneck": _bottleneck_summary(observer, facts, traffic, since),
         "narrowest_line": None if facts.narrowest_line is None else facts.narrowest_line._asdict(),
         **_priority_and_alarm_summary(observer, facts, steady, since),
@@ -284,15 +287,15 @@ def _priority_and_alarm_summary(
 ) -> Summary:
     """Return the per-priority lag and dissemination times and the alarm delays, if applicable."""
     publications = observer.publications
-    metrics = observer.metrics
-    tracker = observer.tracking.dissemination
+    metrics = observer.fleet.used_metrics
+    tracker, weights = observer.tracking.dissemination, observer.tracking.node_weights
     lags = dissemination = alarms = None
     if publications is not None and len(priorities_of(metrics)) > 1:
         lags = {
             priority.name.lower(): _percentiles(lag, with_maximum=True)
-            for priority, lag in steady.lag_by_priority.items()
+            for priority, lag in sorted(steady.lag_by_priority.items())
         }
-        dissemination = dissemination_by_priority(tracker.updates(since), metrics)
+        dissemination = dissemination_by_priority(tracker.updates(since), weights, metrics)
     if publications is not None and any(metric.alarm is not None for metric in metrics):
         updates = tracker.updates(since, "is_alarm")
         waited = (facts.now - updates["published_at"]) / 1e9

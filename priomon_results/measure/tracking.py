@@ -10,13 +10,14 @@ from contextlib import contextmanager
 import numpy as np
 
 from priomon_core.config import NEVER
-from priomon_core.metrics import Metric, Priority
+from priomon_core.metrics import Priority
 from priomon_results.measure.accuracy import AccuracyTracker
 from priomon_results.measure.alarms import Alarm, AlarmTracker
 from priomon_results.measure.arrays import Integers
 from priomon_results.measure.changes import ChangeTracker
 from priomon_results.measure.delivery import DeliveryTracker, Start
 from priomon_results.measure.dissemination import DisseminationTracker, priorities_of
+from priomon_results.measure.fleet import Fleet, weigh_groups
 from priomon_results.measure.holders import Holders
 from priomon_results.measure.intervals import (
     Arrivals,
@@ -51,30 +52,32 @@ def uninterrupted() -> Iterator[None]:
 class Tracking:
     """The measures of the tracked `origins` and of all alarms, up to the time `now` (ns).
 
-    Call `flush` before reading any of them.
+    Call `flush` before reading any of them. `weights` is by group; see fleet.py.
     """
 
     def __init__(
         self,
         origins: Sequence[int],
-        nodes: int,
-        metrics: Sequence[Metric],
+        fleet: Fleet,
         windows: Windows,
         workload: Workload | None,
     ) -> None:
+        nodes, metrics, groups = len(fleet.group_of), fleet.metrics, fleet.group_of[[*origins]]
         self.origins = origins
+        self.weights = weigh_groups(fleet.sizes, fleet.count_by_group(origins))
+        self.node_weights = self.weights[fleet.group_of]
         self.has_workload = workload is not None
         self.now = 0
         self.lags = WindowedHistogram(windows)
-        self.accuracy = AccuracyTracker(metrics, windows)
-        self.changes = ChangeTracker(len(origins), len(metrics), windows)
+        self.accuracy = AccuracyTracker(fleet, groups, self.weights[groups], windows)
+        self.changes = ChangeTracker(fleet, groups, windows)
         self.alarms = AlarmTracker(nodes, metrics, workload)
-        self.deliveries = DeliveryTracker(metrics, windows)
-        self.dissemination = DisseminationTracker(nodes, metrics, len(self.deliveries.timings))
-        self._sampled_changes = ChangeTracker(len(origins), len(metrics), windows)
+        self.deliveries = DeliveryTracker(fleet, windows)
+        self.dissemination = DisseminationTracker(fleet, len(self.deliveries.timings))
+        self._sampled_changes = ChangeTracker(fleet, groups, windows)
         self._buffer = IntervalBuffer(origins, nodes, NEVER if workload is None else workload.step)
         self._stages = StageTracker(len(origins), metrics, workload)
-        self._metrics = metrics
+        self._fleet = fleet
         self._windows = windows
         self._receivers = 0
 
@@ -107,27 +110,32 @@ class Tracking:
         holders = Holders(interval)
         self.accuracy.add(holders, stages, interval.publications)
         parts = []
-        for start, lags in holders.lags(edges):
+        for start, lags in holders.lags(edges, self.node_weights[interval.origins]):
             values, weights = lags.representatives()
             parts.append((np.full(len(values), start), values, weights))
         self.lags.add(*map(np.concatenate, zip(*parts, strict=True)))
 
-    def latencies(self, start: Start, since: int) -> dict[int, Latencies]:
-        """Return the durations of the deliveries from `since` (ns) on, by priority or metric.
+    def latencies(self, start: Start, since: int) -> dict[tuple[int, int], Latencies]:
+        """Return the durations of deliveries from `since` (ns) on, by group and priority or metric.
 
         A change that still waits to be published is pending at every other node.
         """
         pending = self.dissemination.pending()
         result = {
-            timing[1]: self.deliveries.latencies(timing, since, pending)
+            (group, timing[1]): self.deliveries.latencies(timing, group, since, pending)
+            for group in np.flatnonzero(self._fleet.sizes).tolist()
             for timing in self.deliveries.timings
             if timing[0] is start
         }
-        for index, metric in enumerate(self._metrics):
+        for group, metric in np.argwhere(self._fleet.select()).tolist():
             if start is Start.SAMPLE:
-                self._add_waiting(result[metric.priority], self._sampled_changes.waiting(index, 0))
+                began = self._sampled_changes.waiting(group, metric, 0)
+                self._add_waiting(result[group, self._fleet.priorities[group, metric]], began)
             elif start is Start.CHANGE:
-                self._add_waiting(result[index], self.changes.waiting(index, since))
+                self._add_waiting(result[group, metric], self.changes.waiting(group, metric, since))
+        if start is not Start.ALARM:  # the alarms of all nodes are followed
+            for (group, _), latencies in result.items():
+                latencies.weigh(self.weights[group])
         return result
 
     def _add_waiting(self, latencies: Latencies, began: Integers) -> None:
@@ -135,10 +143,10 @@ class Tracking:
 
     def by_priority(self, start: Start, since: int) -> LatenciesByPriority:
         """Return `latencies` by priority. From `Start.CHANGE`, alarms are added as critical."""
-        result = {priority: Latencies() for priority in priorities_of(self._metrics)}
-        for key, latencies in self.latencies(start, since).items():
-            priority = self._metrics[key].priority if start is Start.CHANGE else Priority(key)
-            result[priority].merge(latencies)
+        result = {priority: Latencies() for priority in priorities_of(self._fleet.used_metrics)}
+        for (group, key), latencies in self.latencies(start, since).items():
+            priority = self._fleet.priorities[group, key] if start is Start.CHANGE else key
+            result[Priority(priority)].merge(latencies)
         if start is Start.CHANGE:
             for latencies in self.latencies(Start.ALARM, since).values():
                 result[Priority.CRITICAL].merge(latencies)

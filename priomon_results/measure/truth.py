@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
+from itertools import compress
 from typing import Any
 
 import numpy as np
@@ -12,33 +13,62 @@ import numpy as np
 from priomon_core.metrics import Priority
 from priomon_results.measure.delivery import Start
 from priomon_results.measure.dissemination import alarm_delays
+from priomon_results.measure.fleet import Fleet, Selection
 from priomon_results.measure.latency import Latencies, combine_latencies
 from priomon_results.measure.observer import Observer
 from priomon_results.measure.tracking import Tracking
 
+MIXED = "mixed"  # the priority of a metric that has different ones in different groups
+
+
+class ValueResults:
+    """The accuracy, changes and reaction times from `since` (ns) on, for any `Selection`."""
+
+    def __init__(self, tracking: Tracking, since: int) -> None:
+        tracking.flush()
+        self._tracking, self._since = tracking, since
+        self._counts = tracking.changes.count(since)
+        self._reactions = tracking.latencies(Start.CHANGE, since)
+
+    def count_changes(self, selected: Selection) -> dict[str, Any]:
+        """Return the numbers of all changes and of the missed ones."""
+        return self._counts.summary(selected, self._tracking.weights)
+
+    def describe(self, selected: Selection) -> dict[str, Any]:
+        """Return all results."""
+        reactions = [each for cell, each in self._reactions.items() if selected[cell]]
+        return {
+            **self._tracking.accuracy.durations(selected, self._since).summary(),
+            **self.count_changes(selected),
+            "reaction_seconds": summarise_reactions(reactions),
+        }
+
+
+def _describe_priority(fleet: Fleet, metric: int, results: ValueResults) -> dict[str, Any]:
+    """Return a metric's `priority`, and if the groups differ in it, the results `by_priority`."""
+    selections = {
+        each.name.lower(): fleet.select(metric=metric, priority=each) for each in Priority
+    }
+    used = {name: selected for name, selected in selections.items() if selected.any()}
+    if len(used) == 1:
+        return {"priority": next(iter(used))}
+    names = [group.name for group in fleet.groups]
+    by_priority = {
+        name: {"groups": [*compress(names, selected[:, metric])], **results.describe(selected)}
+        for name, selected in used.items()
+    }
+    return {"priority": MIXED, "by_priority": by_priority}
+
 
 def summarise_truth(observer: Observer, since: int, alarm_within: int) -> dict[str, Any]:
     """Return the key `truth` of a summary, from `since` (ns) on; see docs/reference/measures.md."""
-    tracking, metrics = observer.tracking, observer.metrics
-    tracking.flush()
-    accuracy, counts = tracking.accuracy, tracking.changes.count(since)
-    reactions = tracking.latencies(Start.CHANGE, since)
-
-    def count_changes(indexes: Sequence[int]) -> dict[str, Any]:
-        return {name: int(each[[*indexes]].sum()) for name, each in counts._asdict().items()}
-
-    def describe(indexes: Sequence[int]) -> dict[str, Any]:
-        return {
-            **accuracy.durations(indexes, since).summary(),
-            **count_changes(indexes),
-            "reaction_seconds": summarise_reactions(reactions[index] for index in indexes),
-        }
-
+    tracking, metrics, fleet = observer.tracking, observer.metrics, observer.fleet
+    results, accuracy = ValueResults(tracking, since), tracking.accuracy
     by_metric = {
         metric.name: {
-            "priority": metric.priority.name.lower(),
+            **_describe_priority(fleet, index, results),
             "unit": metric.unit,
-            **describe([index]),
+            **results.describe(fleet.select(metric=index)),
             "error": accuracy.in_units[index].summary(since),
             "error_in_bounds": accuracy.in_bounds[index].summary(since),
         }
@@ -46,7 +76,7 @@ def summarise_truth(observer: Observer, since: int, alarm_within: int) -> dict[s
     }
     by_priority = {
         priority: {
-            **count_changes([i for i, metric in enumerate(metrics) if metric.priority == priority]),
+            **results.count_changes(fleet.select(priority=priority)),
             "reaction_seconds": summarise_reactions([latencies]),
         }
         for priority, latencies in tracking.by_priority(Start.CHANGE, since).items()
@@ -59,7 +89,7 @@ def summarise_truth(observer: Observer, since: int, alarm_within: int) -> dict[s
     return {
         "against": "workload" if tracking.has_workload else "samples",
         "origins": len(tracking.origins),
-        **describe(range(len(metrics))),
+        **results.describe(fleet.select()),
         "metrics": by_metric,
         "priorities": {priority.name.lower(): each for priority, each in by_priority.items()},
         "alarms": alarms,

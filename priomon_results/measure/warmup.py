@@ -41,6 +41,7 @@ MAX_WINDOWS = 64  # not counting those with which the warm-up can end
 UNMEASURED = Distributions()
 
 SampleCounts = tuple[int, int]  # published and filtered samples
+NodeSamples = NDArray[np.int32] | int  # the same as [nodes, metrics, 2], or 0 if not needed
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +52,7 @@ class Traffic:
     `messages_sent` counts datagrams and stream messages, `delivered` counts received updates
     including duplicates, and `samples` is per metric. `lost` counts datagrams, including the
     `queue_drops`. `busy_times` has the time (ns) for which each line has been transmitting.
+    Only a run with groups needs `node_samples`.
     """
 
     bytes_sent: Sequence[int]
@@ -63,6 +65,7 @@ class Traffic:
     lost: int = 0
     queue_drops: int = 0
     busy_times: Mapping[int, int] = field(default_factory=dict)
+    node_samples: NodeSamples = field(default=0, compare=False)
 
     def since(self, before: Traffic) -> Traffic:
         """Return the increase of every counter since an earlier time in the same run."""
@@ -84,6 +87,7 @@ class Traffic:
             self.lost - before.lost,
             self.queue_drops - before.queue_drops,
             {line: busy - before.busy_times.get(line, 0) for line, busy in self.busy_times.items()},
+            self.node_samples - before.node_samples,
         )
 
 

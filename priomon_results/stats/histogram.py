@@ -90,7 +90,9 @@ class Histogram:
         if math.isnan(self.maximum) or value > self.maximum:
             self.maximum = float(value)
 
-    def add_spans(self, ends: NDArray[np.float64], counts: NDArray[np.int64], whole: float) -> None:
+    def add_spans(
+        self, ends: NDArray[np.float64], counts: NDArray[np.float64], whole: float
+    ) -> None:
         """Add spans of steadily growing values, weighted by the time spent in each bin.
 
         In a span, a value such as a lag grows by one second per second. `counts[i]` spans end at
@@ -131,6 +133,10 @@ class Histogram:
         self.counts[bins] += other._counts
         self._raise_maximum(other.maximum)
 
+    def scale(self, factor: float) -> None:
+        """Multiply all counts."""
+        self._counts = round_counts(self._counts * factor)
+
     @property
     def total(self) -> int:
         """The total weight of all values."""
@@ -162,6 +168,11 @@ class Histogram:
         filled, counts = self._filled()
         lows, highs = _EDGES[filled - 1] * (filled > 0), _EDGES[filled] * (filled > 0)
         yield from zip(lows.tolist(), highs.tolist(), counts.tolist(), strict=True)
+
+
+def round_counts(counts: NDArray[np.float64]) -> NDArray[np.int64]:
+    """Round counts in such a way that the errors do not add up."""
+    return np.diff(np.rint(counts.cumsum()).astype(np.int64), prepend=0)
 
 
 def histogram_quantiles(

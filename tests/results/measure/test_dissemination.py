@@ -7,6 +7,7 @@ import pytest
 
 from priomon_core.metrics import CPU
 from priomon_results.measure.dissemination import SHARES, TrackedUpdate
+from priomon_results.measure.fleet import Fleet
 from priomon_results.measure.intervals import ClusterSnapshot
 from priomon_results.measure.staleness import Publications
 from priomon_results.measure.tracking import Tracking
@@ -16,7 +17,7 @@ SECOND = 1_000_000_000
 
 
 def track(origins, nodes):
-    return Tracking(origins, nodes, [CPU], Windows(1), None)
+    return Tracking(origins, Fleet.without_groups(nodes, [CPU]), Windows(1), None)
 
 
 def times_of(tracker):
@@ -73,8 +74,8 @@ def test_undelivered_update_has_no_propagation_time() -> None:
     (reached,) = times_of(tracker)
     assert reached[0] == 1.0
     assert all(math.isnan(seconds) for seconds in reached[1:])
-    assert tracker.dissemination.histogram(0.5).total == 1
-    assert tracker.dissemination.histogram(1.0).total == 0
+    assert tracker.dissemination.histogram(0.5, 0, tracker.node_weights).total == 1
+    assert tracker.dissemination.histogram(1.0, 0, tracker.node_weights).total == 0
 
 
 def test_only_chosen_origins_are_tracked() -> None:
@@ -100,7 +101,7 @@ def test_histogram_has_the_times_of_all_updates() -> None:
     observe(tracker, [1, 1, 1], [0.0], 1.0)
     observe(tracker, [2, 2, 2], [0.0, 2.0], 4.0)
     for share in SHARES:
-        times = tracker.dissemination.histogram(share)
+        times = tracker.dissemination.histogram(share, 0, tracker.node_weights)
         assert times.total == 2
         assert times.quantile(0.5) == pytest.approx(1.5, rel=0.02)
         assert times.maximum == 2.0

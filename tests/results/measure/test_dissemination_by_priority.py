@@ -36,9 +36,10 @@ def test_priorities_are_listed_most_urgent_first() -> None:
 
 def test_update_has_the_priority_of_its_most_urgent_change() -> None:
     updates = np.zeros(3, UPDATE)
-    updates["priority"] = priorities_of_updates(TABLE, METRICS, *UPDATES)
+    declared = np.array([metric.priority for metric in METRICS])
+    updates["priority"] = priorities_of_updates(TABLE, METRICS, *UPDATES, declared)
     updates["reached"] = [[0.5, 1.0, 1.5], [1.0, 2.0, math.nan], [1.0, 1.5, 2.0]]
-    assert dissemination_by_priority(updates, METRICS) == {
+    assert dissemination_by_priority(updates, np.ones(2), METRICS) == {
         "critical": {"t50": 0.75, "t99": 1.25, "t100": 1.75},
         "low": {"t50": 1.0, "t99": 2.0, "t100": None},
     }
@@ -89,6 +90,7 @@ def test_update_that_crosses_an_alarm_threshold_is_critical():
     levels = np.array([[[0], [threshold], [threshold + 1], [threshold - 1], [threshold - 2]]])
     versions = np.arange(5)
     table = Publications(np.array([4]), versions[None], versions[None, :, None], levels)
-    found = priorities_of_updates(table, metrics, np.zeros(4, np.int64), versions[1:])
+    declared = np.array([metric.priority for metric in metrics])
+    found = priorities_of_updates(table, metrics, np.zeros(4, np.int64), versions[1:], declared)
     assert found.tolist() == [Priority.LOW, Priority.LOW, Priority.CRITICAL, Priority.LOW]
     assert priorities_of(metrics) == [Priority.CRITICAL, Priority.LOW]

@@ -15,7 +15,8 @@ from numpy.typing import NDArray
 
 from priomon_core.metrics import CPU, MEMORY
 from priomon_results.measure.detection import DetectionTracker
-from priomon_results.measure.observer import ClusterSnapshot, Observer, choose_origins
+from priomon_results.measure.fleet import choose_origins
+from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.staleness import Distributions, Publications
 from priomon_results.measure.warmup import Traffic
 from priomon_results.stats.histogram import Histogram
