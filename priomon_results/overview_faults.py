@@ -18,6 +18,7 @@ from priomon_results.measure.pending import is_pending
 EVENTS = {
     "crash": "{} crashed",
     "leave": "{} left",
+    "join": "{} joined",
     "pause": "{} paused",
     "starve": "{} stalled",
     "partition": "a partition affected {}",  # if the group has no single `cut`
@@ -44,7 +45,20 @@ def _describe_event(group: Summary) -> str:
     return f"From {first} to {last}, {event} ({group['count']:,} faults)"
 
 
+def _describe_join(group: Summary) -> str:
+    they, them = ("it", "it") if group["count"] == 1 else ("they", "them")
+    knew, known = (group["join_seconds"][key] for key in ("knew_all", "known_by_all"))
+    first, second = f"{they} did not get to know everybody", f"not everybody learned of {them}"
+    if knew is not None:
+        first = f"{they} knew everybody within {format_seconds(knew)}"
+    if known is not None:
+        second = f"everybody knew {them} within {format_seconds(known)}"
+    return f"; {first}, and {second}"
+
+
 def _describe_end(group: Summary) -> str:
+    if group["kind"] == "join":
+        return _describe_join(group)
     ended, is_stop = group["ended"], group["kind"] in ("crash", "leave")
     if not ended:
         return " for good" if is_stop else " until the end"

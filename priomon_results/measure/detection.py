@@ -163,6 +163,11 @@ class DetectionTracker:
         """Return the ID of a running node's current instance, which changes at each restart."""
         return self._current[node]
 
+    def on_absent(self, node: int) -> None:
+        """Record, before the run, that a node does not exist until `on_start`."""
+        self._running.remove(self._current.pop(node))
+        self._down_since[node] = 0
+
     def on_stop(self, node: int, at: int, *, announced: bool, knowing: Iterable[int]) -> None:
         """Record that a node crashed or left.
 

@@ -118,6 +118,7 @@ class IntervalBuffer:
         self._start = 0
         self._live: Booleans = np.ones(nodes, np.bool_)
         self._slots: Integers | None = None
+        self._is_absent: Booleans = np.zeros(nodes, np.bool_)  # the nodes that have never run
         self._held: Versions = np.zeros((nodes, len(origins)), np.uint32)
         self._held_at_start: Versions = self._held.copy()
         self._arrivals: list[Arrivals] = []
@@ -128,6 +129,10 @@ class IntervalBuffer:
         self._samples: list[Sample] = []
         self._latest: ClusterSnapshot | None = None
 
+    def mark_absent(self, nodes: list[int]) -> None:
+        """Record, before the run, that these nodes will join later."""
+        self._is_absent[nodes] = True
+
     def add(
         self, snapshot: ClusterSnapshot, arrivals: Arrivals | None, samples: Sequence[Sample]
     ) -> bool:
@@ -137,7 +142,8 @@ class IntervalBuffer:
         """
         if self._slots is None:
             self._slots = snapshot.slots
-            self._live[:] = snapshot.now > 0  # what nodes know at time 0 needed no delivery
+            # What nodes know at time 0 needed no delivery.
+            self._live[:] = ~self._is_absent & (snapshot.now > 0)
         self._latest = snapshot
         self._samples += [sample for sample in samples if sample[1] in self._tracked]
         arrivals = NO_ARRIVALS if arrivals is None else arrivals
@@ -145,7 +151,7 @@ class IntervalBuffer:
         self._waiting.append((snapshot.now, versions, arrivals))
         self._most_waiting += len(arrivals) + versions.size
         if self._arrival_count + self._most_waiting > MAX_ARRIVALS:
-            self._reconcile(snapshot.slots != self._slots)
+            self._reconcile(self._find_starts(snapshot))
 
         rows = len(self._samples) + len(self._origins) * (snapshot.now - self._start) // self._step
         return (
@@ -154,6 +160,11 @@ class IntervalBuffer:
             or not are_identical(snapshot.live, self._live)
             or not are_identical(snapshot.slots, self._slots)
         )
+
+    def _find_starts(self, snapshot: ClusterSnapshot) -> Booleans:
+        """Return whether each node has restarted or joined since the interval began."""
+        starts: Booleans = (snapshot.slots != self._slots) | (self._is_absent & snapshot.live)
+        return starts
 
     def _reconcile(self, restarts: Booleans) -> None:
         """Add the waiting snapshots' arrivals, and one for each version that they do not explain.
@@ -190,7 +201,8 @@ class IntervalBuffer:
         snapshot, self._latest = self._latest, None
         if snapshot is None or self._slots is None:
             return None
-        restarts = snapshot.slots != self._slots
+        restarts = self._find_starts(snapshot)
+        self._is_absent &= ~restarts
         self._reconcile(restarts)
         arrivals = np.empty((self._arrival_count, 5), np.int64, order="F")  # measures read columns
         np.concatenate(self._arrivals, out=arrivals)

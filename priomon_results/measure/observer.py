@@ -21,6 +21,7 @@ from priomon_results.measure.dissemination import SHARES
 from priomon_results.measure.fleet import Fleet
 from priomon_results.measure.intervals import Arrivals, Sample
 from priomon_results.measure.intervals import ClusterSnapshot as ClusterSnapshot
+from priomon_results.measure.joins import JoinTracker
 from priomon_results.measure.latency import REACTION_PREFIX, TRUE_PREFIX, named_histograms
 from priomon_results.measure.node_lags import NodeLags
 from priomon_results.measure.probe_batch import Probe, ProbeBatch
@@ -82,6 +83,7 @@ class Observer:
         self.tracking = Tracking(origins, self.fleet, self.windows, workload)
         self.node_lags = NodeLags(nodes, self.windows)
         self.detection = detection
+        self.joins = JoinTracker(nodes, {})
         self.views = RecoveryTracker()
         self.queries: list[Query] = []
         self.unconverged_node = 0
@@ -107,6 +109,7 @@ class Observer:
         self.publications = snapshot.publications
         self.history = snapshot.history or snapshot.publications
         self.tracking.add(snapshot, arrivals, samples)
+        self.joins.observe(snapshot.now, snapshot.versions, snapshot.live)
         if self.converged_at is None and self._has_converged(snapshot):
             self.converged_at = snapshot.now
 

@@ -81,6 +81,10 @@ class Tracking:
         self._windows = windows
         self._receivers = 0
 
+    def mark_absent(self, nodes: list[int]) -> None:
+        """Record, before the run, that these nodes will join later."""
+        self._buffer.mark_absent(nodes)
+
     def add(
         self, snapshot: ClusterSnapshot, arrivals: Arrivals | None, samples: Sequence[Sample]
     ) -> None:

@@ -30,6 +30,7 @@ SPAN_COLOURS = {
     "skew": PALETTE[2],
 }
 STOP_STYLES = {"crash": (TEXT, "5 3"), "leave": (PALETTE[2], "2 3")}
+MOMENT_STYLES = STOP_STYLES | {"join": (PALETTE[4], "6 2 1 2")}
 # The column, the label, and the index of the colour in the palette.
 DETECTION_CURVES = (
     ("suspected", "first suspicion", 4),
@@ -95,7 +96,7 @@ def draw_alive(panel: Panel, run: RunRows) -> None:
 def mark_faults(panel: Panel, runs: Sequence[RunRows], *others: Sequence[RunRows]) -> None:
     """Mark the faults that are common to all runs of a group on a time-series panel.
 
-    Crashes and leaves are drawn as vertical lines or dots, and other faults as shaded time spans.
+    Crashes, leaves and joins are vertical lines or dots, and other faults are shaded time spans.
     """
     common = {
         span for group in (runs, *others) for span in set.intersection(*map(_fault_spans, group))
@@ -109,7 +110,7 @@ def mark_faults(panel: Panel, runs: Sequence[RunRows], *others: Sequence[RunRows
         ]
         for begin, end in merge_overlaps(spans):
             panel.area([begin, end], -math.inf, math.inf, colour, kind, 0.18)
-    for kind, (colour, dash) in STOP_STYLES.items():
+    for kind, (colour, dash) in MOMENT_STYLES.items():
         times = sorted({begin for fault_kind, begin, _ in common if fault_kind == kind})
         if len(times) > MAX_STOP_LINES:
             panel.dots(times, np.zeros(len(times)), colour, kind, 5)

@@ -34,11 +34,11 @@ class FinishedRun:
 
 
 def find_downtime(faults: Sequence[Fault], node: int) -> list[Span]:
-    """Return the spans in which a node had crashed or left."""
+    """Return the spans in which a node had crashed or left, or had yet to join."""
     return [
         (fault["from"], math.inf if fault["until"] is None else fault["until"])
         for fault in faults
-        if fault["kind"] in ("crash", "leave") and node in fault["nodes"]
+        if fault["kind"] in ("crash", "leave", "join") and node in fault["nodes"]
     ]
 
 

@@ -26,7 +26,7 @@ class StopNode:
 
 @dataclass(frozen=True, slots=True)
 class StartNode:
-    """Start a stopped node as the given generation."""
+    """Start a stopped node as the given generation. Generation 1 joins the cluster."""
 
     json_type: ClassVar[str] = "Starts"
     node: int
@@ -137,6 +137,15 @@ Action = (
     | SkewClock
 )
 TimedAction = tuple[int, Action]  # the time is in ns
+
+
+def find_joins(actions: Iterable[TimedAction]) -> dict[int, int]:
+    """Return the time (ns) at which each node joins, for the nodes that are absent at first."""
+    return {
+        action.node: at
+        for at, action in actions
+        if isinstance(action, StartNode) and action.generation == 1
+    }
 
 
 def drops_everything(action: DegradeLinks | DegradeEdges) -> bool:

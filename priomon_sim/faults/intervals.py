@@ -20,7 +20,9 @@ from priomon_sim.faults.actions import (
     TimedAction,
 )
 
-StartingAction = StopNode | PauseNode | CutLinks | DegradeLinks | DegradeEdges | SkewClock
+StartingAction = (
+    StartNode | StopNode | PauseNode | CutLinks | DegradeLinks | DegradeEdges | SkewClock
+)
 _Key = tuple[type, int]  # the class of the starting action, and its node or ID
 
 
@@ -28,7 +30,7 @@ _Key = tuple[type, int]  # the class of the starting action, and its node or ID
 class FaultInterval:
     """The time span of the fault that `action` started.
 
-    Times are in seconds. `end` is None if the fault has not ended.
+    Times are in seconds. `end` is None if the fault has not ended. A join ends when it starts.
     """
 
     action: StartingAction
@@ -40,6 +42,8 @@ class FaultInterval:
     def kind(self) -> str:
         """The kind of fault, as scenarios name it."""
         match self.action:
+            case StartNode():
+                return "join"
             case StopNode(announced=announced):
                 return "leave" if announced else "crash"
             case PauseNode(kind=kind):
@@ -60,7 +64,10 @@ def fault_intervals(actions: Iterable[TimedAction]) -> list[FaultInterval]:
         ended = active.pop(_key_of_ended_fault(action), None)
         if ended is not None:
             ended.end = when / 1e9
-        if isinstance(action, StartingAction):
+        if isinstance(action, StartNode):
+            if action.generation == 1:
+                intervals.append(FaultInterval(action, when / 1e9, when / 1e9))
+        elif isinstance(action, StartingAction):
             interval = FaultInterval(action, when / 1e9)
             intervals.append(interval)
             active[_key_of_started_fault(action)] = interval

@@ -17,6 +17,7 @@ from priomon_sim.faults.actions import (
     DegradeEdges,
     DegradeLinks,
     PauseNode,
+    StartNode,
     StopNode,
     drops_everything,
 )
@@ -32,6 +33,12 @@ def summarise_splits(
     if is_complete and not any(isinstance(fault.action, DegradeEdges) for fault in faults):
         return None
     overlay = _Overlay(neighbours)
+    faults = [  # until a node joins, it leaves the same gap as a node that is down
+        FaultInterval(StopNode(each.action.node), 0, each.start)
+        if isinstance(each.action, StartNode)
+        else each
+        for each in faults
+    ]
     changes = [(at, overlay.count_parts(active)) for at, active in _list_active(faults)]
     spans = [(at, until, parts) for (at, parts), (until, _) in pairwise([*changes, (end, 0)])]
     splits = [span for span in spans if span[2]]

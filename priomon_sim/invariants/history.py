@@ -30,6 +30,7 @@ from priomon_sim.faults.actions import (
     StartNode,
     StopNode,
     TimedAction,
+    find_joins,
 )
 
 UNKNOWN = -1  # in `Snapshot.states`, in addition to the values of `State`
@@ -196,6 +197,7 @@ class FaultState:
         self._slots = generations.slots
         self._generation = [1] * count
         self._running: NDArray[np.bool_] = np.ones(count, np.bool_)
+        self._running[[*find_joins(actions)]] = False
         self._paused: set[int] = set()
         self._cuts: dict[int, CutLinks] = {}
         self._degradations: dict[int, DegradeLinks | DegradeEdges] = {}

@@ -31,6 +31,7 @@ from priomon_sim.faults.actions import (
     StartNode,
     StopNode,
     TimedAction,
+    find_joins,
 )
 from priomon_sim.faults.targets import parse_targets
 from priomon_sim.network.conditions import LinkChange
@@ -42,6 +43,7 @@ from priomon_sim.scenario.faults import (
     Crash,
     Degrade,
     Fault,
+    Join,
     Leave,
     NetworkFault,
     Partition,
@@ -95,7 +97,8 @@ class Timeline:
     The attribute `actions` has (time in ns, action) pairs in time order, and the attribute
     `generations` has the number of times that each node starts. `first_actions` has the first
     action of each fault that has any, by the fault's index. Spikes change samples and need no
-    action, so `spikes` lists each with a node and its end (ns).
+    action, so `spikes` lists each with a node and its end (ns). `joins` has the time at which each
+    node starts that is absent at first.
 
     With `streams_churn`, `actions` leaves out churn, which comes from `stream_churn` instead. With
     a `step` (ns) as well, it comes in batches.
@@ -137,6 +140,7 @@ class Timeline:
                 break
         if expansion.findings:
             raise TimelineError(expansion.findings)
+        self.joins = find_joins(self.actions)
 
     def has_restarts(self) -> bool:
         """Return whether any node restarts during the run."""
@@ -176,6 +180,7 @@ class _Expansion:
         self.stored_steps = 0  # the pending steps of the faults that are not streamed
         self._names = names
         self._running = bytearray([True]) * len(names)
+        self._absent: set[int] = set()  # the nodes that have yet to join
         self._paused_until: dict[int, int] = defaultdict(lambda: NOT_PAUSED)
         self._model = model
         self._find_edge = find_edge
@@ -193,7 +198,14 @@ class _Expansion:
                     f"starts at {DURATION.format(fault.at)}, but the run ends at "
                     f"{DURATION.format(duration)}"
                 )
-            self._schedule(fault.at, partial(self._expand, fault, Random(f"{seed} fault {index}")))
+            random = Random(f"{seed} fault {index}")
+            if isinstance(fault, Join):
+                try:
+                    self._hold_back(fault, random)
+                except SettingError as error:
+                    self.findings[index] = str(error)
+            else:
+                self._schedule(fault.at, partial(self._expand, fault, random))
 
     def run(self) -> Iterator[tuple[int, int, Action | ChurnBatch]]:
         """Yield the time, the fault's index and the action, for all actions in time order."""
@@ -291,6 +303,24 @@ class _Expansion:
             case Spike():
                 self.spikes += [(fault, node, end) for node in nodes]
 
+    def _hold_back(self, fault: Join, random: Random) -> None:
+        """Keep the nodes of a join out of the cluster until its time."""
+        nodes = self._choose(fault.nodes, random)
+        if twice := self._absent.intersection(nodes):
+            name = min(self._names[node] for node in twice)
+            raise SettingError(f"{name} can join only once; to bring it back, use kind: restart")
+        if len(self._absent) + len(nodes) == len(self._names):
+            raise SettingError("no node would run from the start; let fewer nodes join")
+        self._absent.update(nodes)
+        for node in nodes:
+            self._running[node] = False
+            self._schedule(fault.at, partial(self._join, node))
+
+    def _join(self, node: int, now: int) -> None:
+        self._absent.remove(node)
+        self._running[node] = True
+        self._emit(StartNode(node, 1), now)
+
     def _expand_on_edge(self, fault: NetworkFault, now: int, end: int) -> None:
         if self._find_edge is None:
             raise SettingError("a fault on a site or an edge needs a topology")
@@ -308,7 +338,10 @@ class _Expansion:
         self._schedule(end, partial(self._emit, RestoreLinks(number)))
 
     def _choose(self, targets: str | int, random: Random) -> list[int]:
-        return parse_targets(str(targets)).choose(self._names, self._running, random)
+        selector, running = parse_targets(str(targets)), self._running
+        if selector.down and self._absent:  # a node that has yet to join is not down
+            running = bytearray(runs or node in self._absent for node, runs in enumerate(running))
+        return selector.choose(self._names, running, random)
 
     def _is_empty_group(self, targets: str | int | None) -> bool:
         return parse_targets(str(targets)).is_empty_group(self._names)
@@ -324,7 +357,7 @@ class _Expansion:
             self._emit(StopNode(node, announced), now)
 
     def _start(self, node: int, now: int) -> None:
-        if not self._running[node]:
+        if not self._running[node] and node not in self._absent:
             self._running[node] = True
             self._paused_until[node] = NOT_PAUSED
             self.generations[node] += 1

@@ -231,6 +231,8 @@ def build_simulation(
         legacy_nodes=plan.legacy_nodes,
         budgets=plan.budgets,
         names=plan.names,
+        absent=plan.timeline.joins,
+        find_strangers=plan.find_strangers,
         alarm_every=plan.alarm_every,
     )
     schedule_faults(driver, plan.timeline)

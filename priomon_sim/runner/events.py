@@ -24,6 +24,7 @@ from priomon_sim.faults.actions import (
     StartNode,
     StopNode,
     TimedAction,
+    find_joins,
 )
 from priomon_sim.faults.intervals import StartingAction, distinct_faults, fault_intervals
 
@@ -50,6 +51,8 @@ class EventDispatcher:
     ) -> None:
         first_slots = [slots[0] for slots in generations.slots]
         self.verdicts = DetectionTracker(generations.node, first_slots, grace)
+        for node in find_joins(actions):
+            self.verdicts.on_absent(node)
         self.recorder: Recorder | None = None
         self._actions = actions
         self._next_action = 0

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from typing import Any
 
 from priomon_core.formatting import format_names
 from priomon_results.formatting import format_count
 from priomon_results.measure.detection import StopOutcome
+from priomon_results.measure.joins import JoinTracker
 from priomon_results.measure.observer import Observer
 from priomon_sim.faults.actions import (
     CutLinks,
@@ -17,11 +18,13 @@ from priomon_sim.faults.actions import (
     DegradeLinks,
     PauseNode,
     SkewClock,
+    StartNode,
     StopNode,
     TimedAction,
 )
 from priomon_sim.faults.intervals import FaultInterval, distinct_faults
 from priomon_sim.faults.splits import summarise_splits
+from priomon_sim.faults.targets import MemberNames
 from priomon_sim.planning.plan import Plan
 from priomon_sim.runner.aftermath import explain_aftermath
 from priomon_sim.scenario.model import Scenario
@@ -61,7 +64,7 @@ def summarise_faults(
     outcomes = verdicts.outcomes() if verdicts else ()
     recent = now - aftermath["grace_seconds"] * 1e9
     return {
-        "fault_groups": group_faults(faults, plan.names, outcomes, recent),
+        "fault_groups": group_faults(faults, plan.names, outcomes, recent, observer.joins),
         "overlay_split": split,
         "agreement": agreement,
         "aftermath": aftermath,
@@ -78,6 +81,7 @@ def group_faults(
     names: Sequence[str],
     outcomes: Sequence[StopOutcome] = (),
     recent: float = math.inf,
+    joins: JoinTracker | None = None,
 ) -> list[dict[str, Any]]:
     """Return the summary's `fault_groups`. A stop after `recent` (ns) may be too new to be known.
 
@@ -94,9 +98,16 @@ def group_faults(
         groups[key[:depth]].append(fault)
     by_stop = {(outcome.at / 1e9, outcome.node): outcome for outcome in outcomes}
     return [
-        _describe_group(group, names) | {"detection": _describe_detection(group, by_stop, recent)}
+        _describe_group(group, names)
+        | {"detection": _describe_detection(group, by_stop, recent)}
+        | _describe_joins(group, joins)
         for group in groups.values()
     ]
+
+
+def _describe_joins(faults: Sequence[FaultInterval], joins: JoinTracker | None) -> dict[str, Any]:
+    nodes = [fault.action.node for fault in faults if isinstance(fault.action, StartNode)]
+    return {"join_seconds": joins.summarise(nodes)} if joins and nodes else {}
 
 
 def _describe_group(faults: Sequence[FaultInterval], names: Sequence[str]) -> dict[str, Any]:
@@ -121,7 +132,7 @@ def _describe_cut(fault: FaultInterval, names: Sequence[str]) -> str | None:
         if len(side) <= MAX_NAMES:
             return format_names(sorted(names[node] for node in side))
         is_rest = len(side) > len(other) and len(side) + len(other) == len(names)
-        return "all others" if is_rest else format_count(len(side), "node")
+        return "all others" if is_rest else _describe_nodes(side, names)
 
     match fault.action:
         case CutLinks(_, sources, targets):
@@ -152,13 +163,22 @@ def _describe_targets(faults: Sequence[FaultInterval], names: Sequence[str]) -> 
                 nodes.add(action.node)
     parts = []
     if nodes:
-        parts.append(names[min(nodes)] if len(nodes) == 1 else format_count(len(nodes), "node"))
+        parts.append(_describe_nodes(nodes, names))
     if edges:
         a, b = (names[node] for node in min(edges))
         one = f"the edge between {a} and {b}"
         parts.append(one if len(edges) == 1 else format_count(len(edges), "edge"))
     is_one_way = all(fault.is_one_way for fault in faults)
     return format_names(parts) + (" in one direction" if is_one_way else "")
+
+
+def _describe_nodes(nodes: Set[int], names: Sequence[str]) -> str:
+    """Name one node, or count several, with their group if they are all in one."""
+    if len(nodes) == 1:
+        return names[min(nodes)]
+    groups = names.groups if isinstance(names, MemberNames) else {}
+    suffix = "".join(f" of {group}" for group, members in groups.items() if nodes <= {*members})
+    return format_count(len(nodes), "node") + suffix
 
 
 def _describe_detection(

@@ -18,6 +18,7 @@ from numpy.typing import NDArray
 from priomon_results.measure.arrays import Integers
 from priomon_results.measure.bottleneck import Bandwidth, Line
 from priomon_results.measure.intervals import Sample
+from priomon_results.measure.joins import JoinTracker
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.probe_batch import choose_batch_size
 from priomon_results.measure.staleness import Publications
@@ -40,6 +41,8 @@ from priomon_sim.scenario.document import Scenario
 MILLISECOND = 1_000_000  # ns
 COVERAGE_RESOLUTION = 10  # the coverage is recorded whenever the time has grown by a tenth
 MAX_COVERAGE_OBSERVERS = 500
+JOIN_RESOLUTION = 50  # joins are timed to a fiftieth, or to `MIN_JOIN_POLL_NS`
+MIN_JOIN_POLL_NS = 10 * MILLISECOND
 
 ObserverT = TypeVar("ObserverT", bound=Observer)
 
@@ -63,9 +66,12 @@ def create_observer(
     if workload is not None and workload.is_sampled:
         workload = None
     tracked = scenario.measure.spread_origins
-    return observer_class(
+    observer = observer_class(
         writer, plan.metrics, scenario.nodes, tracked, dispatcher.verdicts, windows, workload
     )
+    observer.joins = JoinTracker(scenario.nodes, plan.timeline.joins)
+    observer.tracking.mark_absent([*plan.timeline.joins])
+    return observer
 
 
 class Prober:
@@ -108,6 +114,8 @@ class Prober:
         driver.clock.process(_repeat(simulation, scenario.measure.every, self._probe))
         driver.clock.process(_repeat(simulation, plan.gossip.period, self._record_bytes_sent))
         driver.clock.process(self._await_convergence())
+        for start in sorted({*plan.timeline.joins.values()}):
+            driver.clock.process(self._await_joins(start))
 
     def note_fault(self, action: Action) -> None:
         """Inform the observer of an action that a SimPy process has just applied."""
@@ -158,6 +166,16 @@ class Prober:
             self._spike_arrivals.follow(sorted(self.spikes.origins))
         self._samples.clear()
         return snapshot
+
+    def _await_joins(self, start: int) -> Generator[simpy.Event, Any, None]:
+        """Poll the nodes that join at `start`, to time them more exactly than the probes do."""
+        driver, joins = self._simulation.driver, self.observer.joins
+        yield driver.clock.timeout(start)
+        while joins.is_pending(start):
+            yield driver.clock.timeout(
+                max(MIN_JOIN_POLL_NS, (driver.now - start) // JOIN_RESOLUTION)
+            )
+            joins.observe(driver.now, driver.versions, driver.awake_mask(), np.array(driver.slots))
 
     def _await_convergence(self) -> Generator[simpy.Event, Any, None]:
         """Poll until all nodes know each other, so that the observer records the convergence time.

@@ -119,7 +119,9 @@ class BaseCluster(ABC):
         self._change_ids = count(FIRST_CHANGE_ID)
         actions = simulation.plan.timeline.actions
         self._scenario_targets = {
-            action.node for _, action in actions if isinstance(action, StopNode | PauseNode)
+            action.node
+            for _, action in actions
+            if isinstance(action, StartNode | StopNode | PauseNode)
         }
 
     @abstractmethod

@@ -22,7 +22,14 @@ from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.engine.traffic import DeliveryLog
 from priomon_sim.engine.true_values import TrueValues
-from priomon_sim.faults.actions import CutLinks, DegradeEdges, DegradeLinks, SkewClock, TimedAction
+from priomon_sim.faults.actions import (
+    CutLinks,
+    DegradeEdges,
+    DegradeLinks,
+    SkewClock,
+    StartNode,
+    TimedAction,
+)
 from priomon_sim.faults.intervals import fault_intervals
 from priomon_sim.faults.spikes import Spike
 from priomon_sim.runner import probes
@@ -227,7 +234,7 @@ def replay_faults(actions: Sequence[TimedAction], now: int, count: int) -> list[
     Each fault has the keys `kind`, `from` (s), `until` (s, or None if it has not ended) and
     `nodes`. Both directions of a partition form one fault, whose `nodes` are the smaller side. A
     partition also has the key `apart`, which is true if that side is cut off from all other nodes
-    in both directions.
+    in both directions. A join spans the time before it, in which its node is absent.
     """
     faults: list[dict[str, Any]] = []
     for interval in fault_intervals(timed for timed in actions if timed[0] <= now):
@@ -245,6 +252,8 @@ def replay_faults(actions: Sequence[TimedAction], now: int, count: int) -> list[
                 faults.append({**fault, "nodes": sorted(cut.nodes), "apart": is_apart})
             case DegradeLinks(nodes=nodes) | DegradeEdges(nodes=nodes):
                 faults.append({**fault, "nodes": sorted(nodes)})
+            case StartNode(node):
+                faults.append({**fault, "from": 0.0, "nodes": [node]})
             case SkewClock(node):  # a clock stays skewed when its rate changes again
                 faults.append({**fault, "until": None, "nodes": [node]})
             case action:

@@ -89,6 +89,8 @@ def _check_level(scenario: Scenario) -> Iterator[Conflict]:
     if level != "replica":
         for path in find_unsupported(scenario):
             advice = ALTERNATIVES.get(path, "remove it")
+            if path[0] == "faults" and scenario.faults[int(path[1])].kind == "join":
+                advice = "use a crash at 0 s with back_after"
             yield path, f"{LEVEL_NAMES[level]} does not support this setting; {advice}"
     if level != "array":
         if gossip.step is not None:

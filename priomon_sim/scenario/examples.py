@@ -52,7 +52,8 @@ workload: {kind: synthetic, cpu: {model: diurnal, mean: 40, amplitude: 20}}
 workload: {kind: synthetic, cpu: {model: bursts, base: 10, peak: 90}}  # busy
 workload: {kind: trace, path: recording.csv}
 faults: [{at: 10 s, kind: crash, nodes: 1}]
-faults: [{at: 10 s, kind: crash, nodes: 1, back_after: 20 s}]  # recover join
+faults: [{at: 10 s, kind: crash, nodes: 1, back_after: 20 s}]  # recover
+faults: [{at: 10 s, kind: join, nodes: 1}]  # add scale
 faults: [{at: 10 s, kind: leave, nodes: 1}]
 faults: [{at: 10 s, kind: restart, nodes: 1}]
 faults: [{at: 10 s, kind: pause, nodes: 1, lasts: 5 s}]

@@ -72,6 +72,14 @@ class Leave(Fault):
     """The time until they restart as a new generation; none: never. Default: none."""
 
 
+class Join(Fault):
+    """Nodes that did not exist before start. The others learn their addresses through gossip."""
+
+    kind: Literal["join"]
+    at: PositiveDuration
+    """The time at which the nodes start. No default."""
+
+
 class Restart(Fault):
     """Nodes that are down restart as a new generation. `nodes: down` selects all of them."""
 
@@ -324,7 +332,17 @@ class Spike(TimedFault):
 Faults = Annotated[
     tuple[
         Annotated[
-            Crash | Leave | Restart | Pause | Starve | Partition | Degrade | Churn | Skew | Spike,
+            Crash
+            | Leave
+            | Join
+            | Restart
+            | Pause
+            | Starve
+            | Partition
+            | Degrade
+            | Churn
+            | Skew
+            | Spike,
             Field(discriminator="kind"),
         ],
         ...,

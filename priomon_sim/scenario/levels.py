@@ -55,7 +55,7 @@ def find_unsupported(scenario: Scenario) -> Iterator[YamlPath]:
         yield from _unsupported_with_arrays(scenario)
     else:
         for number, fault in enumerate(scenario.faults):
-            if fault.kind == "spike":
+            if fault.kind in ("join", "spike"):
                 yield "faults", number, "kind"
 
 

@@ -157,6 +157,7 @@ class ValueChart {
     const { states, partitions } = recording.faultsAt(time);
     const observerName = recording.names[observer];
     if (isStop(states[observer])) return `${observerName} is down.`;
+    if (states[observer] === "join") return `${observerName} has not joined yet.`;
     const receivedLevel = this.received.levelAt(time);
     const trueLevel = this.truth.levelAt(time);
     if (receivedLevel === NO_LEVEL || trueLevel === NO_LEVEL) {

@@ -42,6 +42,8 @@ function sceneTitle(recording, scene) {
       return "partition healed";
     case "return":
       return `${formatNodes(recording, scene.nodes)} back`;
+    case "join":
+      return `${formatNodes(recording, scene.nodes)} joined`;
     case "crash":
       return `${formatNodes(recording, scene.nodes)} down`;
     case "leave":
@@ -65,6 +67,8 @@ function sceneHeadline(recording, scene) {
       return "The partition heals, and updates get through again.";
     case "return":
       return `${subject} ${others ? "are" : "is"} back.`;
+    case "join":
+      return `${subject} joined the cluster.`;
     case "crash":
       return `${subject} crashed.`;
     case "leave":

@@ -183,8 +183,8 @@ class Recording {
     return received.sort((a, b) => a[0] - b[0]);
   }
 
-  // Return the faults that are active at `time`. `states` has "", "crash", "leave", "pause" or
-  // "starve" for each node, and `partitions` lists the partitions that isolate a group of nodes.
+  // Return the faults that are active at `time`. `states` has "", "crash", "leave", "pause", "starve"
+  // or "join" (not there yet) for each node, and `partitions` lists those that isolate some nodes.
   // The same object is returned until a fault starts or ends, so callers can compare by identity.
   faultsAt(time) {
     const cached = this.#cachedFaults;

@@ -328,6 +328,7 @@ class Stage {
     const { colours, nodeRadius } = this;
     const groups = new Map(); // fault state or colour -> nodes
     states.forEach((state, node) => {
+      if (state === "join") return; // the node does not exist yet
       const key = state || (colouring ? colouring.colourOf(node) : colours.fill);
       if (!groups.has(key)) groups.set(key, []);
       groups.get(key).push(node);

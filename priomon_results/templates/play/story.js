@@ -18,7 +18,9 @@ const byStart = (a, b) => a.from - b.from;
 // Return the faults of a run, merging those of one kind that start at the same time.
 function groupFaults(recording) {
   const groups = new Map();
-  for (const fault of recording.faults) {
+  for (const stored of recording.faults) {
+    // A join is stored as the absence before it.
+    const fault = stored.kind === "join" ? { ...stored, from: stored.until } : stored;
     let key = `${fault.kind} ${fault.from}`;
     if (fault.kind === "partition") key += ` ${fault.apart} ${fault.until}`;
     if (!groups.has(key)) groups.set(key, { ...fault, nodes: [] });
@@ -121,20 +123,21 @@ class Story {
     }
     for (const fault of faults) {
       if (isStop(fault.kind)) this.#addStopScene(fault);
+      if (fault.kind === "join") this.#addStartScene("join", fault.from, fault.nodes);
     }
     const restarts = new Map(); // time -> nodes
     for (const { kind, nodes, until } of this.recording.faults) {
       if (isStop(kind) && until !== null)
         restarts.set(until, [...(restarts.get(until) ?? []), ...nodes]);
     }
-    for (const [time, nodes] of restarts) this.#addRestartScene(time, nodes);
+    for (const [time, nodes] of restarts) this.#addStartScene("return", time, nodes);
   }
 
-  #addRestartScene(time, nodes) {
+  #addStartScene(kind, time, nodes) {
     const update = this.#firstUpdate(time, time + 5, (node) => nodes.includes(node));
     if (!update || !this.#isFree(time - 0.2, update.at + 1)) return;
     const scene = this.#updateScene(update, time - 0.2);
-    this.scenes.push({ ...scene, kind: "return", nodes, until: Math.min(scene.until, time + 15) });
+    this.scenes.push({ ...scene, kind, nodes, until: Math.min(scene.until, time + 15) });
   }
 
   // Add one scene for the start of a partition and one for its end.

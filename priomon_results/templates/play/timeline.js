@@ -8,6 +8,7 @@ const FAULT_LABELS = {
   skew: "clock skew",
   crash: "crash",
   leave: "leave",
+  join: "join",
 };
 const TIMELINE_WIDTH = 1000;
 const TIMELINE_HEIGHT = 44;

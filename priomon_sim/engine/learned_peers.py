@@ -1,0 +1,45 @@
+"""The peer list of a simulated node that does not have all its neighbours' addresses at first."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence, Set
+from typing import Any
+
+from priomon_core.state.replica import Replica
+from priomon_sim.engine.generations import Addresses
+
+
+class LearnedPeers(Sequence[int]):
+    """A node's `neighbours`, without those of the `strangers` that its replica does not have.
+
+    An agent likewise learns an address from the identity that a node publishes.
+    """
+
+    def __init__(
+        self, neighbours: Sequence[int], strangers: Set[int], replica: Replica, book: Addresses
+    ) -> None:
+        self._neighbours = neighbours
+        self._strangers = strangers
+        self._replica = replica
+        self._book = book
+        self._roster: int | None = None  # the checksum for which `_peers` is valid
+        self._peers: list[int] = []
+
+    def _list_peers(self) -> list[int]:
+        if self._roster != self._replica.roster_checksum:
+            self._roster = self._replica.roster_checksum
+            self._peers = [
+                peer
+                for peer in self._neighbours
+                if peer not in self._strangers or self._book.key_at(peer) is not None
+            ]
+        return self._peers
+
+    def __len__(self) -> int:
+        return len(self._list_peers())
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(self._list_peers())
+
+    def __getitem__(self, index: Any) -> Any:
+        return self._list_peers()[index]
