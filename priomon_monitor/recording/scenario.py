@@ -110,6 +110,13 @@ class ScenarioExport:
         for name, recording in self._recordings.items():
             if reason := recording.shortened_because:
                 yield f"{name} recorded only {_format_length(recording.seconds)}: {reason}"
+        if len({*(budgets := self._cluster.budgets)}) > 1:
+            yield (
+                f"the data budgets differ, from {_format_budget(min(budgets))} to "
+                f"{_format_budget(max(budgets))}, but the model gives all {len(budgets)} metered "
+                f"machines {_format_budget(_choose_budget(budgets))}; to keep them apart, "
+                "describe the machines as `groups`, each with its own `data`"
+            )
         if self._cluster.running == 1:
             yield "a single machine does not gossip, so the model has two copies of it"
         if not self.sites:
@@ -131,7 +138,7 @@ class ScenarioExport:
         )
 
     def _build_model(self) -> Json:
-        nodes, budgets = max(2, self._cluster.running), sorted(self._cluster.budgets)
+        nodes, budgets = max(2, self._cluster.running), self._cluster.budgets
         warm_up = WARM_UP_PERIODS * self._settings.period_seconds
         columns = {"node": "node"} | {each.name: each.name for each in self._settings.metrics}
         model = {
@@ -151,7 +158,7 @@ class ScenarioExport:
         }
         if budgets:
             model["data"] = {
-                "budget": f"{budgets[len(budgets) // 2] / 1e6:.12g} MB/month",
+                "budget": _format_budget(_choose_budget(budgets)),
                 "nodes": format_share(len(budgets) / nodes),
             }
         return model
@@ -194,6 +201,14 @@ class ScenarioExport:
             "sha256": {name: sha256(text.encode()).hexdigest() for name, text in files.items()},
         }
         return json.dumps(measured, indent=2) + "\n"
+
+
+def _choose_budget(budgets: Sequence[int]) -> int:
+    return sorted(budgets)[len(budgets) // 2]
+
+
+def _format_budget(budget: int) -> str:
+    return f"{budget / 1e6:.12g} MB/month"
 
 
 def _format_length(seconds: float) -> str:

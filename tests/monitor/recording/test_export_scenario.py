@@ -198,6 +198,17 @@ def test_machines_that_cannot_record_are_named_and_the_rest_is_written(cluster):
     assert sorted(plan.budgets) == [0, 0, 0, 0, 0, 10**9]
 
 
+def test_export_says_that_it_merges_different_budgets(cluster):
+    cluster.start("a1")
+    cluster.start("a-buoy", data="20MB/month")
+    cluster.start("a-shop", data="900MB/month")
+    cluster.wait(15)
+
+    export(cluster, "15s")
+    notes = " ".join(plan_cluster(load(SCENARIO)).notes)
+    assert "budgets differ, from 20 MB/month to 900 MB/month" in notes
+
+
 def test_metric_that_a_rule_watches_is_not_delayed_in_the_model(cluster):
     metrics = {"cpu": {"priority": "low"}, "network": {"priority": "low"}}
     cluster.start("a1", metrics=metrics, alerts={"busy": {"metric": "cpu", "above": 99}})
