@@ -6,6 +6,7 @@ from itertools import islice
 
 from priomon_core.errors import PriomonError
 from priomon_sim.planning.plan import create_plan
+from priomon_sim.runner.build import Series
 from priomon_sim.scenario.document import Scenario
 
 MAX_TRIED_SEEDS = 200
@@ -33,6 +34,14 @@ def with_following_seeds(scenario: Scenario, count: int) -> list[Scenario]:
     seeds = range(scenario.seed + 1, scenario.seed + 1 + MAX_TRIED_SEEDS)
     copies = (scenario.model_copy(update={"seed": seed}) for seed in seeds)
     return list(islice(filter(_can_run, copies), count))
+
+
+def reorder_series(series: Series | None, scenario: Scenario, other: Scenario) -> Series | None:
+    """Return the agents' samples for another seed, which gives a group's members other indexes."""
+    if series is None:
+        return None
+    by_name = dict(zip(scenario.node_names(), series, strict=True))
+    return [by_name[name] for name in other.node_names()]
 
 
 def _can_run(scenario: Scenario) -> bool:

@@ -291,7 +291,9 @@ def _network_conditions(run: Run, has_lost: bool) -> list[str]:
     network = run.parameters.get("network", {})
     conditions = []
     loss, bandwidth = (network.get(name) or {} for name in ("loss", "bandwidth"))
-    if "loss" in (network.get("regions") or {}):
+    if _groups_set(run, "loss", "0%"):
+        conditions.append("packet loss by group")
+    elif "loss" in (network.get("regions") or {}):
         conditions.append("packet loss by region")
     elif loss.get("kind") == "bernoulli":
         share = loss["share"].replace(" ", "")
@@ -305,15 +307,23 @@ def _network_conditions(run: Run, has_lost: bool) -> list[str]:
         conditions.append(latency)
     if run.parameters.get("topology", {}).get("vertex_attributes"):
         conditions.append("bandwidths by node")
-    elif network.get("groups"):
+    elif network.get("groups") or _groups_set(run, "bandwidth", "auto"):
         conditions.append("bandwidths by group")
     elif isinstance(bandwidth, str) and bandwidth != "none":
         conditions.append(f"{_in_bits(bandwidth)} links")
+    if _groups_set(run, "reaches", "all"):
+        conditions.append("firewalls")
     return conditions
+
+
+def _groups_set(run: Run, key: str, default: str) -> bool:
+    return any(group[key] != default for group in run.parameters.get("groups", {}).values())
 
 
 def _describe_latency(run: Run) -> str:
     network, topology = (run.parameters.get(name, {}) for name in ("network", "topology"))
+    if _groups_set(run, "latency", "0 s"):
+        return "latencies by group"
     if network.get("regions"):
         return "latencies by region"
     latency = topology.get("hop_latency")

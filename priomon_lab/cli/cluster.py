@@ -157,6 +157,8 @@ def _fit_to_agents(
         if not quiet:
             click.echo(line, err=True)
 
+    if scenario.groups and pool.uses_all:
+        log("note: --all-agents has no effect, because the groups' counts decide")
     log(f"waiting for {count or 'all'} agents")
     capacity = pool.wait(count, Event(), log)
     return ["=".join(pair) for pair in capacity.fit(path, pairs, trusted=True)]

@@ -28,6 +28,7 @@ from priomon_sim.faults.actions import (
     TimedAction,
     announce_changes,
     change_links,
+    find_joins,
 )
 from priomon_sim.faults.spikes import MIN_STEP_NS, Spike
 from priomon_sim.inputs.row_means import Averaging
@@ -83,6 +84,7 @@ class Assignment:
         slowdown: The real seconds that one second of the run takes. Only the starts are real times.
         budget: The node's data budget in bytes per month, or 0 for none.
         reads: The quorum reads that the node starts.
+        strangers: The `peers` that the node contacts only once it has heard of them.
     """
 
     run: str
@@ -120,6 +122,7 @@ class Assignment:
     slowdown: int = field(default=1, metadata={"optional": True})
     budget: int = field(default=0, metadata={"optional": True})
     reads: PlannedReads | None = field(default=None, metadata={"optional": True})
+    strangers: frozenset[int] = field(default=frozenset(), metadata={"optional": True})
 
     @property
     def address(self) -> Address:
@@ -130,6 +133,13 @@ class Assignment:
         """Return the identity of one of this node's generations. Raises `SettingError`."""
         description = format_description(self.metrics, budget=self.budget)
         return Identity(self.name, generation, self.address, description)
+
+    def list_actions(self) -> list[TimedAction]:
+        """Return the `actions` with the node's first start, which is at 0 unless it joins later."""
+        start: list[TimedAction] = (
+            [] if find_joins(self.actions) else [(0, StartNode(self.node, 1))]
+        )
+        return sorted([*start, *self.actions], key=lambda timed: timed[0])
 
     def row_at(self, now: int) -> int:
         """Return the number of the row that holds at the time `now`. The `samples` repeat."""
@@ -268,7 +278,7 @@ def check_assignment(assignment: Assignment) -> None:
         if assignment.reads.deadline <= 0:
             reject_value("reads.deadline", assignment.reads.deadline, "more than 0 ns")
     links = assignment.new_links()
-    for _, action in (0, StartNode(assignment.node, 1)), *assignment.actions:
+    for _, action in assignment.list_actions():
         if isinstance(action, StartNode):
             # The constructor validates the name, the generation and the metrics.
             assignment.create_identity(action.generation)

@@ -156,9 +156,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         self._resumed_at = 0  # the end of the last pause fault
         self._suspended_until = 0  # the end of the last stall that exceeded MAX_STALL_NS
         self._last_probe_at = max(0, self._assigned_at)
-        self._pending_actions: deque[TimedAction] = deque(
-            [(0, StartNode(assignment.node, 1)), *assignment.actions]
-        )
+        self._pending_actions: deque[TimedAction] = deque(assignment.list_actions())
         self._probe_timer: asyncio.TimerHandle | None = None
         self._action_timer: asyncio.TimerHandle | None = None
         self._data_usage: DataUsage | None = None
@@ -382,9 +380,9 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         After a stall, overdue faults and probes run out of order, so the node's current state may
         not be its state at `instant`.
         """
-        generation: int | None = 1
+        generation: int | None = None
         is_paused = False
-        for when, action in self.assignment.actions:
+        for when, action in self.assignment.list_actions():
             if when > instant:
                 break
             match action:

@@ -36,15 +36,22 @@ BUDGET_MONTH = "2001-01"
 
 
 class FixedPeers(Peers):
-    """The peer list given by an assignment, which stays fixed when other nodes are discovered."""
+    """The peer list given by an assignment, without the strangers that are still unknown."""
 
     def __init__(self, assignment: Assignment) -> None:
         super().__init__([assignment.address], ())
-        self.list = [assignment.nodes[peer] for peer in assignment.peers]
+        self._assignment = assignment
+        self.set_known(())
 
     def set_known(self, addresses: Iterable[Address]) -> None:
-        """Record the addresses of the known nodes, without changing the peer list."""
+        """Record the addresses of the known nodes. Only assigned peers enter the peer list."""
         self.known = list(addresses)
+        nodes, known = self._assignment.nodes, set(self.known)
+        self.list = [
+            nodes[peer]
+            for peer in self._assignment.peers
+            if peer not in self._assignment.strangers or nodes[peer] in known
+        ]
 
 
 class TracedAgent(Tracer):

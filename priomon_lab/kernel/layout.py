@@ -89,7 +89,7 @@ class Layout:
 
         links = plan.network.create_links()
         self._routes = links.routes
-        self._partitions: dict[int, CutLinks] = {}
+        self._partitions = {each.cut: each for each in plan.network.list_firewall_cuts()}
         self.delays = self._find_delays()
         self.timeline = {0: self._find_conditions()}
         for when, action in plan.timeline.actions:

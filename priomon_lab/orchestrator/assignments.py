@@ -12,13 +12,15 @@ from priomon_lab.experiment.underlay import Underlay
 from priomon_lab.kernel.layout import Delay, Layout
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.supported import BUDGETS_AND_READS_SINCE
-from priomon_sim.faults.actions import Action, DegradeEdges, DegradeLinks
+from priomon_sim.faults.actions import Action, DegradeEdges, DegradeLinks, TimedAction
 from priomon_sim.network.conditions import IDEAL_LINK, LinkChange, LinkModel, Loss
 from priomon_sim.network.latency import CONSTANT
 from priomon_sim.network.rng import delay_quantile
 from priomon_sim.network.sparse import is_sparse
 from priomon_sim.runner.build import ClusterPlan, plan_spikes
 from priomon_sim.scenario.document import Scenario
+
+BEFORE_START = -1  # ns
 
 
 def create_assignment(
@@ -43,6 +45,9 @@ def create_assignment(
     network = members[node].network
     # Agents before 0.8.0 refuse `alarm_every`, so it is sent only if it has an effect.
     has_checks = bool(select_checked(plan.metrics, plan.sample_every, plan.alarm_every))
+    firewalls: list[TimedAction] = [
+        (BEFORE_START, cut) for cut in plan.network.list_firewall_cuts() if node in cut.sources
+    ]
     assignment = Assignment(
         run=run,
         start=start,
@@ -53,6 +58,7 @@ def create_assignment(
         node=node,
         nodes=tuple(member.gossip for member in members),
         peers=tuple(plan.peers[node]),
+        strangers=plan.find_strangers(node),
         metrics=plan.metrics,
         gossip=plan.gossip,
         detection=scenario.detection.settings(),
@@ -78,7 +84,7 @@ def create_assignment(
         else tuple(plan.hops(node, target) for target in range(len(members))),
         actions=tuple(
             (when, action)
-            for when, action in plan.timeline.actions
+            for when, action in firewalls + plan.timeline.actions
             if getattr(action, "node", node) == node
         ),
         spikes=tuple(spike for owner, spike in plan_spikes(plan) if owner == node),

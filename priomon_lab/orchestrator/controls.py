@@ -112,7 +112,7 @@ class Controls:
                 if getattr(each, "node", None) == node
             )
             limit = reserve_generations(self._plan)[node] - 1
-            if sum(isinstance(each, StartNode) for _, each in own) > limit:
+            if sum(isinstance(each, StartNode) and each.generation > 1 for _, each in own) > limit:
                 raise ActionError(
                     f"{name} can come back at most {limit} times in this run; start another run"
                 )
@@ -126,6 +126,8 @@ class Controls:
     def _check_state(self, node: int, at: int, must_run: bool) -> None:
         if self._clock() <= 0 or at >= self._duration:
             raise ActionError("the agents are not running the scenario at the moment")
+        if at <= (joins_at := self._plan.timeline.joins.get(node, 0)):
+            raise ActionError(f"{self._plan.names[node]} joins only at {joins_at / SECOND:g} s")
         if (node in self._script.stopped_nodes(at)) == must_run:
             state = "stopped; bring it back first" if must_run else "already running"
             raise ActionError(f"{self._plan.names[node]} is {state}")

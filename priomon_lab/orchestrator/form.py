@@ -37,6 +37,7 @@ def describe_form(
     values = {PREFIX + setting: text for setting, text in _read_settings(scenario).items()}
     return content | {
         "chosen": runnable[chosen],
+        "groups": [*scenario.groups],
         "metrics": scenario.enabled_metrics(),
         "priorities": [priority.name.lower() for priority in Priority],
         "values": {"seed": "", "set": "", **values, **(entered if chosen == name else {})},
@@ -81,6 +82,8 @@ def _read_settings(scenario: Scenario) -> dict[str, str]:
         "network.loss": f"{loss.share * 100:g}" if loss.kind == "bernoulli" else "",
         "duration": written["duration"],
     }
+    for name, group in scenario.groups.items():
+        settings[f"groups.{name}.count"] = str(group.count)
     for metric in scenario.enabled_metrics():
         settings[f"metrics.{metric.name}.priority"] = metric.priority.name.lower()
         settings[f"metrics.{metric.name}.bound"] = f"{metric.bound:g}"

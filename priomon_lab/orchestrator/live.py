@@ -30,7 +30,7 @@ from priomon_lab.orchestrator.history import History
 from priomon_lab.orchestrator.queries import plan_reads
 from priomon_lab.orchestrator.script import Script
 from priomon_lab.orchestrator.slowdown import find_obstacle, suggest_slowdown
-from priomon_lab.orchestrator.supported import note_unapplied
+from priomon_lab.orchestrator.supported import check_releases, note_unapplied
 from priomon_lab.orchestrator.traces import TraceMerger
 from priomon_lab.orchestrator.view import ClusterView
 from priomon_node.client.http_client import ClientError
@@ -126,6 +126,7 @@ class LiveRun:
                 f"{scenario.name} needs {scenario.nodes} agents, found {len(members)}; set nodes, "
                 "or start more agents"
             )
+        check_releases(plan, members)
         self._scenario = scenario
         self._plan = plan
         self._link_summary = plan.network.summarise()
@@ -261,6 +262,8 @@ class LiveRun:
         stopped = self.script.stopped_nodes(self._clock())
         for node, described in enumerate(nodes):
             described |= self._view.describe_node(node, node not in stopped)
+            if (joins_at := self._plan.timeline.joins.get(node)) and joins_at > self._clock():
+                described["joins_at"] = joins_at / SECOND
             described |= {"stopped": node in stopped, "lost": node in self.script.lost}
         return snapshot.now / SECOND, self.observer.coverage, nodes
 

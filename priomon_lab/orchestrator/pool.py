@@ -34,7 +34,7 @@ class Capacity:
     def fit(self, path: Path, overrides: Overrides = (), trusted: bool = False) -> Overrides:
         """Return `overrides` with the agents' number and encryption, unless they set these.
 
-        A scenario keeps its own size if its topology or its faults do not allow the agents' number.
+        A scenario keeps its own size if its groups, topology or faults rule out the agents' number.
         """
         if not self.agents:
             return overrides
@@ -45,10 +45,10 @@ class Capacity:
             return fitted
         resized = [*fitted, ("nodes", str(len(self.agents)))]
         try:
-            load(path, resized, trusted)
+            has_groups = bool(load(path, resized, trusted).groups)
         except ScenarioError:
             return fitted
-        return resized
+        return fitted if has_groups else resized
 
     def check(self, scenario: Scenario) -> None:
         """Raise `SettingError` if there are too few agents for the scenario."""
@@ -89,7 +89,8 @@ class AgentPool:
 
     def wanted(self, scenario: Scenario, overrides: Overrides) -> int | None:
         """Return the number of agents that a run waits for, or None for all."""
-        return None if self.uses_all and "nodes" not in dict(overrides) else scenario.nodes
+        has_size = scenario.groups or "nodes" in dict(overrides)
+        return None if self.uses_all and not has_size else scenario.nodes
 
     def wait(self, count: int | None, stop: Event, log: LogLine = lambda line: None) -> Capacity:
         """Wait for `count` agents, or for all, and `log` the missing. Raises `PriomonError`."""

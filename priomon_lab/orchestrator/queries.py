@@ -33,7 +33,7 @@ def plan_reads(scenario: Scenario, plan: ClusterPlan) -> dict[int, PlannedReads]
         return {}
     draws = QueryDraws(settings, plan.names, scenario.effective_workload_seed)
     identities = node_identities(scenario.nodes)
-    running = [True] * scenario.nodes
+    running = [node not in plan.timeline.joins for node in range(scenario.nodes)]
     awake = list(running)
     actions = deque(plan.timeline.actions)
     starts = defaultdict(list)

@@ -21,8 +21,10 @@ from priomon_sim.faults.actions import (
     StartNode,
     StopNode,
     TimedAction,
+    find_joins,
 )
 from priomon_sim.faults.spikes import Spike
+from priomon_sim.faults.targets import MemberNames
 from priomon_sim.runner.build import ClusterPlan, plan_spikes
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault, Faults, NetworkFault
@@ -74,18 +76,20 @@ class Script:
             self._update_actions()
 
     def _update_actions(self) -> None:
+        joins = self._plan.timeline.joins  # an agent that is lost before then crashes as it joins
+        lost = {node: max(at, joins.get(node, 0)) for node, at in self.lost.items()}
         carried_out = [
             (at, action)
             for at, action in self._ordered
-            if at <= self.lost.get(getattr(action, "node", -1), at)
+            if at <= lost.get(getattr(action, "node", -1), at)
         ]
         end = self._scenario.duration
-        crashes = [(at, StopNode(node)) for node, at in self.lost.items() if at < end]
+        crashes = [(at, StopNode(node)) for node, at in lost.items() if at < end]
         self.actions[:] = _possible_actions([*carried_out, *crashes])
 
     def stopped_nodes(self, now: int) -> set[int]:
-        """Return the nodes that have crashed or left at the time `now`."""
-        is_stopped = {
+        """Return the nodes that have crashed, have left or have yet to join at the time `now`."""
+        is_stopped = dict.fromkeys(self._plan.timeline.joins, True) | {
             action.node: isinstance(action, StopNode)
             for at, action in self.actions
             if at <= now and isinstance(action, StopNode | StartNode)
@@ -125,8 +129,8 @@ class Script:
             match action:
                 case StopNode(node, announced):
                     faults.append(self._fault("leave" if announced else "crash", at, node))
-                case StartNode(node):
-                    faults.append(self._fault("restart", at, node))
+                case StartNode(node, generation):
+                    faults.append(self._fault("join" if generation == 1 else "restart", at, node))
                 case SkewClock(node, rate):
                     faults.append(self._fault("skew", at, node) | {"rate": rate})
                 case PauseNode(node):
@@ -157,15 +161,19 @@ class Script:
 
 def format_selector(names: Sequence[str], nodes: Iterable[int]) -> str:
     """Return a selector of nodes. A graph's own `names`, such as `3`, may not be selectors."""
+    if isinstance(names, MemberNames):
+        return ", ".join(sorted(names[node] for node in nodes))
     return ", ".join(
         names[node] if names[node].isidentifier() else f"node{node}" for node in sorted(nodes)
     )
 
 
-def _possible_actions(actions: Iterable[TimedAction]) -> Iterator[TimedAction]:
+def _possible_actions(actions: Sequence[TimedAction]) -> Iterator[TimedAction]:
     """Sort actions, drop those that their node's state rules out, and number the generations."""
     states: dict[int, str] = defaultdict(lambda: "running")
     generations: dict[int, int] = defaultdict(lambda: 1)
+    for node in find_joins(actions):
+        states[node], generations[node] = "stopped", 0
     for at, action in sorted(actions, key=itemgetter(0)):
         match action:
             case StopNode(node) if states[node] != "stopped":

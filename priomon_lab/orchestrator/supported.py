@@ -20,6 +20,7 @@ from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.levels import LEVEL_NAMES
 
 BUDGETS_AND_READS_SINCE = (0, 11)  # older agents reject these fields of an assignment
+JOINS_SINCE = (0, 11)
 OTHER_WAYS_TO_RUN = {
     "lean": "run it on real sockets with `python -m priomon_lab cluster`",
     "array": "simulate it with `python -m priomon_sim`",
@@ -65,12 +66,7 @@ def check_live_scenario(scenario: Scenario, kernel: bool = False, real: bool = F
         raise SettingError(
             "network.routers: real agents cannot emulate routers; remove this setting"
         )
-    if scenario.groups:
-        network = create_plan(scenario).network
-        if network.firewalls or any(network.nat_groups or ()):
-            raise SettingError(
-                "groups: real agents cannot emulate `nat` and `reaches`; remove these settings"
-            )
+    _check_groups(scenario, real)
     is_emulated_underlay = scenario.topology.role == "underlay" and not kernel
     if is_emulated_underlay and scenario.network.bandwidth is not None:
         raise SettingError(
@@ -86,6 +82,29 @@ def check_live_scenario(scenario: Scenario, kernel: bool = False, real: bool = F
         raise SettingError(
             "topology: real agents cannot emulate lines with their own conditions; "
             "use `cluster --network kernel`, or set topology.role to overlay"
+        )
+
+
+def _check_groups(scenario: Scenario, real: bool) -> None:
+    if real and scenario.groups:
+        raise SettingError(
+            "groups: these describe the agents' lines, but --network real measures those; "
+            "set nodes instead, or leave out that option"
+        )
+    for name, group in scenario.groups.items():
+        if group.nat != "none":
+            raise SettingError(
+                f"groups.{name}.nat: real agents cannot emulate routers; "
+                "to keep the members from each other, use `reaches` instead"
+            )
+
+
+def check_releases(plan: ClusterPlan, members: Sequence[Member]) -> None:
+    """Raise `SettingError` if some agents are too old to follow the plan at all."""
+    older = [member.name for member in members if not member.has_release(*JOINS_SINCE)]
+    if older and plan.timeline.joins:
+        raise SettingError(
+            f"faults: a join needs agents of release 0.11.0 or later; upgrade {format_names(older)}"
         )
 
 

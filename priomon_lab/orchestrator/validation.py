@@ -18,7 +18,7 @@ from priomon_lab.orchestrator.records import create_record_folder, write_record
 from priomon_lab.orchestrator.slowdown import check_slowdown
 from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.testbed import Testbed, inspect_testbed
-from priomon_lab.seeds import with_fixed_inputs, with_following_seeds
+from priomon_lab.seeds import reorder_series, with_fixed_inputs, with_following_seeds
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.live_runs import STRICT, compared_runs
 from priomon_results.comparison.runs import Comparison
@@ -225,7 +225,12 @@ def simulate_range(
             break
         alike = _with_same_warmup(other, live.summary)
         number, _ = execute(
-            alike, store, progress, series=series, known_as=other, for_live_run=True
+            alike,
+            store,
+            progress,
+            series=reorder_series(series, scenario, other),
+            known_as=other,
+            for_live_run=True,
         )
         simulated.append(store.run(number))
     return simulated

@@ -151,9 +151,10 @@ def _fit_to_agents(
     pool: AgentPool, plan: Plan, path: Path, overrides: Overrides, log: LogLine
 ) -> Overrides:
     """Add the agents' encryption to `overrides`, and their number unless the sweep varies that."""
-    varies_size = "nodes" in plan.paths
+    varies_size = "nodes" in plan.paths or bool(plan.scenario.groups)
     if varies_size and pool.uses_all:
-        log("note: --all-agents has no effect, because the sweep varies nodes")
+        cause = "the groups' counts decide" if plan.scenario.groups else "the sweep varies nodes"
+        log(f"note: --all-agents has no effect, because {cause}")
     count = find_largest(plan).nodes if varies_size else pool.wanted(plan.scenario, overrides)
     log(f"waiting for {count or 'all'} agents")
     fitted = pool.wait(count, Event(), log).fit(path, overrides, trusted=True)

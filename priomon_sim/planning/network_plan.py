@@ -12,6 +12,7 @@ from functools import cached_property
 from typing import Any
 
 from priomon_core.errors import SettingError
+from priomon_sim.faults.actions import CutLinks, change_links
 from priomon_sim.faults.targets import match_nodes
 from priomon_sim.network.conditions import QUEUE_KEYS, LinkChange, LinkModel, Loss
 from priomon_sim.network.latency import CONSTANT
@@ -96,6 +97,12 @@ class NetworkPlan:
             source in sources and target in targets for sources, targets in self.firewalls
         )
 
+    def list_firewall_cuts(self) -> list[CutLinks]:
+        """Return the actions that set up the firewalls before a run."""
+        return [
+            CutLinks(FIRST_FIREWALL - index, *each) for index, each in enumerate(self.firewalls)
+        ]
+
     def summarise(self) -> dict[str, Any]:
         """Return the range of the links' median latencies for a summary, if some have their own."""
         if self.regions is not None:
@@ -137,8 +144,8 @@ class NetworkPlan:
         )
         if self.blocked:  # a fault that sets the loss must not open them
             links.degrade_edges(ONE_WAY_EDGES, self.blocked, None)
-        for number, firewall in enumerate(self.firewalls):
-            links.cut(FIRST_FIREWALL - number, *firewall)
+        for cut in self.list_firewall_cuts():
+            change_links(links, cut)
         return links
 
     def _resolve_rule(self, link: Link) -> Rule:

@@ -123,6 +123,8 @@ examples:
 
   - given: {faults: [{at: 1 s, kind: crash, nodes: node1}, {at: 2 s, kind: restart, nodes: node1}]}
     applied: {faults.1.at: 3 s}
+  - given: {faults.0.kind: join}
+    applied: {faults.0.at: 3 s}
   - given: {faults.0.kind: pause}
     applied: {faults.0.lasts: 1 s}
   - given: {faults.0: {at: 1 s, kind: starve, nodes: 1, blocked: 1 s, running: 1 s}}
@@ -153,8 +155,8 @@ examples:
       groups.shops.data: 10 MB/month
       groups.shops.workload: {kind: synthetic, every: 250 ms, cpu: {model: constant, value: 5}}
       groups.shops.count: 5
+      groups.shops.reaches: [hubs]
     refused:
       groups.shops.nat: each
-      groups.shops.reaches: [hubs]
   - given: {groups: {hubs: {count: 2}, shops: {count: 4, latency: 5 ms}}}
     applied: {groups.shops.line: shared}

@@ -16,6 +16,7 @@ function describeState({ nodes, metrics }, index) {
   const dead = count("dead", "left");
   // A peer that started after the node had stopped has never heard of it.
   const audience = dead + count("alive", "suspect");
+  if (node.joins_at) return ["unknown", `joins at ${node.joins_at} s`];
   if (node.stopped) return ["dead", `stopped, ${dead} of ${audience} know`];
   if (dead) return ["suspect", `declared dead by ${dead}`];
   if (count("suspect")) return ["suspect", `suspected by ${count("suspect")}`];
@@ -67,7 +68,7 @@ class Row {
     });
     this.power.value = node.stopped ? "restart" : "crash";
     setText(this.power, node.stopped ? "Bring back" : "Crash");
-    this.power.disabled = state.phase !== "live" || node.lost;
+    this.power.disabled = state.phase !== "live" || node.lost || Boolean(node.joins_at);
     this.power.title = node.lost ? "Its agent does not respond" : "";
     this.alarm.disabled = this.power.disabled || node.stopped;
     for (const button of [this.alarm, this.power])
