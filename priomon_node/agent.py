@@ -41,6 +41,7 @@ from priomon_core.state.nat_addresses import local_address_of
 from priomon_core.state.replica import AgentReplica
 from priomon_core.wire import Codec
 from priomon_node.network import nat, other_releases
+from priomon_node.network.admissions import Send
 from priomon_node.network.errors import BOUNCED, UNREADABLE, error_name
 from priomon_node.network.nat import FROM_RELAY, TO_RELAY, NatProbes, Routes, wrap_for_relay
 from priomon_node.network.other_releases import OtherReleases
@@ -78,10 +79,6 @@ def _is_ping(message: Message) -> bool:
     if isinstance(message, Echo):
         return not message.is_answer
     return isinstance(message, Call) and message.kind == Ask.PING
-
-
-def _ignore_datagram(data: bytes, source: Address) -> bytes | None:
-    return None
 
 
 class Tracer:
@@ -158,8 +155,8 @@ class Agent(asyncio.DatagramProtocol):
         """Called with the name of a component and an unexpected error that it raised."""
         self.former_names = BoundedDict[int, str](MAX_FORMER_NAMES)
         """Maps the old key of each restarted or forgotten node to that node's name."""
-        self.answer_join_request: Callable[[bytes, Address], bytes | None] = _ignore_datagram
-        """Called with a datagram that is not gossip. Returns a reply, or None to drop it."""
+        self.accept_join_request: Callable[[bytes, Address, Send], bool] = lambda *_: False
+        """Called with a datagram that is not gossip. Returns whether it will send a reply."""
         self.nat_probes = NatProbes(self.replica.peer_of, self._send_nat_trial)
         self.other_releases = OtherReleases(lambda: self.identity, lambda: self.now_ns(), report)
         self.send_from_new_port = send_from_new_port
@@ -550,9 +547,7 @@ class Agent(asyncio.DatagramProtocol):
         self, error: WireError, data: bytes, payload: bytes, source: Address, now: int
     ) -> None:
         """Handle a datagram that is not gossip: answer a join request, and drop anything else."""
-        answer = self.answer_join_request(data, source)
-        if answer is not None:
-            self._sender.send_raw(answer, source)
+        if self.accept_join_request(data, source, self._sender.send_raw):
             return
         error = self.other_releases.classify_error(error, payload, source)
         self.counters[f"dropped_{error.cause.replace(' ', '_')}"] += 1

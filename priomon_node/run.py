@@ -47,6 +47,7 @@ from priomon_node.measure.samples import Sampler
 from priomon_node.network import invitations
 from priomon_node.network.address import LOOPBACK_HOSTS, OwnAddress, is_local, lookup, resolve
 from priomon_node.network.address_tracker import AddressTracker
+from priomon_node.network.admissions import Admissions
 from priomon_node.network.advertised import check_address, resolve_advertised, track_advertised_name
 from priomon_node.network.broadcast import SearchAfterMove, broadcast_while_isolated
 from priomon_node.network.cluster_keys import ClusterKeys
@@ -234,7 +235,8 @@ class Program:
             lambda: self.own_address.bound,
             await self.state.read(invitations.FILE),
         )
-        agent.answer_join_request = self.invitations.answer_request
+        self.admissions = Admissions(self.invitations, self.state)
+        agent.accept_join_request = self.admissions.accept_request
         self._older_peers = compat.OlderPeers(agent)
         self.clock_steps, saved_at = await restore_stores(agent, self.state)
         await compat.import_newer_notes(agent, self.state, saved_at)
@@ -301,6 +303,7 @@ class Program:
             "seeds": partial(look_up_seeds, self.agent, self.log),
             "own address": partial(self.address_tracker.track, advertised is not None),
             "state folder": partial(self.state.save_periodically, self.saved_files()),
+            "invitations": self.admissions.answer_requests,
             "devices": self._scan_devices,
             "search": partial(
                 broadcast_while_isolated,
@@ -459,7 +462,7 @@ class Program:
                 self.problem_sources,
                 registry,
             ),
-            InvitationsApi(self.invitations, install),
+            InvitationsApi(self.invitations, self.admissions, install),
             control,
             install,
         ]

@@ -349,7 +349,8 @@ def _save_cluster(key_file: Path, cluster: _Cluster) -> None:
     try:
         for folder in (paths.config, key_file.parent):
             folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-        replace_file(paths.cluster_file, CLUSTER.write(cluster.settings), mode=0o644)
-        replace_file(key_file, "".join(f"{key.text}  # {key.name}\n" for key in cluster.keys))
+        replace_file(paths.cluster_file, CLUSTER.write(cluster.settings), durable=True, mode=0o644)
+        lines = [f"{key.text}  # {key.name}\n" for key in cluster.keys]
+        replace_file(key_file, lines, durable=True)
     except OSError as error:
         raise click.ClickException(f"cannot save the cluster's key: {error}") from None

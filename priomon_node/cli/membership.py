@@ -9,7 +9,12 @@ import click
 
 from priomon_core.formatting import format_duration, format_exact_duration
 from priomon_node.cli import examples
-from priomon_node.cli.common import Duration, agent_options, complete_machine_name, print_result
+from priomon_node.cli.common import (
+    Duration,
+    agent_options,
+    complete_machine_name,
+    print_result,
+)
 
 if TYPE_CHECKING:
     from priomon_node.client.http_client import Client
@@ -70,6 +75,8 @@ def invite(
         limits = f"It works for {format_exact_duration(seconds)} and {machines}."
         click.echo(f"Keep this invitation secret. {limits}\n", err=True)
         _print_invitation(response["invitation"], as_json)
+        for warning in response.get("warnings", ()):
+            click.echo(f"Warning: {warning}", err=True)
 
 
 def _print_invitation(invitation: Json, as_json: bool) -> None:

@@ -15,8 +15,9 @@ from collections.abc import Iterator, Mapping
 from configparser import ConfigParser
 from hashlib import sha256
 from importlib.metadata import Distribution, PackageNotFoundError, distribution
-from io import BytesIO
+from mmap import mmap
 from pathlib import Path
+from typing import BinaryIO, cast
 from zipfile import ZipFile, ZipInfo
 
 from priomon_core import ROOT, __version__
@@ -32,6 +33,9 @@ METADATA_FIELDS = ("Summary", "License", "Requires-Python", "Provides-Extra")
 COMPILED_SUFFIXES = (".pyc", ".so", ".pyd")
 ZIP_SYSTEM_UNIX = 3
 FILE_MODE = 0o100644
+SPARE_BYTES_PER_FILE = 16_384  # for headers and metadata; pages that stay unused take no memory
+
+Files = Iterator[tuple[str, bytes]]  # names and contents
 
 
 class WheelError(PriomonError):
@@ -43,6 +47,14 @@ def build_wheel(root: Path = ROOT) -> bytes:
 
     Raises `WheelError`.
     """
+    return bytes(map_wheel(root))
+
+
+def map_wheel(root: Path = ROOT) -> memoryview:
+    """Like `build_wheel`, but in memory that goes back to the system once it is no longer used.
+
+    The allocator would keep megabytes of ordinary memory for as long as the agent runs.
+    """
     try:
         installed = distribution("priomon")
         if (root / "setup.cfg").exists() and not (root / DIST_INFO).exists():
@@ -50,15 +62,19 @@ def build_wheel(root: Path = ROOT) -> bytes:
         else:
             paths = {path.as_posix(): root / path for path in _list_recorded_files(installed)}
             licence = _find_licence(installed)
-        files = {name: paths[name].read_bytes() for name in sorted(paths)}
-        files[f"{DIST_INFO}/LICENSE"] = licence.read_bytes()
+        paths = dict(sorted(paths.items())) | {f"{DIST_INFO}/LICENSE": licence}
+        capacity = sum(path.stat().st_size + SPARE_BYTES_PER_FILE for path in paths.values())
+        return _pack(_add_record(_read_files(paths, installed)), capacity)
     except (OSError, PackageNotFoundError) as error:
         raise WheelError(f"cannot read the installed files of PrioMon: {error}") from None
-    files[f"{DIST_INFO}/METADATA"] = _format_metadata(installed)
-    files[f"{DIST_INFO}/WHEEL"] = WHEEL_HEADERS
-    files[f"{DIST_INFO}/entry_points.txt"] = _format_entry_points(installed)
-    files[f"{DIST_INFO}/RECORD"] = _format_record(files)
-    return _pack(files)
+
+
+def _read_files(paths: Mapping[str, Path], installed: Distribution) -> Files:
+    for name, path in paths.items():
+        yield name, path.read_bytes()
+    yield f"{DIST_INFO}/METADATA", _format_metadata(installed)
+    yield f"{DIST_INFO}/WHEEL", WHEEL_HEADERS
+    yield f"{DIST_INFO}/entry_points.txt", _format_entry_points(installed)
 
 
 def _list_declared_files(checkout: Path) -> Iterator[tuple[str, Path]]:
@@ -113,24 +129,25 @@ def _format_entry_points(installed: Distribution) -> bytes:
     return _encode_lines(["[console_scripts]", *lines])
 
 
-def _format_record(files: Mapping[str, bytes]) -> bytes:
+def _add_record(files: Files) -> Files:
     lines = []
-    for name, content in files.items():
+    for name, content in files:
+        yield name, content
         digest = urlsafe_b64encode(sha256(content).digest()).decode().rstrip("=")
         lines.append(f"{name},sha256={digest},{len(content)}")
-    return _encode_lines([*lines, f"{DIST_INFO}/RECORD,,"])
+    yield f"{DIST_INFO}/RECORD", _encode_lines([*lines, f"{DIST_INFO}/RECORD,,"])
 
 
 def _encode_lines(lines: list[str]) -> bytes:
     return "".join(f"{line}\n" for line in lines).encode()
 
 
-def _pack(files: Mapping[str, bytes]) -> bytes:
-    buffer = BytesIO()
-    with ZipFile(buffer, "w") as archive:
-        for name, content in files.items():
+def _pack(files: Files, capacity: int) -> memoryview:
+    buffer = mmap(-1, capacity)
+    with ZipFile(cast(BinaryIO, buffer), "w") as archive:
+        for name, content in files:
             entry = ZipInfo(name)  # its date is fixed
             entry.create_system = ZIP_SYSTEM_UNIX
             entry.external_attr = FILE_MODE << 16
             archive.writestr(entry, content)
-    return buffer.getvalue()
+    return memoryview(buffer)[: buffer.tell()]

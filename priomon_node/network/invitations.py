@@ -87,7 +87,10 @@ def _dump_invitations(invitations: Iterable[Invitation]) -> dict[str, Any]:
 
 
 FILE = Stored(
-    "invitations.json", _parse_invitations, (lambda invitations: {"invitations": invitations},)
+    "invitations.json",
+    _parse_invitations,
+    (lambda invitations: {"invitations": invitations},),
+    durable=True,
 )
 
 
@@ -163,10 +166,9 @@ class Invitations:
 
     def revoke_all(self) -> int:
         """Revoke all open invitations, and return how many there were."""
-        now = self._clock()
         count = len(self._open())
         for invitation in self._invitations:
-            invitation.ends = min(invitation.ends, now)
+            invitation.ends = 0.0  # not the current time, because the clock can go back
         return count
 
     def list_open(self) -> list[dict[str, Any]]:
@@ -189,8 +191,13 @@ class Invitations:
         keyring = self._keyring()
         return sorted(key.name for key in keyring.keys) if keyring else []
 
-    def answer_request(self, datagram: bytes, source: Address) -> bytes | None:
-        """Return the response to a join request, or None if the sender has no valid code."""
+    def answer_request(
+        self, datagram: bytes, source: Address, obstacle: str | None = None
+    ) -> bytes | None:
+        """Return the response to a join request, or None if the sender has no valid code.
+
+        An `obstacle` is a reason to refuse even a valid invitation.
+        """
         if not self._invitations:
             return None
         from priomon_node.network import handshake
@@ -209,7 +216,7 @@ class Invitations:
             refusal = invitation.refusal_reason(public_key.hex(), now)
             if refusal is None and invitation.keys != self._key_names():
                 refusal = "the cluster's keys have changed since it was created"
-            if refusal is not None:
+            if refusal := refusal or obstacle:
                 return handshake.encrypt_response(public_key, secret, {"refused": refusal})
             invitation.joined.setdefault(public_key.hex(), (now, source.host))
             document = self._describe_cluster()

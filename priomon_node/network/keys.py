@@ -240,8 +240,13 @@ def write_key(path: Path, key: Key) -> None:
     try:
         # Set the mode at creation, so that the file is never readable by others.
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        with os.fdopen(descriptor, "w", encoding="ascii") as file:
-            print(key.text, f" {COMMENT} {key.name}", file=file)
+        try:
+            with os.fdopen(descriptor, "w", encoding="ascii") as file:
+                print(key.text, f" {COMMENT} {key.name}", file=file, flush=True)
+                os.fsync(descriptor)
+        except BaseException:
+            path.unlink()  # an empty file would block every later start
+            raise
     except FileExistsError:
         advice = f"to add a key to it, run `priomon keygen >> {path}`"
         raise KeyringError(f"{path} exists; {advice}") from None

@@ -41,6 +41,7 @@ from priomon_core.state.description import STORAGE_PREFIX
 from priomon_core.state.identity import MAX_GENERATION, Address
 from priomon_core.state.messages import Note
 from priomon_core.state.nat_addresses import nat_group_of
+from priomon_node.platform.files import sync_folder
 from priomon_node.runtime.concurrency import DiskWorker, sleep_until_tick
 from priomon_node.runtime.logs import Log
 from priomon_node.state.file import Backup as Backup
@@ -215,10 +216,22 @@ class StateDirectory:
             if file.stored.name in self._unread:
                 return f"{file.stored.name} cannot be read"
             await self.save([file])
-            reason = self._newer_files.get(file.stored.name) or self.failure
+            reason = self._newer_files.get(file.stored.name) or self._unsaved.get(file.stored.name)
             if reason is not None:
                 return reason
         return None
+
+    async def delete(self, stored: Stored[Any]) -> bool:
+        """Delete a file whose save has failed. Return whether the next start will not load it."""
+        if self._folder is None or stored.name in self._newer_files:
+            return True
+        try:
+            await self._worker.call(partial(_delete_if_exists, self._folder / stored.name))
+        except OSError:
+            return False
+        finally:
+            self._saved_markers.pop(stored.name, None)
+        return True
 
     async def read(self, stored: Stored[Content]) -> Content | None:
         """Return the parsed content of a file or its backup, or None if neither is usable."""
@@ -358,6 +371,12 @@ def _read_if_exists(file: Path) -> bytes | None:
         return file.read_bytes()
     except FileNotFoundError:
         return None
+
+
+def _delete_if_exists(file: Path) -> None:
+    if os.path.lexists(file):  # a read-only disk refuses even to delete a missing file
+        file.unlink()
+        sync_folder(file.parent)
 
 
 def rename_damaged_file(file: Path) -> None:

@@ -11,7 +11,6 @@ from collections.abc import Awaitable, Callable
 from inspect import isawaitable
 from typing import Any
 
-from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import BaseRoute, Route
@@ -22,7 +21,7 @@ from priomon_node.cluster.shared_state import SharedState
 from priomon_node.network.invitations import InvitationError
 from priomon_node.network.tokens import Permission
 from priomon_node.settings import deprecated
-from priomon_node.web.endpoints import RejectedField, list_endpoints
+from priomon_node.web.endpoints import RejectedField, list_endpoints, require_saved
 from priomon_node.web.registry import Registry
 from priomon_node.web.server import App, build_app
 from priomon_node.web.streams import EventSource
@@ -55,10 +54,7 @@ def _wrap_handler(
         except RejectedField as error:
             return JSONResponse({"error": error.detail, "field": error.field}, error.status_code)
         if is_durable and request.method not in ("GET", "HEAD"):
-            failure = await shared_state.commit()
-            if failure is not None:
-                problem = "the change is in effect, but this machine could not save it"
-                raise HTTPException(507, f"{problem}: {failure}; check its state folder")
+            require_saved(await shared_state.commit())
         return result if isinstance(result, Response) else JSONResponse(result)
 
     return respond

@@ -113,3 +113,10 @@ def number_parameter(request: Request, name: str, default: float, maximum: float
 def is_admin(request: Request) -> bool:
     """Return whether the caller may change things."""
     return request.auth is Permission.COMMAND
+
+
+def require_saved(failure: str | None) -> None:
+    """Answer with status 507 if there is a reason why a change could not be saved."""
+    if failure is not None:
+        problem = "the change is in effect, but this machine could not save it"
+        raise HTTPException(507, f"{problem}: {failure}; check its state folder")

@@ -35,7 +35,7 @@ class InstallApi:
         self._page_url = page_url
         self._get_http = get_http
         self._worker = DiskWorker(BUILD_TIMEOUT_SECONDS)
-        self._building: asyncio.Task[bytes] | None = None
+        self._building: asyncio.Task[memoryview] | None = None
 
     @endpoint("GET /install/{token}/{file}")
     async def download(self, request: Request) -> Response:
@@ -47,7 +47,8 @@ class InstallApi:
         except (PriomonError, OSError) as error:
             raise HTTPException(503, str(error)) from None
         chunks = (
-            wheel[start : start + BUFFER_BYTES] for start in range(0, len(wheel), BUFFER_BYTES)
+            bytes(wheel[start : start + BUFFER_BYTES])
+            for start in range(0, len(wheel), BUFFER_BYTES)
         )
         return ChunkedResponse(chunks, "application/zip")
 
@@ -62,11 +63,11 @@ class InstallApi:
         origin = self._page_url() or f"{scheme}://{self._get_http()}"
         return {"url": f"{origin}/install/{token}/{FILE_NAME}", "sha256": checksum}
 
-    async def _build(self) -> bytes:
-        from priomon_node.installation.wheel import build_wheel
+    async def _build(self) -> memoryview:
+        from priomon_node.installation.wheel import map_wheel
 
         if self._building is None:
-            self._building = asyncio.create_task(self._worker.call(build_wheel))
+            self._building = asyncio.create_task(self._worker.call(map_wheel))
             asyncio.get_running_loop().call_later(CACHE_SECONDS, self._forget)
         return await asyncio.shield(self._building)
 

@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
+from priomon_node.network.admissions import Admissions
 from priomon_node.network.invitations import Invitations
 from priomon_node.runtime.types import Json
 from priomon_node.web.access import confirm_admin
-from priomon_node.web.endpoints import endpoint, read_json_body
+from priomon_node.web.endpoints import endpoint, read_json_body, require_saved
 
 if TYPE_CHECKING:
     from priomon_node.web.install import InstallApi
@@ -19,8 +20,11 @@ if TYPE_CHECKING:
 class InvitationsApi:
     """The request handlers."""
 
-    def __init__(self, invitations: Invitations, install: InstallApi) -> None:
+    def __init__(
+        self, invitations: Invitations, admissions: Admissions, install: InstallApi
+    ) -> None:
         self._invitations = invitations
+        self._admissions = admissions
         self._install = install
 
     @endpoint("GET /v1/invitations")
@@ -41,9 +45,14 @@ class InvitationsApi:
         invitation = self._invitations.invite(seconds, uses)
         token = invitation.pop("download_token")
         wheel = await self._install.describe_wheel(token, request.url.scheme)
-        return {"invitation": invitation | {"wheel": wheel}}
+        warnings = []
+        if failure := await self._admissions.save():  # an error would withhold the working code
+            warnings.append(f"the invitation could not be saved, so a restart ends it: {failure}")
+        return {"invitation": invitation | {"wheel": wheel}, "warnings": warnings}
 
     @endpoint("DELETE /v1/invitations")
-    def revoke_invitations(self, request: Request) -> Json:
+    async def revoke_invitations(self, request: Request) -> Json:
         """Revoke all of this agent's invitations."""
-        return {"ended": self._invitations.revoke_all()}
+        count = self._invitations.revoke_all()
+        require_saved(await self._admissions.save_revocation())
+        return {"ended": count}

@@ -168,6 +168,7 @@ def fake_program(agent: Any, *channels: str) -> Any:
         peer_client=PeerClient(agent, Tokens(), lambda: None, False),  # it calls no peer
         problem_sources=[],
         invitations=None,
+        admissions=None,
         http=None,
         supervisor=SimpleNamespace(status=list, counters=dict),
     )

@@ -12,8 +12,11 @@ import pytest
 
 from priomon_core.state.identity import Address
 from priomon_node.client.http_client import Client
+from priomon_node.network.admissions import Admissions
 from priomon_node.network.invitations import Invitations
 from priomon_node.network.keys import Key, Keyring
+from priomon_node.runtime.logs import Log
+from priomon_node.state.directory import StateDirectory
 from tests.support.agent_server import Service, run
 from tests.support.fake_agent import FakeAgent
 from tests.support.secret_files import write_secret
@@ -29,8 +32,10 @@ def reloader():
 @pytest.fixture(scope="module")
 def service(reloader):
     agent, keyring = FakeAgent(), Keyring((Key(b"k" * 32),))
+    invitations = Invitations(agent, lambda: keyring, lambda: Address("0.0.0.0", 7946))
     parts = {
-        "invitations": Invitations(agent, lambda: keyring, lambda: Address("0.0.0.0", 7946)),
+        "invitations": invitations,
+        "admissions": Admissions(invitations, StateDirectory(None, Log("text", "error"))),
         "reload": lambda: reloader.errors,
         "reloader": reloader,
         "page_url": lambda: "http://10.0.0.1:7947",

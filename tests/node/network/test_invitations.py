@@ -200,3 +200,13 @@ def test_agent_without_a_key_or_network_refuses_to_invite(
 ) -> None:
     with pytest.raises(InvitationError, match=problem):
         host().invitations.invite(60, 1)
+
+
+def test_revoked_invitation_stays_revoked_when_the_clock_goes_back() -> None:
+    host = Host()
+    guest = host.guest()
+    host.now = 100
+    host.invitations.revoke_all()
+    host.now = 50
+    host.restart()
+    assert "refused" in host.ask(guest)

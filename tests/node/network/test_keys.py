@@ -3,8 +3,10 @@
 import json
 import os
 import stat
+from errno import ENOSPC
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import click
 import pytest
@@ -285,3 +287,11 @@ def test_keyring_knows_whether_each_of_its_keys_decrypts_a_text() -> None:
     both = Keyring((ONE, TWO))
     assert both.all_decrypt(both.encrypt("text", "entry"))
     assert not both.all_decrypt(Keyring((ONE,)).encrypt("text", "entry"))
+
+
+def test_key_file_that_cannot_be_written_is_removed(tmp_path, monkeypatch):
+    with monkeypatch.context() as patch, pytest.raises(KeyringError, match="No space"):
+        patch.setattr("os.fsync", Mock(side_effect=OSError(ENOSPC, "No space left on device")))
+        write_key(tmp_path / "key", ONE)
+    write_key(tmp_path / "key", TWO)
+    assert Keyring.load(tmp_path / "key", {}).keys == (TWO,)
