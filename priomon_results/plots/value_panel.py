@@ -22,9 +22,10 @@ TRUE = "#9A9A9A"
 BELIEVED, PUBLISHED, BAND = PALETTE[0], PALETTE[1], PALETTE[4]
 ALARM, SPIKE = "#B0003A", "#6A3DD9"  # the palette's other colours stand for faults
 CIRCLE, TRIANGLE = (12, 0), (3, 0)
-# These three apply to a panel of the full width.
+# These four apply to a panel of the full width.
 MAX_MARKERS = 260  # more samples would overlap
 LINE_INTERVALS = 400  # see `select_extremes`
+GAP_INTERVALS = 200  # a gap within one of these is too narrow to be seen between dense lines
 PANEL_CHARACTERS = 125
 MIN_LABELLED = 0.01  # the share of the time axis from which a delay gets a label
 Y_MARGINS = np.array([-0.06, 0.2])  # the upper one has room for a label
@@ -35,7 +36,8 @@ class ValuePanel:
     """The `panel` of a series from `start` to `end` (s), in a chart with that many `columns`.
 
     `peer` is the peer's name in the legend. `is_crowded` says that there are too many samples to
-    draw each, and `is_thinned` that the database lacks some values of this range.
+    draw each, and `is_thinned` that the database lacks some values of this range. With `has_gaps`,
+    it lacks so many that the lines are interrupted.
     """
 
     def __init__(self, series: Series, peer: str, start: float, end: float, columns: int) -> None:
@@ -50,15 +52,18 @@ class ValuePanel:
         }
         self.is_crowded = self._count("skipped") + self._count("published") > self._max_markers
         self.is_thinned = any(series.is_thinned(stage, start, end) for stage in self._rows)
+        self._gaps = {stage: self._find_gaps(stage) for stage in ("true", "published", "believed")}
+        self.has_gaps = any(map(len, self._gaps.values()))
         values = np.concatenate([series.points(stage).values for stage in self._rows])
         self._is_share = series.unit == "%" and not ((values < 0) | (values > 100)).any()
 
         self.panel = Panel(title=self._describe_metric(), subtitle=self._describe_outcome())
-        self._draw_steps(series.points("true"), TRUE, "true value", 1)
+        self._draw_steps(self._known("true"), TRUE, "true value", 1)
         self._draw_skipped()
         self._draw_published()
         self._draw_bound()
         self._draw_believed()
+        self._draw_lone_values()
         self._fit_axis()
 
     def annotate(self, is_top: bool) -> None:
@@ -105,6 +110,8 @@ class ValuePanel:
 
     def _describe_outcome(self) -> str:
         skipped, published = self._count("skipped"), self._count("published")
+        if self.is_thinned and not skipped + published:
+            return "No sample of this time was stored."
         text = "Skipped about" if self.is_thinned else "Skipped"
         text += f" {skipped:,} of {skipped + published:,} samples, published {published:,}."
         rows, peer = self._rows["published"], self._series.peer
@@ -165,6 +172,30 @@ class ValuePanel:
         """Raise values to the floor of a log scale, below which the filter treats all alike."""
         return np.maximum(values, self._series.floor) if self._series.is_log else values
 
+    def _find_gaps(self, stage: str) -> Floats:
+        """Return the gaps in a stage's stored values that can be seen in this range."""
+        gaps = self._series.gaps(stage)
+        starts, ends = gaps.T
+        interval = (self._end - self._start) * self._columns / GAP_INTERVALS
+        is_wide = ends - starts > (interval if self.is_crowded else 0)
+        return np.compress(is_wide & (starts < self._end) & (ends > self._start), gaps, axis=0)
+
+    def _known(self, stage: str) -> Points:
+        """Return a stage's steps, with no value in its gaps."""
+        times, values = self._series.points(stage)
+        return Points(times, np.where(np.isin(times, self._gaps[stage][:, 0]), np.nan, values))
+
+    def _draw_lone_values(self) -> None:
+        """Draw the value before each gap as a dot, since it is unknown how long that value held."""
+        for stage, colour, label in (
+            ("true", TRUE, "true value"),
+            ("believed", BELIEVED, f"believed by {self._peer}"),
+        ):
+            points = self._visible(stage)
+            is_lone = np.isin(points.times, self._gaps[stage][:, 0]) & np.isfinite(points.values)
+            if is_lone.any():
+                self.panel.dots(*points.take(is_lone), colour, label, 3)
+
     def _outline(self, steps: Points) -> Iterator[tuple[Floats, Floats]]:
         """Yield the corners of each unbroken stretch of a step function."""
         steps = steps.between(self._start, self._end)
@@ -184,7 +215,7 @@ class ValuePanel:
 
     def _draw_believed(self) -> None:
         """Draw the peer's value, dotted while the peer considers the node dead."""
-        steps, dead = self._series.points("believed"), self._series.spans("considered dead")
+        steps, dead = self._known("believed"), self._series.spans("considered dead")
         self._draw_steps(steps.without(dead), BELIEVED, f"believed by {self._peer}", 2.2)
         edges = [0.0, *chain(*dead), math.inf]
         alive = zip(edges[::2], edges[1::2], strict=True)
@@ -199,7 +230,7 @@ class ValuePanel:
 
     def _draw_bound(self) -> None:
         series = self._series
-        for x, y in self._outline(series.points("published").without(series.spans("down"))):
+        for x, y in self._outline(self._known("published").without(series.spans("down"))):
             self.panel.area(x, *self._band(y), BAND, "error bound around the published value", 0.17)
 
     def _visible(self, stage: str) -> Points:
@@ -218,6 +249,7 @@ class ValuePanel:
         arrivals = np.fmin(points.times + self._rows["published"]["delay"], self._end)
         # A value stops being on its way when the next one replaces it.
         until = np.minimum(arrivals, np.append(points.times, self._end)[1:])
+        until = np.where(self._rows["published"]["omitted"] > 0, points.times, until)
         has_value = np.isfinite(points.values)
         points, until = points.take(has_value), until[has_value]
         if self._count("published") > self._max_markers:

@@ -18,6 +18,7 @@ MAX_COLUMNS = 3
 PANEL_HEIGHT_PX = 175
 SINGLE_PANEL_HEIGHT_PX = 320
 THINNED_NOTE = "some values were not stored, but the lowest and highest of every interval were"
+GAPS_NOTE = "lines are interrupted there; a shorter run, or fewer followed nodes, stores more"
 REFRESH_NOTE = "alarms and periodic refreshes are published even within the bound"
 CROWDED_NOTE = "choose a shorter time range to see single samples"
 
@@ -57,6 +58,7 @@ def plot_values(
     notes = [f"{node} is not shown for {label}" for label in groups if label not in columns]
     notes.append(CROWDED_NOTE if any(each.is_crowded for each in drawn) else REFRESH_NOTE)
     notes += [THINNED_NOTE] * any(each.is_thinned for each in drawn)
+    notes += [GAPS_NOTE] * any(each.has_gaps for each in drawn)
     height = PANEL_HEIGHT_PX + 35 * (len(columns) - 1)
     return make_chart(
         f"What {node} measured, what its filter published, and what {peer} believed",

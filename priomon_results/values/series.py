@@ -8,7 +8,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from priomon_results.schema import Rows, RunRows
-from priomon_results.values.points import Points, Span
+from priomon_results.values.points import Floats, Points, Span
 
 NO_VALUES = (
     "This run has no values. They are not stored by sweeps, by the extra seeds of a live run, "
@@ -52,6 +52,11 @@ class Series:
         """Return all values of a stage."""
         rows = self.rows(stage)
         return Points(rows["t"], rows["value"])
+
+    def gaps(self, stage: str) -> Floats:
+        """Return rows of (start, end): the times of two stored values with others left out."""
+        rows = self.rows(stage)
+        return np.column_stack([rows["t"][:-1], rows["t"][1:]])[rows["omitted"][:-1] > 0]
 
     def spans(self, kind: str) -> list[Span]:
         """Return the spans of one kind in `value_span`."""

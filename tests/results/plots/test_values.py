@@ -10,6 +10,7 @@ import priomon_sim as sim
 from priomon_core.errors import SettingError
 from priomon_results.plots.values import plot_values
 from priomon_results.values.points import Points, select_extremes, thin
+from priomon_results.values.series import read_series
 from priomon_sim.cli.main import main
 
 SETTINGS = {
@@ -147,3 +148,32 @@ def test_thinning_keeps_the_extremes_of_every_interval(seed):
         assert (np.nanmin(some), np.nanmax(some)) == (np.nanmin(every), np.nanmax(every))
         np.testing.assert_equal(some[-1], every[-1])
     assert len(thin(Points(times, values), 100, [20.0, np.inf])) <= 100
+
+
+def test_a_run_that_fits_its_allowance_drops_no_value(run, monkeypatch):
+    count = run.db["value_point"].count
+    monkeypatch.setattr("priomon_results.values.tables.MAX_VALUE_ROWS", count)
+    assert sim.run(**SETTINGS).db["value_point"].count == count
+
+
+def test_a_zoom_into_a_thinned_run_draws_only_values_that_the_whole_run_has(monkeypatch):
+    settings = {"nodes": 2, "duration": "400 s", "measure": {"every": "100 s"}, "quiet": True}
+    whole = sim.run(**settings)
+    monkeypatch.setattr("priomon_results.values.tables.MAX_VALUE_ROWS", 1000)
+    thinned = sim.run(**settings)
+    series = read_series(whole._rows)["node0"]["cpu"]
+    for end in (160, 400):  # with single samples, and without
+        chart = thinned.plot("values", node="node0", metric="cpu", x_min=50, x_max=end)._chart
+        assert "lines are interrupted" in chart.caption
+        for stage, label, offset in (
+            ("true", "true value", 0),
+            ("believed", "believed by node1", 0),
+            ("published", "error bound around the published value", series.bound),
+        ):
+            shapes = [each for each in chart.panels[0].shapes if each.label == label]
+            lines = [(each.x, each.y) for each in shapes if each.x.ndim == 1]
+            x = np.concatenate([np.column_stack([x[:-1], x[1:]]) for x, _ in lines])
+            y = np.concatenate([y[:-1] for _, y in lines])
+            is_seen = np.ptp(x, axis=1) > (0 if end == 160 else 4)
+            known = series.points(stage).at(x.mean(axis=1)).values
+            assert len(y) and np.allclose(abs(y - known)[is_seen], offset)
