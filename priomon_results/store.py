@@ -22,6 +22,7 @@ from __future__ import annotations
 import json
 import sqlite3
 import time
+import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import fields, replace
@@ -37,6 +38,7 @@ from sqlite_utils import Database
 from sqlite_utils.db import Column
 
 from priomon_core.errors import PriomonError
+from priomon_results.additions import find_own_layout, free_new_names, pass_on_additions, quote
 from priomon_results.schema import (
     APPLICATION_ID,
     MIGRATIONS,
@@ -95,13 +97,10 @@ def to_arrays(columns: Mapping[str, str], rows: Iterable[tuple[Any, ...]]) -> Ro
     return arrays
 
 
-@cache
 def column_types(table: str) -> dict[str, str]:
     """Return the same as `Store.columns`, for code that has no database."""
-    with closing(sqlite3.connect(":memory:")) as connection:
-        connection.executescript(";".join(chain(*MIGRATIONS)))
-        query = "SELECT name, type FROM pragma_table_info(?) WHERE name != 'run'"
-        return dict(connection.execute(query, [table]))
+    columns = find_own_layout(MIGRATIONS)[table]
+    return {name: kind for name, kind in columns.items() if name != "run"}
 
 
 class _FileState(NamedTuple):
@@ -232,7 +231,13 @@ class Store:
         """Upgrade the database to the newest schema, in one transaction."""
         with self.connection:
             self.connection.execute("BEGIN IMMEDIATE")
-            for statements in MIGRATIONS[self._pragma("user_version") :]:
+            version = self._pragma("user_version")
+            if 0 < version < len(MIGRATIONS):
+                for old, new in free_new_names(self.connection, version):
+                    if not self.readonly:
+                        text = f"your {old} is now called {new}, because PrioMon needs that name"
+                        warnings.warn(f"{self.path}: {text}", stacklevel=1)
+            for statements in MIGRATIONS[version:]:
                 for statement in statements:
                     self.connection.execute(statement)
             self.connection.execute(f"PRAGMA user_version = {len(MIGRATIONS)}")
@@ -295,7 +300,8 @@ class Store:
     def _select_runs(self, where: str | None = None, *values: Any) -> list[Run]:
         runs = []
         for row in self.select("run", where, *values, order_by="id"):
-            runs.append(Run(**row | {name: json.loads(row[name]) for name in JSON_COLUMNS}))
+            own = {field.name: row[field.name] for field in fields(Run)}
+            runs.append(Run(**own | {name: json.loads(row[name]) for name in JSON_COLUMNS}))
         # A reader cannot update the status that a dead writer left behind, so correct it here.
         has_running = any(run.status == "running" for run in runs)
         if self.readonly and has_running and not self._has_writer():
@@ -332,13 +338,13 @@ class Store:
     def columns(self, table: str) -> dict[str, str]:
         """Return the SQL type of each column of a table in `TABLES`, except the column `run`.
 
-        Raises `StoreError` for any other table.
+        Columns that a user has added are left out. Raises `StoreError` for any other table.
         """
         if table not in TABLES:
             raise StoreError(
                 f"{self.path}: there is no table {table!r}; tables are {', '.join(TABLES)}"
             )
-        return {column.name: column.type for column in self._schema(table) if column.name != "run"}
+        return column_types(table)
 
     def rows(self, run: int, table: str, *only: str) -> Rows:
         """Return a run's rows in a table as column arrays, in primary key order.
@@ -436,7 +442,7 @@ class MemoryStore(Store):
     def _copy_run(self, store: Store, run: int) -> None:
         self._migrate()
         with self.transaction() as connection:
-            self.db.table("run").insert_all(store.select("run", "id = ?", run))
+            self.db.table("run").insert_all(store.select("run", "id = ?", run), alter=True)
             for table in TABLES:
                 columns = ["run", *self.columns(table)]
                 rows = store.each(f"SELECT {', '.join(columns)} FROM {table} WHERE run = ?", run)
@@ -506,17 +512,19 @@ class RunWriter:
         self._last_commit = self._clock()
 
     def _insert(self, table: str, rows: list[tuple[Any, ...]]) -> None:
-        connection, width = self._store.connection, len(self._store.columns(table))
+        connection, columns = self._store.connection, self._store.columns(table)
+        width = len(columns)
+        insert = f"INSERT INTO {table} (run, {', '.join(map(quote, columns))}) VALUES"
         placeholders = f"({self.run}{', ?' * width})"
         # Rows of a wrong width could cancel out in a group. Alone, they raise an error.
         grouped = len(rows) - len(rows) % ROWS_PER_INSERT if {*map(len, rows)} == {width} else 0
         if grouped:
             starts = range(0, grouped, ROWS_PER_INSERT)
             connection.executemany(
-                f"INSERT INTO {table} VALUES {', '.join([placeholders] * ROWS_PER_INSERT)}",
+                f"{insert} {', '.join([placeholders] * ROWS_PER_INSERT)}",
                 ([*chain(*rows[start : start + ROWS_PER_INSERT])] for start in starts),
             )
-        connection.executemany(f"INSERT INTO {table} VALUES {placeholders}", rows[grouped:])
+        connection.executemany(f"{insert} {placeholders}", rows[grouped:])
 
     def add_note(self, note: str) -> None:
         """Add a note to those that the run started with."""
@@ -549,10 +557,12 @@ class RunWriter:
         with self._store.transaction():
             if status == "complete":
                 key = "mode, scenario_hash, seed, code_version"
-                runs.delete_where(
-                    f"id < :id AND ({key}) = (SELECT {key} FROM run WHERE id = :id)",
-                    {"id": self.run},
-                )
+                same = f"id < ? AND ({key}) = (SELECT {key} FROM run WHERE id = ?)"
+                # Of several, the complete run comes last, so that its labels win.
+                query = f"SELECT id FROM run WHERE {same} ORDER BY status = 'complete', id"
+                for (earlier,) in self._store.query(query, self.run, self.run):
+                    pass_on_additions(self._store.connection, earlier, self.run)
+                runs.delete_where(same, [self.run, self.run])
             values = {
                 "status": status,
                 "wall_seconds": wall_seconds,

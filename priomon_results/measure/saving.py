@@ -363,9 +363,9 @@ def load_saving_runs(
 ) -> dict[Variant, Summary]:
     """Return the summaries that the `saving` command has stored for a scenario and seed."""
     rows = store.query(
-        "SELECT summary FROM point JOIN sweep ON sweep.id = sweep"
-        " WHERE (scenario_hash, code_version, seed, status) = (?, ?, ?, 'complete')"
-        " AND number IS NOT NULL",
+        "SELECT p.summary FROM point AS p JOIN sweep AS s ON s.id = p.sweep"
+        " WHERE (s.scenario_hash, s.code_version, p.seed, p.status) = (?, ?, ?, 'complete')"
+        " AND p.number IS NOT NULL",
         scenario_hash,
         code_version,
         seed,

@@ -165,7 +165,11 @@ def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
 
 def _add_units(store: Store, units: Mapping[str, str]) -> None:
     """Store the unit of each measure."""
-    store.connection.executemany("INSERT OR REPLACE INTO measure VALUES (?, ?)", units.items())
+    store.connection.executemany(
+        "INSERT INTO measure (name, unit) VALUES (?, ?)"
+        " ON CONFLICT (name) DO UPDATE SET unit = excluded.unit",
+        units.items(),
+    )
 
 
 def record_outcomes(store: Store, outcomes: Iterable[Outcome]) -> None:
@@ -247,7 +251,11 @@ def _store_curves(store: Store, point: int, curves: Iterable[MeasureCurve]) -> N
     for kind, measure, unit, x, y in curves:
         pairs = json.dumps([*zip(x.tolist(), y.tolist(), strict=True)], separators=(",", ":"))
         rows.append((point, kind, measure, unit, pairs))
-    store.connection.executemany("INSERT OR REPLACE INTO point_curve VALUES (?, ?, ?, ?, ?)", rows)
+    store.connection.executemany(
+        "INSERT OR REPLACE INTO point_curve (point, kind, measure, unit, pairs)"
+        " VALUES (?, ?, ?, ?, ?)",
+        rows,
+    )
 
 
 def parse_axes(text: str) -> dict[str, Any]:
@@ -350,8 +358,9 @@ def list_sweeps_with_results(store: Store) -> list[int]:
 def has_attempted(store: Store, sweep: Sweep, points: Iterable[Point]) -> bool:
     """Return whether `begin_sweep` would find one of these runs complete or failed."""
     rows = store.query(
-        "SELECT point.parameters, seed FROM point JOIN sweep ON sweep.id = point.sweep"
-        " WHERE status != 'pending' AND (scenario_hash, paths, code_version) = (?, ?, ?)",
+        "SELECT point.parameters, point.seed FROM point JOIN sweep ON sweep.id = point.sweep"
+        " WHERE point.status != 'pending'"
+        " AND (sweep.scenario_hash, sweep.paths, sweep.code_version) = (?, ?, ?)",
         sweep.scenario_hash,
         json.dumps([*sweep.units]),
         sweep.code_version,

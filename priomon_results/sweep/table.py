@@ -292,8 +292,10 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
 def _find_percent_paths(store: Store, sweep: int) -> set[str]:
     """Return the varied settings whose values are all written in percent, or are 0."""
     rows = store.each(
-        "SELECT key FROM point, json_each(parameters) WHERE sweep = ? AND number IS NOT NULL"
-        " GROUP BY key HAVING min(value GLOB '*%' OR value = 0) AND max(value GLOB '*%')",
+        "SELECT setting.key FROM point, json_each(parameters) AS setting"
+        " WHERE sweep = ? AND number IS NOT NULL"
+        " GROUP BY 1 HAVING min(setting.value GLOB '*%' OR setting.value = 0)"
+        " AND max(setting.value GLOB '*%')",
         sweep,
     )
     return {path for (path,) in rows}

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import re
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -149,6 +150,7 @@ def saving(
 
     settings = parse_overrides(overrides)
     plan = load_plan(scenario, [*settings, saving_sweep(load(scenario, settings))])
+    plan = replace(plan, extends_run=True)
     _run_and_report(context, plan, f"{plan.scenario.name}.db", **options)
 
 

@@ -88,16 +88,18 @@ class SpikeWatch:
                 return
 
     def _add_arrivals(self, history: Publications, slot: int, arrivals: Arrivals) -> None:
-        for at, observer, _, _, version in arrivals[self._waiting[arrivals[:, 1]]].tolist():
-            if not self._waiting[observer] or version < self._first_shown[slot]:
-                continue
+        """Handle all receivers of a version at once. A node receives versions in rising order."""
+        times, observers, _, _, versions = arrivals[self._waiting[arrivals[:, 1]]].T
+        for version in sorted(set(versions[versions >= self._first_shown[slot]].tolist())):
+            chosen = (versions == version) & self._waiting[observers]
+            receivers = observers[chosen]
             if self._version_shows(history, slot, version):
-                self._waiting[observer] = False
-                self._knew += 1
-                self._last_knew_at = max(self._last_knew_at, at)
+                self._waiting[receivers] = False
+                self._knew += len(receivers)
+                self._last_knew_at = int(times[chosen].max(initial=self._last_knew_at))
             elif history.times[slot, version] > self._end:
-                self._waiting[observer] = False
-                self._skipped += 1
+                self._waiting[receivers] = False
+                self._skipped += len(receivers)
 
     def _version_shows(self, history: Publications, slot: int, version: int) -> bool:
         cell = slot, version, self.spike.metric

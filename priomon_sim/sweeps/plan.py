@@ -153,13 +153,18 @@ class Plan:
     seeds: range
     goals: Sequence[Goal] = ()
     testbed: str = ""  # of a live sweep: where its real nodes run
+    extends_run: bool = False  # a single run finds these results by its own hash, as for `saving`
 
     @property
     def hash(self) -> str:
         """The hash under which the sweep is stored."""
         data = "".join(map(hash_notebook_data, self.scenario.classes.values()))
         testbed = self.testbed and blake2b(self.testbed.encode(), digest_size=4).hexdigest()
-        return self.scenario.hash + data + testbed
+        scenario = self.scenario
+        if not self.extends_run:  # following a node changes no result
+            measure = scenario.measure.model_copy(update={"follow": "auto"})
+            scenario = scenario.model_copy(update={"measure": measure})
+        return scenario.hash + data + testbed
 
     def sample_variants(self) -> list[Scenario]:
         """Return the scenarios of all valid points, or of a sample if there are many."""

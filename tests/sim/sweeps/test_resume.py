@@ -6,7 +6,7 @@ import pytest
 
 from priomon_results.store import Store
 from priomon_sim.sweeps.plan import load_plan
-from priomon_sim.sweeps.resume import explain_restart
+from priomon_sim.sweeps.resume import explain_restart, find_resumable
 from priomon_sim.sweeps.run import make_pool, run_sweep, store_plan
 
 SETTINGS = [("duration", "2 s"), ("sweep", "{seeds: 1, grid: {gossip.fanout: [1]}}")]
@@ -107,3 +107,9 @@ def test_settings_that_a_release_adds_are_no_change_of_the_scenario(small, store
     note = explain_restart(load_plan(small, settings), store)
     assert "PrioMon has changed" in note and note.count("has changed") == 1
     assert "(nodes)" in explain_restart(load_plan(small, [*settings, ("nodes", "9")]), store)
+
+
+def test_sweep_resumes_after_a_node_is_followed(small, store):
+    run(load_plan(small, SETTINGS), store)
+    following = load_plan(small, [*SETTINGS, ("measure.follow", "node1")])
+    assert find_resumable(following, store) == 1

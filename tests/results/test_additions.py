@@ -1,0 +1,82 @@
+"""A results database keeps working, and keeps what its user has added."""
+
+import sqlite3
+from contextlib import closing
+from itertools import chain
+
+import pytest
+from click.testing import CliRunner
+from sqlite_utils import Database
+
+import priomon_sim as sim
+from priomon_results.schema import APPLICATION_ID, MIGRATIONS
+from priomon_results.store import Store
+from priomon_sim.cli.main import main
+
+LABELS = {"label": "baseline", "my order": None, "status": "read", "name": "x"}
+
+
+@pytest.fixture
+def command(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "s.yaml").write_text("nodes: 3\nduration: 5 s\n")
+
+    def run(line):
+        result = CliRunner().invoke(main, line.split(), catch_exceptions=False)
+        assert result.exit_code == 0, result.output
+        return result.stdout
+
+    return run
+
+
+def label_every_row(path):
+    with closing(Database(path)) as db, db.conn:
+        for table in db.tables:
+            for name in LABELS.keys() - table.columns_dict.keys():
+                table.add_column(name, str if LABELS[name] else int)
+                db.execute(f'UPDATE "{table.name}" SET "{name}" = ?', [LABELS[name]])
+
+
+@pytest.mark.essential
+def test_labelled_run_can_be_read_and_keeps_its_labels_when_it_is_repeated(command):
+    command("run s.yaml --quiet -o out")
+    shown = command("show out/s.db")
+    label_every_row("out/s.db")
+    with closing(Database("out/s.db")) as db:
+        db["my notes"].insert({"about": 1}, foreign_keys=[("about", "run", "id")])
+    assert command("show out/s.db") == shown
+    assert sim.reopen("out/s.db").plot("values")._chart.panels
+
+    command("run s.yaml --quiet -o out")
+    with Store("out/s.db") as store:
+        assert store.query("SELECT id, label FROM run") == [(2, "baseline")]
+        assert store.query("SELECT run, label FROM node") == [(2, "baseline")] * 3
+        assert store.query('SELECT about FROM "my notes"') == [(2,)]
+        for view in store.db.view_names():
+            store.select(view)
+
+
+def test_labelled_sweep_takes_more_runs(command):
+    line = "sweep s.yaml --on serial --quiet -o out --set sweep.seeds=1 --set sweep.grid.nodes="
+    command(line + "[3]")
+    label_every_row("out/s-sweep.db")
+    command(line + "[3,4]")
+    with Store("out/s-sweep.db") as store:
+        labels = store.query("SELECT label FROM point WHERE status = 'complete' ORDER BY id")
+        assert labels == [("baseline",), (None,)]
+
+
+def test_upgrade_renames_additions_whose_names_it_needs(tmp_path):
+    with closing(sqlite3.connect(tmp_path / "old.db")) as connection:
+        connection.executescript(";".join(chain(*MIGRATIONS[:3])))
+        connection.executescript(f"""
+            PRAGMA user_version = 3; PRAGMA application_id = {APPLICATION_ID};
+            CREATE TABLE Node_Values AS SELECT 7 AS mine;
+            CREATE VIEW value_span AS SELECT mine + 1 FROM node_values;
+            ALTER TABLE run ADD COLUMN inputs""")
+    with Store(tmp_path / "old.db", readonly=True) as store:
+        assert store.select("node_values") == []
+    with pytest.warns(match="is now called") as warned, Store(tmp_path / "old.db") as store:
+        assert store.query("SELECT * FROM node_values_user, value_span_user") == [(7, 8)]
+        assert store.query("SELECT inputs, inputs_user FROM run") == []
+    assert len(warned) == 3
