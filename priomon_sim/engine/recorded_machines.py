@@ -8,6 +8,7 @@ nodes take the remaining replays in order.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -21,11 +22,20 @@ PADDING = re.compile(r"(?<=^node)0+(?=\d+$)")  # node07 is node7 in a larger clu
 
 def assign_replays(trace: Trace, names: Sequence[str]) -> tuple[Trace, list[int]]:
     """Return the trace with the replayed machines first, and the number of each node's replay."""
+    hosts = [trace.hosts.get(machine, machine) for machine in trace.nodes]
     if sorted(names) == numbered_names(len(names)):
         # The user did not choose these names, so they do not choose the machines.
-        matches = _match_names(names, trace.nodes)
+        matches = _match_machines(names, trace.nodes, hosts)
     else:
-        matches = _match_names(names, [vertex_name(machine) for machine in trace.nodes])
+        matches = _match_machines(
+            names, [*map(vertex_name, trace.nodes)], [*map(vertex_name, hosts)]
+        )
+        if not matches and len(trace.nodes) > 1:
+            note = (
+                "no recorded machine has a node's name, so the nodes take them in order: "
+                f"{names[0]} replays {trace.nodes[0]}, and so on"
+            )
+            trace = replace(trace, notes=[*trace.notes, note])
         order = dict.fromkeys([*matches.values(), *range(len(trace.nodes))])
         trace = reorder_machines(trace, [*order])
         matches = {node: machine for machine, node in enumerate(matches)}
@@ -45,6 +55,18 @@ def reorder_machines(trace: Trace, order: Sequence[int]) -> Trace:
         series=[trace.series[machine] for machine in order],
         times=trace.times and [trace.times[machine] for machine in order],
     )
+
+
+def _match_machines(
+    names: Sequence[str], machines: Sequence[str], hosts: Sequence[str]
+) -> dict[int, int]:
+    """Match nodes with the machines' names, and the rest with hosts that only one machine has."""
+    matches = _match_names(names, machines)
+    taken, counts = {*matches.values()}, Counter(hosts)
+    for node, machine in _match_names(names, hosts).items():
+        if machine not in taken and counts[hosts[machine]] == 1:
+            matches.setdefault(node, machine)
+    return dict(sorted(matches.items()))
 
 
 def _match_names(names: Sequence[str], machines: Sequence[str]) -> dict[int, int]:

@@ -43,6 +43,7 @@ from priomon_sim.scenario.workload import Trace as TraceSettings
 SPARE_ROWS = 2  # a run starts and ends in the middle of a row
 CACHED_TRACES = 8
 SMALL_SHARE = 0.5  # of a recording; if all seeds replay less, a note says so
+COARSE_SAMPLES_PER_ROW = 3  # from which a note says that a recording flatters the filter
 LARGE_FILE_BYTES = 50_000_000
 GZIP_RATIO = 5  # of a typical recording
 LARGE_FILE_MAX_LINES = 100_000
@@ -143,6 +144,7 @@ def create_rows(
     notes += [f"the trace may be misread: {warning}" for warning in trace.warnings]
     series = replay_series(trace, nodes, seed, steps)
     notes += remove_marks(series)
+    notes += note_coarse_rows(step, every)
     summary = {}
     if len(trace.nodes) > 1:
         machines = (trace.nodes[replay % len(trace.nodes)] for replay in replays)
@@ -308,6 +310,16 @@ def speed_note(trace: Trace, row_seconds: float) -> str:
         f"the replay is {speed} than the recording: one row every {format_duration(row_seconds)} "
         f"instead of every {format_duration(trace.interval)} (see `workload.every: recorded`)"
     )
+
+
+def note_coarse_rows(step: int, every: int) -> Iterator[str]:
+    """Yield a note if a row of `step` ns is much longer than the sampling interval, `every` ns."""
+    if step >= COARSE_SAMPLES_PER_ROW * every:
+        yield (
+            f"each recorded row lasts {format_duration(step / SECOND)}, so {step // every:,} "
+            "samples in a row are equal, and the run overstates the accuracy and the filter's "
+            f"saving; record a row every {format_duration(every / SECOND)}, or raise `sample_every`"
+        )
 
 
 def fraction_notes(trace: Trace, metrics: Sequence[Metric]) -> Iterator[str]:

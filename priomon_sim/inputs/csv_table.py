@@ -5,8 +5,8 @@ thousands separators and a unit. Times can be seconds, dates, or a spreadsheet's
 lines above the header, comments and empty lines are skipped. A unit can also be in a column's name,
 or in a line below the header. Ambiguous input is rejected.
 
-Errors never quote the file's content. The file may be a secret rather than a table, and the person
-who sees the error may not be allowed to read it.
+Errors quote nothing but the names in a recognised header. The file may be a secret rather than a
+table, and the person who sees the error may not be allowed to read it.
 """
 
 from __future__ import annotations

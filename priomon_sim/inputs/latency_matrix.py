@@ -21,7 +21,7 @@ from priomon_sim.inputs.csv_header import column_key, find_header, guess_headers
 from priomon_sim.inputs.csv_table import CsvFile, CsvTable, TraceError
 
 MAX_LATENCY_MS = 3_600_000
-UNIT_MS = {None: 1, "ms": 1, "s": 1000}
+UNIT_MS = {"us": 0.001, "ms": 1, "s": 1000}
 TOTALS = {"", "total", "grand_total", "sum", "average", "avg", "mean", "median", "min", "max"}
 UNMEASURED = -1  # in a matrix without names
 NAMES = "the regions' names, which must contain a letter and also be in the first column"
@@ -37,10 +37,11 @@ class LatencyMatrix:
     """The latencies in a file. All methods raise `TraceError`.
 
     `regions` lists those with a column, and then those that have only a row. `notes` explain how
-    the file was read.
+    the file was read. `unit` applies to the cells that have none.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, unit: str = "ms") -> None:
+        self._unit = unit
         self.notes: list[str] = []
         self._name = path.name
         self._table = _open_table(CsvFile(path))
@@ -70,7 +71,7 @@ class LatencyMatrix:
         self.notes.append(
             f"{self._name}: the matrix has no names, so its regions are region0 to "
             f"{self.regions[-1]}; its largest latency was read as "
-            f"{np.fmax.reduce(self._values, axis=None):g} ms"
+            f"{np.fmax.reduce(self._values, axis=None):g} ms (see network.regions.unit)"
         )
 
     def _read_with_names(self) -> None:
@@ -154,10 +155,11 @@ class LatencyMatrix:
     def _parse(self, line: int, index: int, cell: str) -> float:
         column = self._table.names[index]
         number = NUMBER.fullmatch(normalize("NFKC", cell))
-        unit = number[3] if number else None
+        unit = number[3] if number and number[3] else self._unit
         if unit in UNIT_MS and not cell.startswith("#"):  # an error such as #REF! is not empty
-            milliseconds = self._table.parse_number(line, column, index, cell) * UNIT_MS[unit]
-            if milliseconds == UNMEASURED and not self._table.header_line:
+            value = self._table.parse_number(line, column, index, cell)
+            milliseconds = value * UNIT_MS[unit]
+            if value == UNMEASURED and not self._table.header_line:
                 return math.nan
             if math.isnan(milliseconds) or 0 <= milliseconds <= MAX_LATENCY_MS:
                 return milliseconds

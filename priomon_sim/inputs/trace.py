@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from unicodedata import normalize
 
@@ -67,6 +67,7 @@ class Trace:
 
     Until the machines are aligned, `times` has the time of each row, or without `has_times`, its
     number. `aligned` has the indexes of the machines that are on one clock; see trace_clock.py.
+    `hosts` has the name that a column gives to each machine, which may differ from its file's.
     """
 
     nodes: list[str]
@@ -79,6 +80,7 @@ class Trace:
     aligned: Set[int] = frozenset()
     warnings: Sequence[str] = ()
     filled_shares: Sequence[NDArray[np.float64]] = ()
+    hosts: Mapping[str, str] = field(default_factory=dict)
 
 
 def read_trace(
@@ -155,6 +157,7 @@ def read_trace(
         has_times=True in reading.has_times,
         warnings=[*reading.list_warnings()],
         filled_shares=[each.filled / len(metrics) for each in slots],
+        hosts={name: rows.host for name, rows in machines.items() if rows.host and join_files},
     )
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import Any, NamedTuple, Protocol
 
 from priomon_sim.inputs.csv_header import column_key
-from priomon_sim.inputs.csv_table import CsvTable
+from priomon_sim.inputs.csv_table import CsvTable, TraceError
 
 
 class Columns(Protocol):
@@ -121,6 +121,7 @@ class Formula(NamedTuple):
     total: Sequence[Column] = ()
     idle: Sequence[Column] = ()
     unit: str = ""  # to which the cells are converted; "" if `scale` does that
+    advice: str = ""  # for an error in a cell
 
     @property
     def indexes(self) -> set[int]:
@@ -139,10 +140,15 @@ class Formula(NamedTuple):
         """Return the metric's value in a row, or NaN if a cell is empty or the divisor is 0."""
 
         def read(columns: Sequence[Column]) -> list[float]:
-            return [
-                table.parse_number(line, name, index, cells[index], self.unit)
-                for index, name in columns
-            ]
+            try:
+                return [
+                    table.parse_number(line, name, index, cells[index], self.unit)
+                    for index, name in columns
+                ]
+            except TraceError as error:
+                if self.advice:
+                    raise TraceError(f"{error}; {self.advice}") from None
+                raise
 
         parts = read(self.columns)
         value = sum(parts if self.is_signed else map(abs, parts))

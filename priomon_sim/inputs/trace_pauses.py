@@ -1,8 +1,8 @@
 """Keeps a replay from consisting of values that nobody recorded.
 
-A *pause* is a long time between two files of one host. While no replayed machine has rows, the
-replay skips it. For the rest of a pause, the host keeps its last values, so that it stays in step
-with the other machines.
+A *pause* is a long time between two files of one host. Machines that were recorded together form a
+*session*. While no machine of a session has rows, its replay skips the pause. For the rest of a
+pause, the host keeps its last values, so that it stays in step with the others of its session.
 
 To know how much of a replay was filled in, `mark_filled` gives each series a last column, which
 stays with its row through aligning, rotating and repeating. `remove_marks` reads and removes it.
@@ -18,6 +18,7 @@ from numpy.typing import NDArray
 
 from priomon_results.formatting import format_duration
 from priomon_sim.inputs.trace import Trace
+from priomon_sim.inputs.trace_clock import MIN_OVERLAP
 from priomon_sim.inputs.trace_rows import MIN_PAUSE_SLOTS
 
 MAX_FILLED_SHARE = 0.25  # of one node's replay; more gets a warning
@@ -49,22 +50,49 @@ def remove_marks(replays: list[Floats]) -> list[str]:
 def close_pauses(trace: Trace, count: int) -> Trace:
     """Skip or fill the pauses of the first `count` machines of a marked trace."""
     interval = trace.interval
-    idle = [*_find_idle_periods(trace.times[:count], interval)]
-    ends = np.array([end for _, end in idle])
-    skipped = np.cumsum([0, *(end - begin - interval for begin, end in idle)])
+    if not any(len(_find_pauses(own, interval)) for own in trace.times[:count]):
+        return trace
     series, times, filled = [*trace.series], [*trace.times], trace.filled
-    for machine, own in enumerate(trace.times[:count]):
-        moved = own - skipped[np.searchsorted(ends, own, side="right")]
-        rows, times[machine] = _fill(series[machine], moved, _find_pauses(own, interval), interval)
-        series[machine] = rows
-        filled += (len(rows) - len(own)) * (rows.shape[1] - 1)
+    lengths: list[float] = []  # of the skipped periods
+    previous_end = -np.inf
+    for session in _find_sessions(trace.times[:count], interval):
+        recorded = [trace.times[machine] for machine in session]
+        idle = [*_find_idle_periods(recorded, interval)]
+        ends = np.array([end for _, end in idle])
+        skipped = np.cumsum([0, *(end - begin - interval for begin, end in idle)])
+        lengths += np.diff(skipped).tolist()
+        # Sessions must not overlap, or they would be put on one clock.
+        delay = max(0.0, previous_end + interval - min(own[0] for own in recorded))
+        for machine, own in zip(session, recorded, strict=True):
+            moved = own + delay - skipped[np.searchsorted(ends, own, side="right")]
+            pauses = _find_pauses(own, interval)
+            rows, times[machine] = _fill(series[machine], moved, pauses, interval)
+            series[machine] = rows
+            filled += (len(rows) - len(own)) * (rows.shape[1] - 1)
+        previous_end = max(times[machine][-1] for machine in session)
     notes = [*trace.notes]
-    if idle:
+    if lengths:
         notes.append(
-            "pauses between files, in which no replayed machine has rows, were skipped: "
-            f"{len(idle):,} ({format_duration(skipped[-1])} in all)"
+            f"pauses between files were skipped: {len(lengths):,} "
+            f"({format_duration(sum(lengths))} in all)"
         )
     return replace(trace, series=series, times=times, filled=filled, notes=notes)
+
+
+def _find_sessions(times: Sequence[Floats], interval: float) -> Iterator[list[int]]:
+    """Yield the longest recording with those that overlap it, and then likewise for the rest."""
+    rest = sorted(range(len(times)), key=lambda machine: -len(times[machine]))
+    while rest:
+        longest = times[rest[0]]
+        is_near = {each: _overlap(times[each], longest, interval) >= MIN_OVERLAP for each in rest}
+        yield [each for each in rest if is_near[each]]
+        rest = [each for each in rest if not is_near[each]]
+
+
+def _overlap(own: Floats, other: Floats, interval: float) -> float:
+    """Return the share of a machine's rows that are within an interval of another's."""
+    first, last = other.searchsorted(own - interval, "right"), other.searchsorted(own + interval)
+    return np.count_nonzero(first < last) / len(own)
 
 
 def _find_pauses(times: Floats, interval: float) -> NDArray[np.intp]:

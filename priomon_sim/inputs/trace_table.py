@@ -28,6 +28,7 @@ from priomon_sim.inputs.trace_rows import (
     NAME_THE_MACHINES,
     MachineRows,
 )
+from priomon_sim.inputs.trace_wide import find_column_per_machine, find_series_column
 from priomon_sim.suggestions import join_words
 
 HISTORY_COLUMNS = ["time", "node"]  # `priomon history --csv` begins with these, and has Unix times
@@ -35,23 +36,6 @@ HISTORY_NOTE = (
     "this looks like an agent's history, which was filtered and averaged, so the run understates "
     "the traffic, above all with narrower bounds (`priomon export --scenario` records every sample)"
 )
-# A column name with one of these words is a component of a metric, not the name of a machine.
-COMPONENT_WORDS = {
-    "idle",
-    "iowait",
-    "free",
-    "total",
-    "available",
-    "avail",
-    "cached",
-    "buffers",
-    "recv",
-    "trans",
-    "receive",
-    "transmit",
-    "rx",
-    "tx",
-}
 
 
 def _find_time_columns(table: CsvTable, reading: Reading) -> list[Column]:
@@ -96,6 +80,8 @@ def read_table(table: CsvTable, reading: Reading) -> dict[str, MachineRows]:
         if formula := find_formula(table, metric, reading.units[metric], columns):
             formulas[metric] = formula
             used |= formula.indexes
+    if node_index is None and not formulas:
+        used.add(node_index := find_series_column(table))
     clocks = [] if time_columns and formulas else [*find_clocks(table, used, node_index, reading)]
     free = [index for index, name in enumerate(table.names) if name and index not in used]
     if not formulas and len(free) == 1:  # the only column is the metric, whatever its name
@@ -160,7 +146,7 @@ def _assign_columns(
             "if each row is one number, set `workload.separator: none`",
         )
     if missing and len(metrics) == 1:
-        layout = _find_column_per_machine(table, missing[0], reading.units[missing[0]], used)
+        layout = find_column_per_machine(table, missing[0], used, reading)
         sources = {missing[0]: list_names(list(layout))}
         if len(layout) > 1:
             _warn_of_clock_names(table, used, reading)
@@ -205,26 +191,3 @@ def _warn_of_clock_names(table: CsvTable, used: Set[int | None], reading: Readin
                 f"the column {name!r} has a clock's name but not its values, and was read as a "
                 "machine; if it is none, remove it or set workload.columns",
             )
-
-
-def _find_column_per_machine(
-    table: CsvTable, metric: str, unit: str, used: Set[int | None]
-) -> dict[str, list[Formula]]:
-    """Return the formulas of a table with one metric and a column per machine, as in Grafana."""
-    columns = [
-        (index, name) for index, name in enumerate(table.names) if name and index not in used
-    ]
-    words = {word for _, name in columns for word in column_key(name).split("_")}
-    if not columns or words & COMPONENT_WORDS:
-        raise table.error(
-            table.header_line,
-            f"cannot tell which columns make up {metric}; name them in workload.columns",
-        )
-    names = [name for _, name in columns]
-    # A formula identifies its column by number, because errors must not quote the file's content.
-    return {
-        name if names.count(name) == 1 else f"{name} {index + 1}": [
-            Formula([(index, f"number {index + 1}")], unit=unit)
-        ]
-        for index, name in columns
-    }

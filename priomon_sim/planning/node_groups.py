@@ -51,7 +51,7 @@ def plan_regions(
     settings = scenario.network.regions
     if settings is None:
         return None
-    matrix = LatencyMatrix(scenario.locate(settings.file))
+    matrix = LatencyMatrix(scenario.locate(settings.file), settings.unit)
     notes += matrix.notes
     regions = matrix.regions
     listed = [_find_region(name, regions, "nodes") for name in settings.nodes]

@@ -31,8 +31,12 @@ def plan_averaging(scenario: Scenario, step: int) -> Averaging | None:
     metrics = tuple(index for index, settings in enumerate(enabled) if settings.average)
     if not metrics or _count_rows_per_sample(scenario, step) < 2:
         return None
-    window = min(max(CHECK_WINDOW_NS, scenario.alarm_interval), scenario.sample_interval)
-    return Averaging(metrics, max(1, round(window / step)))
+    return Averaging(metrics, max(1, round(find_check_window(scenario) / step)))
+
+
+def find_check_window(scenario: Scenario) -> int:
+    """Return the time (ns) over which a check between samples takes its mean."""
+    return min(max(CHECK_WINDOW_NS, scenario.alarm_interval), scenario.sample_interval)
 
 
 def find_undecided_means(scenario: Scenario) -> list[str]:

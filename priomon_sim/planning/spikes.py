@@ -7,13 +7,16 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from math import gcd
 
-from priomon_core.config import NEVER
+from priomon_core.alarm_checks import select_checked
+from priomon_core.config import NEVER, SECOND
+from priomon_results.formatting import format_seconds
 from priomon_sim.faults.spikes import MIN_STEP_NS, Spike
-from priomon_sim.planning.sampling import plan_averaging
+from priomon_sim.planning.sampling import find_check_window, plan_averaging
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.scenario.model import Scenario
 
 MAX_SUBDIVISIONS = 100  # limits the work for a mean, at the price of rounding an odd length
+MIN_ROWS_PER_MEAN, ADVISED_ROWS_PER_MEAN = 5, 20
 
 
 def expand_spikes(scenario: Scenario, timeline: Timeline, step: int) -> list[tuple[int, Spike]]:
@@ -53,3 +56,29 @@ def note_inexact_spikes(scenario: Scenario, timeline: Timeline, step: int) -> It
             f"unlike a real load, a {'short ' if short else ''}spike is {' and '.join(effects)}; "
             "give it `exact: true`"
         )
+    yield from _note_early_spikes(scenario, timeline, step)
+
+
+def _note_early_spikes(scenario: Scenario, timeline: Timeline, step: int) -> Iterator[str]:
+    """Yield a note if a mean has so few rows that an exact spike fills much of it at once."""
+    metrics = scenario.enabled_metrics()
+    checked = select_checked(metrics, scenario.sample_interval, scenario.alarm_interval)
+    for _, spike in expand_spikes(scenario, timeline, step):
+        name = metrics[spike.metric].name
+        if not (spike.is_exact and scenario.metrics[name].average):
+            continue
+        is_checked = spike.metric in checked
+        window = find_check_window(scenario) if is_checked else scenario.sample_interval
+        row = min(spike.step or step, window)
+        if window < MIN_ROWS_PER_MEAN * row:
+            shorter = f"{max(1, window // ADVISED_ROWS_PER_MEAN // MIN_STEP_NS)} ms"
+            advice = f"set `workload.every: {shorter}`"
+            if scenario.workload is None:
+                advice = f"set `workload: {{kind: synthetic, every: {shorter}}}`"
+            elif scenario.workload.kind == "trace":
+                advice = "allow for that, or record shorter rows"
+            yield (
+                f"an exact spike of {name} is known up to {format_seconds(row / SECOND)} sooner "
+                f"than a real load, because a mean counts whole rows of the workload; {advice}"
+            )
+            return

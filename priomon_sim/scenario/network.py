@@ -345,11 +345,13 @@ class Regions(Settings):
     """A matrix of the latencies between regions. A plain path is short for this."""
 
     file: FilePath
-    """A CSV file with the regions' names in its first row and column, and the milliseconds from
+    """A CSV file with the regions' names in its first row and column, and the latency from
     each row's region to each column's.
 
     The path is relative to the scenario file. No default.
     """
+    unit: Literal["us", "ms", "s"] = "ms"
+    """The unit of the numbers in the file that have none of their own. Default: ms."""
     round_trip: bool = False
     """Whether the file has round-trip times, which are halved. Default: false."""
     jitter: Share = yaml_default("0%")
@@ -371,7 +373,7 @@ class Regions(Settings):
     Default: none.
     """
 
-    _omit_unused = omit_if_empty("jitter", "loss")
+    _omit_unused = omit_if_empty("jitter", "loss", unit="ms")
 
 
 class Network(Conditions):

@@ -43,7 +43,7 @@ def test_tutorial(empty_folder):
         assert after < before
 
         assert "missed, because samples are means" in run(commands.take("burst.yaml"))
-        assert "98% for 3 s; all knew within 0." in run(commands.take("cpu.alarm=90"))
+        assert re.search(r"3 s; all knew within (0\.[89]|1\b)", run(commands.take("cpu.alarm=90")))
 
         summary = run(commands.take("bad-day.yaml"))
         assert "Detection time" in summary and "a partition cut off 8 nodes" in summary

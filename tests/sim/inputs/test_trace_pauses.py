@@ -56,3 +56,14 @@ def test_gap_within_a_file_counts_only_where_it_is_replayed(tmp_path):
     hosts = {"a": [[*range(30), *range(90, 100)]], "b": [range(100)]}
     assert "flat line" not in replay(tmp_path, hosts, 28)[1]
     assert "on 1 of 2 nodes, up to 60%" in replay(tmp_path, hosts, 98)[1]
+
+
+@pytest.mark.parametrize("stagger", [20, 25, 600])
+def test_hosts_that_were_recorded_in_turn_replay_only_their_own_rows(tmp_path, stagger):
+    hosts = {
+        host: [range(day + turn * stagger, day + turn * stagger + 20) for day in (0, 86_400)]
+        for turn, host in enumerate("abcde")
+    }
+    series, notes = replay(tmp_path, hosts, 40, nodes=5)
+    assert series == [[*first, *second] for first, second in hosts.values()]
+    assert "filled" not in notes
