@@ -53,6 +53,7 @@ from priomon_results.overview_faults import (
     describe_split,
     describe_unnoticed,
 )
+from priomon_results.overview_groups import describe_worst_lags
 from priomon_results.overview_spikes import describe_spikes
 from priomon_results.priority_report import describe_sharing, format_latency
 from priomon_results.schema import Run
@@ -110,6 +111,7 @@ def list_warnings(run: Run) -> list[str]:
     result = [] if spreads_metrics(summary) else _own_protocol_sentences(summary)
     for caveat in find_caveats(summary):
         result += _explain_caveat(caveat, summary)
+    result += describe_worst_lags(summary, far_behind=True)
     timers = summary.get("timers") or {}
     if skipped := timers.get("skipped_snapshots"):
         result.append(
@@ -150,7 +152,7 @@ def warn_of_seeds(summaries: Sequence[Summary]) -> list[str]:
 
 def list_details(run: Run) -> list[str]:
     """Return the counts and explanations that the short summary leaves out."""
-    notes = _count_sentences(run)
+    notes = [*describe_worst_lags(run.summary, far_behind=False), *_count_sentences(run)]
     if spreads_metrics(run.summary):
         notes.append(describe_sharing(run))
     if saving := find_saving(run.strategy, variants_of(run)):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from priomon_core.formatting import format_names
 from priomon_results.formatting import (
     PLACEHOLDER,
     Section,
@@ -55,7 +56,8 @@ def overview_rows(run: Run) -> list[OverviewRow]:
             each.label.capitalize(), str(figures.get(each, PLACEHOLDER)), each.explain(summary)
         )
         for each in headlines
-        if (each in figures or each.rule.is_about_faults) and not (each.metric or each.is_alarm)
+        if (each in figures or each.rule.is_about_faults)
+        and not (each.metric or each.is_alarm or each.rule.group)
     ]
     if not spreads_metrics(summary):
         return [*rows, *_message_rows(summary), *_custom_rows(summary)]
@@ -68,17 +70,22 @@ def metric_section(run: Run, limit: int | None = None) -> Section:
     """Return the reaction time and the accuracy of alarms and of each metric.
 
     With a `limit`, only that many metrics are shown: the most urgent, and the least accurate.
+    A metric whose priority differs by group has a row for each priority.
     """
     truth = run.summary.get("truth")
     if not truth or truth["accuracy"] is None or not spreads_metrics(run.summary):
         return Section("Metrics", METRIC_HEADINGS, [])
     metrics = truth["metrics"]
-    urgent, *others = sorted(metrics, key=lambda name: PRIORITIES.index(metrics[name]["priority"]))
+    parts = {
+        name: each.get("by_priority", {each["priority"]: each}) for name, each in metrics.items()
+    }
+    urgent, *others = sorted(metrics, key=lambda name: min(map(PRIORITIES.index, parts[name])))
     shown = [urgent, *sorted(others, key=lambda name: metrics[name]["accuracy"] or 0)][:limit]
     rows = [
-        [name, each["priority"], *_format_results(each, each["changes"], each["accuracy"])]
-        for name, each in metrics.items()
+        [_name_part(name, each), priority, *format_results(each, each["changes"], each["accuracy"])]
+        for name in metrics
         if name in shown
+        for priority, each in parts[name].items()
     ]
     notes = [
         "Reaction time is the median until another node knows.",
@@ -86,12 +93,16 @@ def metric_section(run: Run, limit: int | None = None) -> Section:
         _describe_accuracy(truth),
     ]
     if (alarms := truth["alarms"]) and alarms["count"]:
-        cells = _format_results(alarms, alarms["count"], alarms["in_time"])
+        cells = format_results(alarms, alarms["count"], alarms["in_time"])
         rows.append(["alarms", "critical", *cells])
         notes.append(f"An alarm must arrive within {format_seconds(alarms['within'])}.")
     if hidden := len(metrics) - len(shown):
         notes.append(f"--details has {format_count(hidden, 'more metric')}.")
     return Section("Metrics", METRIC_HEADINGS, rows, " ".join(notes), text_columns=2)
+
+
+def _name_part(metric: str, results: Summary) -> str:
+    return f"{metric} of {format_names(results['groups'])}" if "groups" in results else metric
 
 
 def error_section(run: Run) -> Section:
@@ -112,7 +123,8 @@ def error_section(run: Run) -> Section:
     return Section("Error, and lost accuracy by cause", headings, rows, note, text_columns=2)
 
 
-def _format_results(results: Summary, changes: int, accuracy: float | None) -> list[str]:
+def format_results(results: Summary, changes: int, accuracy: float | None) -> list[str]:
+    """Return the cells for the reaction time, the missed changes and the accuracy."""
     times = results["reaction_seconds"]
     return [
         format_latency(times, "p50") if times["count"] else PLACEHOLDER,

@@ -49,6 +49,7 @@ from priomon_results.overview import (
 )
 from priomon_results.overview import sentences as sentences
 from priomon_results.overview_faults import describe_recovery
+from priomon_results.overview_groups import group_metric_section, group_section
 from priomon_results.overview_tables import error_section, metric_section, overview_rows
 from priomon_results.plots.groups import describe_runs, metric_unit
 from priomon_results.plots.render import read_svg_title
@@ -108,7 +109,8 @@ def write_report(
         faults=[*list_faults(run), *describe_recovery(run.summary)],
         timeline=timeline,
         overview=overview_rows(run),
-        by_metric=metric_section(run),
+        main_sections=[group_section(run), metric_section(run)],
+        by_group=group_metric_section(run),
         errors=error_section(run),
         footnotes=describe_scope(run),
         details=list_details(run),

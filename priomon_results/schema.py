@@ -502,6 +502,19 @@ MIGRATIONS += (
         MIGRATIONS[10][5]
         .replace("coalesce(unit, '')", "coalesce(own_unit, unit, '')")
         .replace("FROM weighed", "FROM weighed LEFT JOIN sweep_unit USING (sweep, measure)"),
+        """CREATE VIEW node_groups AS
+            SELECT r.id AS run, g.key AS group_name, json_extract(g.value, '$.nodes') AS nodes,
+                json_extract(g.value, '$.sent_per_second') AS bytes_sent_per_second,
+                json_extract(g.value, '$.monthly_bytes.mean') AS monthly_bytes,
+                json_extract(g.value, '$.monthly_bytes.max') AS monthly_bytes_max,
+                json_extract(g.value, '$.monthly_bytes.node') AS worst_node,
+                json_extract(g.value, '$.budget_used') AS budget_used_percent,
+                json_extract(g.value, '$.lag_seconds.observer') AS lag_as_observer_seconds,
+                json_extract(g.value, '$.lag_seconds.origin') AS lag_as_origin_seconds,
+                json_extract(g.value, '$.alarms.count') AS alarms,
+                100 * json_extract(g.value, '$.alarms.in_time') AS alarm_accuracy_percent,
+                json_extract(g.value, '$.called_dead') AS called_dead
+            FROM run AS r, json_each(r.summary, '$.node_groups') AS g""",
     ),
 )
 
@@ -567,6 +580,10 @@ VIEWS = {
     "node_totals": (
         "a node: its name, its number of edges, its bytes over the whole run, "
         "and its mean and largest lag"
+    ),
+    "node_groups": (
+        "a run and group of nodes: its traffic, monthly data, budget, lag and alarms, "
+        "and how often a running member was called dead"
     ),
     "updates": (
         "a tracked update: its origin's name, and the seconds until half, "

@@ -34,6 +34,7 @@ from priomon_results.formatting import format_count
 from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.measure.custom import RunEvent as RunEvent
 from priomon_results.overview import describe_scope, introduce, list_faults, list_warnings
+from priomon_results.overview_groups import group_section
 from priomon_results.overview_tables import metric_section, overview_rows
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.custom import plot_runs, run_plots
@@ -169,8 +170,9 @@ class Run:
         caption = [*introduce(run), *list_faults(run), *list_warnings(run), *describe_scope(run)]
         caption += [f"Note: {note}." for note in run.notes]
         html = _render_html_table(" ".join(caption), [], overview_rows(run))
-        if (metrics := metric_section(run)).rows:
-            html += _render_html_table(metrics.note, metrics.headings, metrics.rows)
+        for section in (group_section(run), metric_section(run)):
+            if section.rows:
+                html += _render_html_table(section.note, section.headings, section.rows)
         return html
 
     def table(self, name: str) -> Frame:

@@ -59,7 +59,7 @@ def create_assignment(
         nodes=tuple(member.gossip for member in members),
         peers=tuple(plan.peers[node]),
         strangers=plan.find_strangers(node),
-        metrics=plan.metrics,
+        metrics=tuple(plan.fleet.metrics_of(node)),
         gossip=plan.gossip,
         detection=scenario.detection.settings(),
         sealed=scenario.gossip.sealed,

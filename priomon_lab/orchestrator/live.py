@@ -98,7 +98,9 @@ class _LatestProbe(Observer):
         self.last = snapshot, traffic
         if self.is_watched:  # between probes, `split` would put deliveries into the wrong window
             split = self.split()
-            self.priorities = summarise_priorities(self, split, traffic.samples)
+            self.priorities = summarise_priorities(
+                self, split, traffic.samples, traffic.node_samples
+            )
             self.truth = summarise_truth(self, split.steady_since, self.alarm_deadline)
 
 

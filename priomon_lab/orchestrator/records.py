@@ -20,6 +20,7 @@ from priomon_results.files import replace_file
 from priomon_results.measure.caveats import OVERLOADED
 from priomon_results.measure.headlines import TRAFFIC, read_figures
 from priomon_results.overview import describe_scope
+from priomon_results.overview_groups import group_section
 from priomon_results.overview_tables import metric_section, overview_rows
 from priomon_results.schema import Run
 
@@ -119,6 +120,7 @@ def describe_latest(folder: Path) -> dict[str, Any]:
         "verdict": record.verdict,
         "traffic": figures.get(TRAFFIC),
         "overview": overview_rows(run),
+        "groups": group_section(run)._asdict(),
         "metrics": metric_section(run)._asdict(),
         "notes": [*describe_scope(run), *run.notes],
         "trade": trade,

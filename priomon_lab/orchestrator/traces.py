@@ -356,7 +356,8 @@ class TraceMerger:
         sent = [total - remaining for total, remaining in zip(queued, unsent, strict=True)]
         if counters := self._kernel_counters():
             sent = [counters.bytes_sent.get(node, count) for node, count in enumerate(sent)]
-        totals = np.array(self.samples()).sum(axis=0).tolist()
+        node_samples = np.array(self.samples(), np.int32)
+        totals = node_samples.sum(axis=0).tolist()
         samples = {
             metric.name: (published, filtered)
             for metric, (published, filtered) in zip(self._metrics, totals, strict=True)
@@ -373,6 +374,7 @@ class TraceMerger:
             samples,
             sum(lost.values()),
             lost.get("queue", 0),
+            node_samples=node_samples,
         )
 
     def timers(self, node: int | None = None) -> dict[str, float]:

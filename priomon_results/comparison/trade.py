@@ -264,8 +264,8 @@ def _explain_redefined(headline: Headline, path: str, *sides: Side) -> list[str]
     if not headline.metric:
         reason = explain_redefinition(headline.name, path)
         return [f"The {headline.label} is not comparable: {reason}."]
-    if headline.kind != ACCURACY:
-        return []  # the note on the metric's accuracy covers its reaction time
+    if headline.kind != ACCURACY or headline.rule.group:
+        return []  # the note on the metric's accuracy covers these
     metric = headline.metric
     results = [[each["truth"]["metrics"][metric] for each in side.summaries] for side in sides]
     old, new = (format_number(median([each["error"]["mean"] for each in side])) for side in results)

@@ -31,6 +31,7 @@ from priomon_results.measure.entry import (
 )
 from priomon_results.measure.entry import spreads_metrics as spreads_metrics
 from priomon_results.measure.families import priority_entries, reaction_entry, truth_entries_for
+from priomon_results.measure.group_entries import group_entries
 from priomon_results.measure.names import (
     FORMER_LABELS,
     NAME_ALIASES,
@@ -46,16 +47,21 @@ HEADLINE_PARTS = {"both": ("last", "mean"), "last": ("last",), "mean": ("mean",)
 
 
 class Subjects(NamedTuple):
-    """The parts of a cluster that have measures of their own: the `metrics`, with their units."""
+    """The parts of a cluster that have measures of their own. `metrics` has their units."""
 
     metrics: Mapping[str, str]
+    groups: Sequence[str] = ()
 
 
 def subjects_of(summaries: Sequence[Summary]) -> Subjects:
     """Return the subjects that all of the runs have."""
     metrics = [summary.get("truth", {}).get("metrics", {}) for summary in summaries] or [{}]
     shared = [name for name in metrics[0] if all(name in each for each in metrics)]
-    return Subjects({name: metrics[0][name]["unit"] for name in shared})
+    groups = [summary.get("node_groups", {}) for summary in summaries] or [{}]
+    return Subjects(
+        {name: metrics[0][name]["unit"] for name in shared},
+        [name for name in groups[0] if all(name in each for each in groups)],
+    )
 
 
 def built_in_entries(subjects: Subjects) -> list[CatalogEntry]:
@@ -69,6 +75,7 @@ def built_in_entries(subjects: Subjects) -> list[CatalogEntry]:
         *map(reaction_entry, PRIORITIES),
         *truth_entries_for(subjects.metrics),
         *CLOSING_ENTRIES,
+        *chain(*(group_entries(group, subjects.metrics) for group in subjects.groups)),
     ]
 
 
@@ -79,7 +86,8 @@ def find_built_in(name: str) -> Measure | None:
 
 @lru_cache
 def _index_built_in(subject: str) -> dict[str, Measure]:
-    entries = built_in_entries(Subjects({subject: ""} if subject else {}))
+    words = subject.split()  # a metric, a group, or a group and a metric
+    entries = built_in_entries(Subjects(dict.fromkeys(words[-1:], ""), words[:1]))
     return {measure.name: measure for measure in measures_in(entries)}
 
 

@@ -22,8 +22,12 @@ def has_priority(scenario: Settings, priority: str) -> bool:
     """Return whether a scenario's updates can have this priority. Alarms are critical."""
     if priority == "critical" and _has_thresholds(scenario):
         return True
-    metrics = scenario["metrics"].values()
-    return any(metric["enabled"] and metric["priority"] == priority for metric in metrics)
+    return any(
+        (metric | group.get("metrics", {}).get(name, {}))["priority"] == priority
+        for group in scenario.get("groups", {"": {}}).values()
+        for name, metric in scenario["metrics"].items()
+        if metric["enabled"]
+    )
 
 
 def _has_thresholds(scenario: Settings) -> bool:

@@ -75,6 +75,7 @@ class HeadlineRule:
     part: str = ""  # of an entry with several; by default the first
     kind: str = ""  # shared by related headlines, such as all reaction times; by default the label
     metric: str = ""  # if it covers only one metric
+    group: str = ""  # if it covers only one group of nodes
     is_alarm: bool = False  # if it covers only the alarms
     is_about_faults: bool = False  # a run's summary begins with these
     is_fallback: bool = False  # only for runs from before 0.7.0, which lack those by metric

@@ -91,9 +91,9 @@ def truth_entries_for(units: Mapping[str, str], has_alarms: bool = True) -> list
     mean_error = CatalogEntry(
         worst_true_error_reader("mean"), "mean error", "bounds", defined_by=ANY_BOUND
     )
-    entries = [*_quality_entries(), mean_error, TRUE_ERROR_ENTRY]
+    entries = [*quality_entries("truth", ""), mean_error, TRUE_ERROR_ENTRY]
     for metric, unit in units.items():
-        entries += _quality_entries(metric)
+        entries += quality_entries(f"truth.metrics.{metric}", f"{metric}: ", metric)
         entries += [
             CatalogEntry(
                 f"truth.metrics.{metric}.error.{part}",
@@ -110,9 +110,8 @@ def truth_entries_for(units: Mapping[str, str], has_alarms: bool = True) -> list
     return [*only_with(TRUE_VALUES, *entries), *(TRUE_ALARM_ENTRIES if has_alarms else ())]
 
 
-def _quality_entries(metric: str = "") -> list[CatalogEntry]:
-    """Return the entries that exist both for each metric and for all metrics together."""
-    key, prefix = (f"truth.metrics.{metric}", f"{metric}: ") if metric else ("truth", "")
+def quality_entries(key: str, prefix: str, metric: str = "") -> list[CatalogEntry]:
+    """Return the entries for the results at `key`, which cover one metric or all together."""
     bounds = BOUND_SETTINGS.format(re.escape(metric)) if metric else ANY_BOUND
     return [
         CatalogEntry(

@@ -60,6 +60,10 @@ class Fleet:
         """Whether the scenario has named its groups."""
         return bool(self.groups[0].name)
 
+    def metrics_of(self, node: int) -> Sequence[Metric]:
+        """Return the metrics of a node, with the priorities of its group."""
+        return self.groups[self.group_of.item(node)].metrics
+
     def select(
         self, *, group: int | None = None, metric: int | None = None, priority: int | None = None
     ) -> Selection:

@@ -130,15 +130,23 @@ def _find_headlines(entries: Iterable[CatalogEntry]) -> Iterator[Headline]:
 def _arrange(headlines: Sequence[Headline]) -> list[Headline]:
     """Sort headlines as all views do, and drop the fallbacks unless they are needed."""
     metrics = [headline.metric for headline in headlines]
+    groups = [headline.rule.group for headline in headlines]
     return sorted(
         (each for each in headlines if not (each.rule.is_fallback and any(metrics))),
-        key=lambda each: (each.rule.position, metrics.index(each.metric), each.kind != REACTION),
+        key=lambda each: (
+            each.rule.position,
+            metrics.index(each.metric),
+            groups.index(each.rule.group),
+            each.kind != REACTION,
+        ),
     )
 
 
-def select_headlines(names: Collection[str], metrics: Iterable[str]) -> list[Headline]:
+def select_headlines(
+    names: Collection[str], metrics: Iterable[str], groups: Sequence[str] = ()
+) -> list[Headline]:
     """Return the headlines among the measures of a sweep, which have these `names`."""
-    entries = built_in_entries(Subjects(dict.fromkeys(metrics, "")))
+    entries = built_in_entries(Subjects(dict.fromkeys(metrics, ""), groups))
     if "saving" in names:  # the sweep has a baseline of its own
         entries.remove(COMPUTED_SAVING_ENTRY)
         entries.append(replace(COMPUTED_SAVING_ENTRY, name="saving"))
@@ -189,6 +197,8 @@ def _results_of(headline: Headline, summary: Summary) -> Any:
     """Return the part of a summary about a headline's metric or about alarms, or else {}."""
     if headline.is_alarm:
         return summary["truth"]["alarms"]
+    if headline.rule.group:
+        summary = summary["node_groups"][headline.rule.group]
     return summary["truth"]["metrics"][headline.metric] if headline.metric else {}
 
 

@@ -27,8 +27,8 @@ class LagSums(NamedTuple):
         """Return the mean lags (s) of some nodes, or None if they never ran."""
         probes, as_observer, as_origin = (float(each[[*nodes]].sum()) for each in self)
         return {
-            "sees": as_observer / probes if probes else None,
-            "seen": as_origin / probes if probes else None,
+            "observer": as_observer / probes if probes else None,
+            "origin": as_origin / probes if probes else None,
         }
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 
 import numpy as np
@@ -10,6 +11,7 @@ import numpy as np
 from priomon_results.formatting import format_bytes, format_number
 from priomon_results.plots.chart import (
     LINE_HEIGHT_PX,
+    MUTED,
     PALETTE,
     Axis,
     Chart,
@@ -20,6 +22,10 @@ from priomon_results.plots.chart import (
 )
 from priomon_results.plots.faults import mark_faults
 from priomon_results.plots.groups import Groups, make_chart, totals_after_warmup
+from priomon_results.plots.node_groups import (
+    has_node_groups,
+    split_by_group,
+)
 from priomon_results.schema import RunRows
 from priomon_results.stats.quantiles import median
 
@@ -36,10 +42,15 @@ MAX_ROWS = 120
 MAX_COLUMNS = 240
 MAX_NODE_LABELS = 10
 MAP_HEIGHT_PX = 400
+GROUP_STRIP_SHARE = 0.02  # of the heat map's width
+NAMED_BUSIEST_NODES = 3
 
 
 def plot_traffic_by_node(groups: Groups) -> Chart:
-    """Plot each node's traffic, sorted from the quietest node to the busiest."""
+    """Plot each node's traffic, sorted from the quietest node to the busiest.
+
+    The nodes of the last scenario get the colours of their groups, and the busiest are named.
+    """
     title = "Traffic by node"
     names = {0.02: "quietest", 0.5: "median", 0.97: "busiest"}
     panel = Panel(
@@ -47,15 +58,31 @@ def plot_traffic_by_node(groups: Groups) -> Chart:
         Axis("sent per second", formatter=format_bytes),
     )
     for index, (label, members) in enumerate(groups.items()):
-        rates = np.sort([rate for run in members for rate in _send_rates(run)])
-        if len(rates):
-            if typical := median(rates):
-                factor = format_number(round(rates[-1] / typical, 1))
-                label += f": the busiest node sends {factor} times the median"
-            panel.series(np.linspace(0, 1, len(rates)), rates, PALETTE[index % len(PALETTE)], label)
+        ranked = sorted(each for run in members for each in _list_send_rates(run))
+        if not ranked:
+            continue
+        rates, nodes = map(np.array, zip(*ranked, strict=True))
+        positions = np.linspace(0, 1, len(rates))
+        panel.title = f"Busiest{f' in {label}' * (len(groups) > 1)}: {_name_busiest(ranked)}"
+        if typical := median(rates):
+            factor = format_number(round(rates[-1] / typical, 1))
+            label += f": the busiest node sends {factor} times the median"
+        if index < len(groups) - 1 or not has_node_groups(members[-1]):
+            panel.series(positions, rates, PALETTE[index % len(PALETTE)], label)
+            continue
+        panel.line(positions, rates, MUTED, label, 1)
+        panel.x.low, panel.x.high = -0.01, 1.01  # room for the first and the last marker
+        for name, colour, is_member in split_by_group(members[-1].run, nodes):
+            panel.markers(positions[is_member], rates[is_member], colour, name, 7)
     if not panel.shapes:
         return make_chart(title, groups, reason="No traffic by node was stored.")
     return make_chart(title, groups, [panel])
+
+
+def _name_busiest(ranked: Sequence[tuple[float, str]]) -> str:
+    """Name the last of these nodes. A node of several seeds counts with its highest rate."""
+    highest = Counter({name: rate for rate, name in ranked}).most_common(NAMED_BUSIEST_NODES)
+    return ", ".join(f"{name} ({format_bytes(rate)}/s)" for name, rate in highest)
 
 
 def plot_lag_by_node(run: RunRows) -> Chart:
@@ -89,6 +116,10 @@ def plot_lag_by_node(run: RunRows) -> Chart:
         Axis("nodes", high=float(len(cells)), names=labels),
     )
     _draw_cells(panel, cells, edges)
+    for name, colour, is_member in split_by_group(run.run, names):  # members are adjacent
+        panel.x.low = float(edges[0] - GROUP_STRIP_SHARE * (edges[-1] - edges[0]))
+        low, high = (np.flatnonzero(is_member)[[0, -1]] + [0, 1]) / nodes_per_row
+        panel.area([panel.x.low, edges[0]], low, high, colour, name, opacity=1)
     mark_faults(panel, [run])
     note = "white: the node is not running"
     if nodes_per_row > 1:
@@ -114,12 +145,34 @@ def _draw_cells(panel: Panel, cells: Floats, edges: Floats) -> None:
         low = high
 
 
-def _send_rates(run: RunRows) -> Floats:
-    """Return the bytes per second that each node sent after the warm-up."""
+def _list_send_rates(run: RunRows) -> list[tuple[float, str]]:
+    """Return the bytes that each node sent per second of uptime after the warm-up, and its name."""
     # Ask for the same columns as `plot_traffic`, so that the cached rows are reused.
     samples = run.rows("node_sample", "t", "bytes_sent", "lag")
     totals = totals_after_warmup(run, samples, "t", "bytes_sent")
-    return np.asarray(totals["bytes_sent"] / np.maximum(totals["t"], 1e-9))
+    if not len(totals["t"]):
+        return []
+    end, seconds = samples["t"].max(), totals["t"][0]
+    downtime = _sum_downtime(run, end - seconds, end)
+    names = run.rows("node")["name"].tolist() or [f"node {n}" for n in range(len(totals["t"]))]
+    return [
+        (sent / uptime, name)
+        for name, sent in zip(names, totals["bytes_sent"].tolist(), strict=False)
+        if (uptime := seconds - downtime[name]) > 1e-6
+    ]
+
+
+def _sum_downtime(run: RunRows, start: float, end: float) -> defaultdict[str, float]:
+    """Return for how long each node was not running from `start` to `end` (s), by its name."""
+    faults = run.rows("fault")
+    downtime: defaultdict[str, float] = defaultdict(float)
+    columns = (faults[column].tolist() for column in ("kind", "who", "t", "until"))
+    for kind, name, at, until in zip(*columns, strict=True):
+        if kind == "join":
+            downtime[name] += max(0, at - start)
+        elif kind in ("crash", "leave"):
+            downtime[name] += max(0, np.fmin(until, end) - max(at, start))
+    return downtime
 
 
 def _label_worst_nodes(

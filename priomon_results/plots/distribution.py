@@ -36,8 +36,11 @@ from priomon_results.plots.groups import (
     metric_unit,
     rows_after_warmup,
 )
+from priomon_results.plots.node_groups import (
+    read_node_weights,
+)
 from priomon_results.schema import Rows, RunRows
-from priomon_results.stats.quantiles import finite_or_none, kaplan_meier_weights, median
+from priomon_results.stats.quantiles import finite_or_none, kaplan_meier_weights, median, quantile
 
 TITLES = {
     "lag": "Lag: how far behind a node's view is",
@@ -118,12 +121,7 @@ def plot_errors(run: RunRows) -> Chart:
 def plot_dissemination(groups: Groups) -> Chart:
     """Plot the distribution of the time that updates take to reach 50%, 99% and all nodes."""
     title = "Dissemination time: how long an update takes to reach the nodes"
-    updates = {
-        label: [
-            rows_after_warmup(run, "update_spread", "published_t", *SHARE_LABELS) for run in members
-        ]
-        for label, members in groups.items()
-    }
+    updates = {label: [_read_updates(run) for run in members] for label, members in groups.items()}
     runs = list(chain(*updates.values()))
     if not all(len(rows["t50"]) for rows in runs):
         return make_chart(title, groups, reason="No update was tracked in this run.")
@@ -135,7 +133,7 @@ def plot_dissemination(groups: Groups) -> Chart:
     for column, nodes in SHARE_LABELS.items():
         heading = f"to {nodes}"
         if len(groups) == 1:
-            typical = median([median(rows[column]) for rows in runs])
+            typical = median([quantile(rows[column], 0.5, rows.get("weight")) for rows in runs])
             heading += f": median {format_seconds(finite_or_none(typical))}"
         panel = Panel(
             Axis("time since publication (s)", high=end),
@@ -143,13 +141,21 @@ def plot_dissemination(groups: Groups) -> Chart:
             heading,
         )
         curves = {
-            label: [cumulative_curve(rows[column], end) for rows in members]
+            label: [cumulative_curve(rows[column], end, rows.get("weight")) for rows in members]
             for label, members in updates.items()
         }
         draw_bands(panel, curves)
         panels.append(panel)
     note = "a curve ends below 100% if updates were still spreading at the end"
     return make_chart(title, groups, panels, note, columns=3, height=260)
+
+
+def _read_updates(run: RunRows) -> Rows:
+    """Return the tracked updates after the warm-up, with their `weight` if the run has groups."""
+    if (weights := read_node_weights(run)) is None:
+        return rows_after_warmup(run, "update_spread", "published_t", *SHARE_LABELS)
+    rows = rows_after_warmup(run, "update_spread", "published_t", "origin", *SHARE_LABELS)
+    return rows | {"weight": weights[rows["origin"]]}
 
 
 def plot_alarms(groups: Groups) -> Chart:

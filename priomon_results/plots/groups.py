@@ -181,10 +181,11 @@ def extend_curves(curves: Sequence[Curve], end: float) -> list[Curve]:
     return [(x, y) if x[-1] >= end else (np.append(x, end), np.append(y, y[-1])) for x, y in curves]
 
 
-def cumulative_curve(times: Floats, end: float) -> Curve:
+def cumulative_curve(times: Floats, end: float, weights: Floats | None = None) -> Curve:
     """Return the empirical CDF of event `times` up to `end`. NaN means "never happened"."""
-    happened = np.sort(times[~np.isnan(times)])
-    shares = np.arange(len(happened) + 1) / len(times)
+    weights = np.ones(len(times)) if weights is None else weights
+    order = np.argsort(times)[: np.count_nonzero(~np.isnan(times))]
+    happened, shares = times[order], np.append(0, weights[order].cumsum()) / weights.sum()
     return np.concatenate([[0.0], happened, [end]]).repeat(2)[1:-1], np.repeat(shares, 2)
 
 

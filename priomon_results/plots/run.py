@@ -41,6 +41,10 @@ from priomon_results.plots.distribution import (
 )
 from priomon_results.plots.faults import plot_alive, plot_detection
 from priomon_results.plots.groups import Groups, group_by_scenario, has_cold_start, make_chart
+from priomon_results.plots.node_groups import (
+    has_node_groups,
+    split_by_group,
+)
 from priomon_results.plots.render import save_chart
 from priomon_results.plots.saving import plot_saving
 from priomon_results.plots.timeline import has_faults, plot_timeline
@@ -73,7 +77,10 @@ class Plot:
 
 
 def plot_topology(run: RunRows) -> Chart:
-    """Plot the topology graph, colouring each node by when it received one tracked update."""
+    """Plot the topology graph, colouring each node by when it received one tracked update.
+
+    If the run has groups, a second panel colours the nodes by group.
+    """
     title = "Topology, with the arrival times of one update"
     nodes = run.rows("node")
     edges = run.rows("edge")
@@ -98,6 +105,9 @@ def plot_topology(run: RunRows) -> Chart:
     reached = nodes["reached_t"][order]
     latest = float(np.nanmax(reached, initial=0.0))
     size = float(np.clip(150 / np.sqrt(len(x)), 3, 11))
+    by_group = replace(panel, shapes=[*panel.shapes], title="Groups")
+    for name, colour, is_member in split_by_group(run.run, nodes["name"][order]):
+        by_group.markers(x[is_member], y[is_member], colour, name, size)
     # The factor 0.9999 puts the latest arrival into the last colour, not one beyond it.
     colours = np.floor(reached / (latest or 1.0) * len(ARRIVAL_COLOURS) * 0.9999)
     for index, colour in enumerate(ARRIVAL_COLOURS):
@@ -107,7 +117,12 @@ def plot_topology(run: RunRows) -> Chart:
     if missed.any():
         panel.dots(x[missed], y[missed], PALETTE[1], f"never reached ({missed.sum():,})", size)
     note = f"{edge_count:,} edges" if edge_count else "complete graph"
-    return make_chart(title, {"": [run]}, [panel], note, height=540)
+    if not has_node_groups(run):
+        return make_chart(title, {"": [run]}, [panel], note, height=540)
+    if not has_cold_start([run]):
+        return make_chart("Topology", {"": [run]}, [by_group], note, height=540)
+    panel.title = "Arrival times"
+    return make_chart(title, {"": [run]}, [panel, by_group], note, columns=2, height=440)
 
 
 def _has_visible_structure(run: RunRows) -> bool:
@@ -238,7 +253,7 @@ PLOTS = (
             "labelled."
         ),
         lambda runs: plot_lag_by_node(runs[-1]),
-        lambda runs: has_faults(runs[-1:]),
+        lambda runs: has_faults(runs[-1:]) or has_node_groups(runs[-1]),
     ),
     Plot(
         "detection",
@@ -317,7 +332,10 @@ PLOTS = (
             "publishing node, with more hops further out."
         ),
         lambda runs: plot_topology(runs[-1]),
-        lambda runs: has_cold_start(runs[-1:]) and _has_visible_structure(runs[-1]),
+        lambda runs: (
+            (has_cold_start(runs[-1:]) or has_node_groups(runs[-1]))
+            and _has_visible_structure(runs[-1])
+        ),
     ),
 )
 

@@ -14,6 +14,7 @@ import numpy as np
 from priomon_results.formatting import format_bytes, format_seconds
 from priomon_results.plots.chart import MUTED, PALETTE, TEXT, Axis, Floats, Panel, Shape
 from priomon_results.plots.faults import SPAN_COLOURS, STOP_STYLES, merge_overlaps
+from priomon_results.plots.node_groups import read_metric_settings
 from priomon_results.stats.quantiles import median
 from priomon_results.values.points import Points, select_extremes
 from priomon_results.values.series import Series
@@ -95,7 +96,7 @@ class ValuePanel:
 
     def _describe_metric(self) -> str:
         series = self._series
-        settings = series.run.run.parameters.get("metrics", {}).get(series.metric, {})
+        settings = read_metric_settings(series.run.run, series.node, series.metric)
         parts = [f"{settings['priority']} priority"] if "priority" in settings else []
         if series.is_log:
             bound = f"factor {series.bound:g}, floor {self._format(series.floor)}"

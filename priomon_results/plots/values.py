@@ -87,8 +87,8 @@ def _choose_node(wanted: str, followed: Sequence[Mapping[str, object]]) -> str:
         return max(names, key=names.count)
     if wanted in names:
         return wanted
-    for name in names:  # as in scenarios, node3 also means node003
-        if re.sub(r"(?<!\d)0+(?=\d+$)", "", name) == wanted:
+    for name in names:  # as in scenarios, node3 also means node003, and shops selects shops-7
+        if wanted in (re.sub(r"(?<!\d)0+(?=\d+$)", "", name), re.sub(r"-\d+$", "", name)):
             return name
     raise SettingError(
         f"the run did not follow {wanted!r}, but {', '.join(dict.fromkeys(names))}; "

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import re
 import sys
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -63,6 +64,7 @@ DESCRIPTION = "description"  # a sweep can vary this setting to name its points
 # A sweep has these measures only if its scenario asks for them, so they come first.
 ASKED_MEASURES = ("query success", "data budget used max", "saving")
 MAX_MAIN_METRICS = 4  # the reaction time and accuracy of further metrics are not shown by default
+MAX_MAIN_GROUPS = 3  # likewise
 MIN_MISSED_PERCENT = 10  # a reaction time leaves out missed changes, so this many are shown too
 MAX_POINT_COLUMNS = 4
 MAX_LEVELS = 8  # for sensitivities, a setting with more values is grouped into this many by rank
@@ -395,7 +397,12 @@ def headline_measures(table: SweepTable) -> list[str]:
     its own unit is shown instead.
     """
     measured = {row.measure for row in table.rows if row.has_result} - {*table.custom}
-    names = [headline.name for headline in select_headlines(measured, _main_metrics(table))]
+    by_group = _list_overridden_metrics(table)
+    names = [
+        headline.name
+        for headline in select_headlines(measured, _main_metrics(table), _main_groups(table))
+        if not (headline.rule.group and headline.metric) or headline.metric in by_group
+    ]
     if any(row.median and UNNOTICED in row.caveats for row in table.rows_of("unnoticed crashes")):
         names.append("unnoticed crashes")
     for missed in (f"{metric}: missed changes" for metric in _main_metrics(table)):
@@ -423,6 +430,20 @@ def _main_metrics(table: SweepTable) -> list[str]:
     metrics = varied | table.sweep.parameters.get("metrics", {})
     enabled = [name for name in metrics if f"{name}: accuracy" in measures]
     return enabled[: max(len(varied), MAX_MAIN_METRICS)]
+
+
+def _main_groups(table: SweepTable) -> list[str]:
+    """Return the groups whose settings the sweep varies, or else the first few."""
+    varied = [path.split(".")[1] for path in table.paths if path.startswith("groups.")]
+    return [*dict.fromkeys(varied)] or [*table.sweep.parameters.get("groups", ())][:MAX_MAIN_GROUPS]
+
+
+def _list_overridden_metrics(table: SweepTable) -> set[str]:
+    """Return the metrics for which some group has settings of its own."""
+    paths = [*table.paths, *dict(flatten_settings(table.sweep.parameters))]
+    return {
+        found[1] for path in paths if (found := re.match(r"groups\.\w+\.metrics\.([^.]+)", path))
+    }
 
 
 def main_measures(table: SweepTable) -> list[str]:

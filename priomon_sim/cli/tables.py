@@ -20,6 +20,7 @@ from priomon_results.measure.catalog import describe_warmup, metrics_of, reporte
 from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import with_saving_runs
+from priomon_results.overview_groups import group_metric_section, group_section
 from priomon_results.overview_tables import error_section, metric_section, overview_rows
 from priomon_results.schema import Run
 from priomon_results.slowdown import add_slowdown
@@ -48,17 +49,31 @@ def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
     for sentence in overview.list_faults(run):
         lines += _wrap([sentence])
     lines += ["", *_render_grid(overview_rows(run), numbers=[1])]
-    _print_lines(lines + _render_metrics(run, SUMMARY_LINES - len(lines) - len(warnings)))
+    metrics = _render_metrics(run, SUMMARY_LINES - len(lines) - len(warnings))
+    _print_lines(lines + _render_groups(run) + metrics)
     if len(summaries) > 1:
         print_section(seeds_section(summaries, "All seeds", details=False))
     _print_lines(warnings)
+
+
+def _render_groups(run: Run) -> list[str]:
+    """Return the table of groups with its footnote. Its columns move closer to fit the width."""
+    section = group_section(run)
+    if not section.rows:
+        return []
+    rows = [section.headings, *section.rows]
+    widths = [max(map(len, "\n".join(column).splitlines())) for column in zip(*rows, strict=True)]
+    gap = (SUMMARY_WIDTH - sum(widths)) // (len(widths) - 1)
+    *table, blank = _render_grid(rows, range(1, len(widths)), min(max(gap, 1), COLUMN_GAP))
+    return [*table, *_wrap([section.note]), blank]
 
 
 def _render_metrics(run: Run, room: int) -> list[str]:
     """Return the table of metrics with its footnote.
 
     To fit into `room` lines, the empty line between them goes. A run's faults matter more than its
-    metrics, so with faults, the note and then the table go too.
+    metrics, so with faults, the note and then the table go too. A summary with groups is longer
+    than `room` in any case, and keeps both.
     """
     metrics, table = metric_section(run, MAX_SUMMARY_METRICS), []
     if metrics.rows:
@@ -68,7 +83,7 @@ def _render_metrics(run: Run, room: int) -> list[str]:
     full, short = table + _wrap([metrics.note, *scope]), table + _wrap(scope)
     if len(full) > room:
         full = [line for line in full if line]
-    if len(full) <= room or not run.summary.get("faults"):
+    if len(full) <= room or not run.summary.get("faults") or "node_groups" in run.summary:
         return full
     if len(short) <= room:
         return short
@@ -97,9 +112,11 @@ def _wrap(sentences: Sequence[str]) -> list[str]:
     return [line.replace(NO_BREAK, " ") for line in lines]
 
 
-def _render_grid(rows: Sequence[Sequence[str]], numbers: Sequence[int]) -> list[str]:
+def _render_grid(
+    rows: Sequence[Sequence[str]], numbers: Sequence[int], gap: int = COLUMN_GAP
+) -> list[str]:
     """Return the lines of a table without borders, in which the columns `numbers` stand out."""
-    table = Table.grid(padding=(0, 3))
+    table = Table.grid(padding=(0, gap))
     for column in range(max(map(len, rows), default=0)):
         if column in numbers:
             table.add_column(justify="right", style="bold", overflow="fold")
@@ -129,8 +146,10 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
         _print_paragraph(overview.warn_of_seeds(summaries))
     else:
         run = _read_last_run(summaries)
-        for section in (metric_section(run), error_section(run), _details_section(title, first)):
-            print_section(section)
+        _print_lines(_render_groups(run))
+        for create_section in (metric_section, group_metric_section, error_section):
+            print_section(create_section(run))
+        print_section(_details_section(title, first))
         _print_paragraph(overview.list_faults(run))
         _print_paragraph([*overview.list_warnings(run), *overview.list_details(run)])
         if first["settled"] is False:

@@ -62,12 +62,15 @@ def note_instant_samples(scenario: Scenario, step: int) -> Iterator[str]:
 
 def note_frequent_refreshes(scenario: Scenario) -> Iterator[str]:
     """Yield a note if so many samples are refreshes that the filter has little to skip."""
+    if scenario.level != "replica":
+        return
     shares = [
         1 / math.ceil(metric.longest_silence * 1e9 / scenario.sample_interval)
-        for metric in scenario.enabled_metrics()
+        for group in scenario.create_fleet().groups
+        for metric in [*group.metrics] * len(group.nodes)
         if metric.filter != "none"
     ]
-    if scenario.level == "replica" and shares and fmean(shares) > MAX_REFRESH_SHARE:
+    if shares and fmean(shares) > MAX_REFRESH_SHARE:
         yield (
             f"refreshes publish {fmean(shares):.0%} of the samples even if nothing changes, which "
             "leaves the filter little to skip; give the metrics a longer `silence`"

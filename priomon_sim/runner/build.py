@@ -18,6 +18,7 @@ from priomon_core.errors import SettingError
 from priomon_core.filter import reload_filters
 from priomon_core.metrics import Metric
 from priomon_core.strategy import create_strategy
+from priomon_results.measure.fleet import Fleet
 from priomon_sim.engine.array_driver import ArrayDriver
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.engine.driver import Driver
@@ -64,7 +65,8 @@ MAX_HISTORY_BYTES = 10**12  # a scenario whose samples need more is refused on a
 class ClusterPlan(Plan):
     """The plan of a cluster with replicas, for simulated or real nodes."""
 
-    metrics: tuple[Metric, ...]
+    metrics: tuple[Metric, ...]  # for a node's own priorities, see `fleet`
+    fleet: Fleet
     gossip: GossipSettings
     sample_every: int  # ns
     alarm_every: int = 0  # ns, or 0 for no checks between samples
@@ -171,6 +173,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     return ClusterPlan(
         **vars(plan),
         metrics=metrics,
+        fleet=scenario.create_fleet(),
         gossip=replace(gossip, datagram_limit=gossip.datagram_limit - seal),
         sample_every=sample_every,
         alarm_every=scenario.alarm_interval,

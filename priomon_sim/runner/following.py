@@ -27,7 +27,10 @@ def choose_followed(
     faults: Sequence[Fault],
     spikes: Sequence[tuple[int, Spike]],
 ) -> list[int]:
-    """Return the nodes to follow, starting with the one that the scenario is about."""
+    """Return the nodes to follow, starting with the one that the scenario is about.
+
+    Every group has a member among them.
+    """
     by_name = sorted(range(scenario.nodes), key=plan.names.__getitem__)
     in_order = sorted(spikes, key=lambda each: (each[1].start, plan.names[each[0]]))
     spiked = [*dict.fromkeys(node for node, _ in in_order)][:MAX_SPIKED_NODES]
@@ -40,7 +43,11 @@ def choose_followed(
         others.insert(0, _find_typical(plan, local[0]["nodes"]))
         if _is_mostly_down(others[0], faults, scenario.duration / 1e9):  # it has little to show
             others.reverse()
-    return [*dict.fromkeys([*named, *others, *by_name])][: max(len(named), MIN_FOLLOWED_NODES)]
+    chosen = [*dict.fromkeys([*named, *others])][: max(len(named), MIN_FOLLOWED_NODES)]
+    for members in plan.groups.values():
+        if members and set(chosen).isdisjoint(members):
+            chosen.append(_find_typical(plan, [n for n in members if n not in affected] or members))
+    return [*dict.fromkeys([*chosen, *by_name])][: max(len(chosen), MIN_FOLLOWED_NODES)]
 
 
 def _is_mostly_down(node: int, faults: Sequence[Fault], seconds: float) -> bool:

@@ -67,7 +67,14 @@ def create_observer(
         workload = None
     tracked = scenario.measure.spread_origins
     observer = observer_class(
-        writer, plan.metrics, scenario.nodes, tracked, dispatcher.verdicts, windows, workload
+        writer,
+        plan.metrics,
+        scenario.nodes,
+        tracked,
+        dispatcher.verdicts,
+        windows,
+        workload,
+        plan.fleet,
     )
     observer.joins = JoinTracker(scenario.nodes, plan.timeline.joins)
     observer.tracking.mark_absent([*plan.timeline.joins])
@@ -392,7 +399,8 @@ def _repeat(
 def _total_traffic(simulation: Simulation) -> Traffic:
     """Return the traffic and sample counts since the start of the run."""
     driver = simulation.driver
-    totals = driver.sample_counts().sum(axis=0).tolist()
+    by_node = driver.sample_counts()
+    totals = by_node.sum(axis=0).tolist()
     samples = {
         metric.name: (published, filtered)
         for metric, (published, filtered) in zip(simulation.plan.metrics, totals, strict=True)
@@ -413,4 +421,5 @@ def _total_traffic(simulation: Simulation) -> Traffic:
         sum(driver.links.lost.values()),
         driver.links.lost["queue"],
         driver.links.busy_times(driver.now),
+        by_node.astype(np.int32) if simulation.plan.groups else 0,
     )

@@ -14,7 +14,12 @@ from numpy.typing import NDArray
 
 from priomon_core.config import NEVER, SECOND
 from priomon_results.measure.staleness import Publications
-from priomon_results.recording import Recorder, select_tracked_slots, snapshot_interval
+from priomon_results.recording import (
+    Recorder,
+    describe_groups,
+    select_tracked_slots,
+    snapshot_interval,
+)
 from priomon_results.store import RunWriter
 from priomon_results.values.stages import FinishedRun, Stages
 from priomon_results.values.tables import write_values
@@ -224,6 +229,7 @@ def replay_header(
         "code": code,
         "duration": now,
         "names": list(names),
+        "groups": describe_groups(scenario.create_fleet()),
         "faults": replay_faults(actions, now, len(names)),
     }
 

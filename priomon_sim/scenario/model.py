@@ -27,6 +27,7 @@ from priomon_core.config import DETECTORS, FILTERS, SECOND
 from priomon_core.errors import SettingError
 from priomon_core.metrics import DEFAULT_FILTER, Metric
 from priomon_core.subclassing import is_built_in
+from priomon_results.measure.fleet import Fleet, Group
 from priomon_sim.faults.targets import NumberedNames, match_nodes, parse_targets
 from priomon_sim.network.links import MAX_LEAN_NODES
 from priomon_sim.scenario.agent_defaults import add_agent_defaults
@@ -334,6 +335,13 @@ class Scenario(Settings):
         return tuple(
             settings.metric(name) for name, settings in self.metrics.items() if settings.enabled
         )
+
+    def create_fleet(self) -> Fleet:
+        """Return the groups with their nodes and metrics, or a single one for all nodes."""
+        if not self.groups:
+            return Fleet.without_groups(self.nodes, self.enabled_metrics())
+        members = self.group_members()
+        return Fleet([Group(name, members[name], self.enabled_metrics()) for name in members])
 
     def group_members(self) -> dict[str, list[int]]:
         """Return the node indexes of each group's members, which depend on the seed."""

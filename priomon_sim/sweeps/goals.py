@@ -40,7 +40,7 @@ def available_measures(scenario: Scenario) -> dict[str, Measure]:
     """Return the measures that goals for this scenario can use, keyed by identifier."""
     units = {metric.name: metric.unit for metric in scenario.enabled_metrics()}
     settings = scenario.dump()
-    entries = catalog.built_in_entries(catalog.Subjects(units))
+    entries = catalog.built_in_entries(catalog.Subjects(units, [*scenario.groups]))
     measures = catalog.measures_in(each for each in entries if each.applies.to_scenario(settings))
     measures += [catalog.metric_error_measure(name, unit) for name, unit in units.items()]
     return {measure_identifier(measure.name): measure for measure in measures}

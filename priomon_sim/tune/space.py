@@ -22,6 +22,7 @@ from priomon_core.metrics import Metric, Priority
 from priomon_results.measure.catalog import measures_in
 from priomon_results.measure.entry import Goal, Measure
 from priomon_results.measure.families import truth_entries_for
+from priomon_results.measure.group_entries import value_entries
 from priomon_results.measure.names import SETTLED_ERROR
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import ScenarioError, unknown_name_message
@@ -184,7 +185,9 @@ def _make_gossip_axes(scenario: Scenario) -> Iterator[Axis]:
 def _classify_true_measures(scenario: Scenario) -> tuple[set[str], set[str]]:
     """Return the names of the true errors, and of the true measures that a bound defines."""
     units = {metric.name: metric.unit for metric in scenario.enabled_metrics()}
-    names = {measure.name for measure in measures_in(truth_entries_for(units, has_alarms=False))}
+    entries = truth_entries_for(units, has_alarms=False)
+    entries += [entry for group in scenario.groups for entry in value_entries(group, units)]
+    names = {measure.name for measure in measures_in(entries)}
     errors = {name for name in names if "error" in name.rpartition(": ")[2]}
     return errors, names - errors
 

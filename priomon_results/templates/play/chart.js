@@ -108,7 +108,7 @@ class ValueChart {
 
   #draw() {
     const { recording, received, truth } = this;
-    const { alarm, keeps: hasErrorBound } = recording.metrics[this.metric];
+    const { alarm, keeps: hasErrorBound } = recording.metricOf(this.node, this.metric);
     const levels = [...received.points, ...truth.points]
       .map(([, level]) => level)
       .filter((level) => level !== NO_LEVEL);
@@ -164,7 +164,7 @@ class ValueChart {
       return `${observerName} has no value from ${recording.names[node]} yet.`;
     }
 
-    const metric = recording.metrics[this.metric];
+    const metric = recording.metricOf(this.node, this.metric);
     const text = `${observerName} sees ${formatLevel(recording, receivedLevel, metric)}; the true value is ${formatLevel(recording, trueLevel, metric)}.`;
     if (!metric.keeps) return text;
     // Half a level allows for rounding.

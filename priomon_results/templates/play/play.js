@@ -206,6 +206,7 @@ class Player {
     byId("chapters-card").hidden = !this.story.chapters.length;
     byId("chart-card").hidden = !this.chart;
     this.#fillMenus();
+    this.#listGroups();
     this.#selectDefaultPair(faults);
   }
 
@@ -216,11 +217,22 @@ class Player {
     const trackedNodes = [...new Set(recording.tracks.map(({ node }) => node))].sort(ascending);
     byId("view").append(new Option("Spread of updates", "updates"), new Option("Lag", "lag"));
     if (recording.detects) byId("view").append(new Option("Declared dead", "dead"));
+    if (recording.groups.length) byId("view").append(new Option("Groups", "groups"));
     byId("view").append(...metricOptions());
     byId("follow").append(new Option("all machines", ""), ...nodeOptions(trackedNodes));
     byId("origin").append(...nodeOptions(trackedNodes));
     byId("observer").append(...nodeOptions([...recording.names.keys()]));
     byId("metric").append(...metricOptions());
+  }
+
+  #listGroups() {
+    for (const { name, colour } of this.recording.groups) {
+      const dot = document.createElement("i");
+      dot.style.background = colour;
+      const item = document.createElement("span");
+      item.append(dot, name);
+      byId("groups").append(item);
+    }
   }
 
   // Chart the node with the most updates, as seen across a partition if the run has one.
@@ -414,8 +426,11 @@ class Player {
   #updateColouring() {
     const view = byId("view").value;
     byId("key").hidden = view !== "updates";
-    byId("scale").hidden = view === "updates";
+    byId("scale").hidden = view === "updates" || view === "groups";
+    byId("groups").hidden = view !== "groups";
     if (view === "updates") return null;
+    if (view === "groups")
+      return { key: view, colourOf: (node) => this.recording.groupOf.get(node).colour };
 
     const snapshot = this.recording.snapshotAt(this.time);
     const { colours, labels, positionOf, isAlarming } = this.#colourScale(view, snapshot);

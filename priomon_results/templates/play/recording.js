@@ -58,6 +58,8 @@ class Recording {
     this.columns = columns;
     this.nodeCount = header.nodes;
     this.snapshotTimes = header.looks;
+    this.groups = header.groups ?? [];
+    this.groupOf = new Map(this.groups.flatMap((group) => group.nodes.map((node) => [node, group])));
 
     // The columns hold the updates and arrivals of all tracks, one track after another.
     const arrivalRows = splitIntoFourRows(columns.learned);
@@ -77,6 +79,11 @@ class Recording {
       firstUpdate += published;
       firstArrival += learned;
     }
+  }
+
+  // Return the settings of a metric on one node, whose group may have its own priority.
+  metricOf(node, metric) {
+    return { ...this.metrics[metric], ...this.groupOf.get(node)?.metrics[metric] };
   }
 
   // Return the index of the last snapshot that was taken at or before `time`.

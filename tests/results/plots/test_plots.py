@@ -383,7 +383,8 @@ def test_traffic_and_sample_plots_exclude_the_warmup(make_run: MakeRun) -> None:
         for t in (20.0, 30.0)
     }
     (panel,) = plot_traffic_by_node({"fake": [run]}).panels
-    assert np.allclose(panel.shapes[0].y, np.sort((sent[30.0] - sent[20.0]) / 10))
+    running = np.delete(sent[30.0] - sent[20.0], 3)  # node-3 has crashed before
+    assert np.allclose(panel.shapes[0].y, np.sort(running / 10))
     (panel,) = plot_published_filtered(run).panels
     assert [bar.x.max() for bar in shapes(panel, "filtered")] == [40 * 10] * 4
 
@@ -392,7 +393,8 @@ def test_traffic_by_node_gives_no_ratio_if_most_nodes_sent_nothing(make_run: Mak
     fake = make_run()
     samples = dict(fake.rows("node_sample"))
     samples["bytes_sent"] = np.where(samples["node"] == 0, samples["bytes_sent"], 0)
-    (panel,) = plot_traffic_by_node({"fake": [RunRows(fake.run, lambda *_: samples)]}).panels
+    run = RunRows(fake.run, lambda name, *_: samples if name == "node_sample" else fake.rows(name))
+    (panel,) = plot_traffic_by_node({"fake": [run]}).panels
     assert [shape.label for shape in panel.shapes] == ["fake"]
 
 

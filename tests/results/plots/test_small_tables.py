@@ -21,7 +21,7 @@ def run_with(make_run):
     fake = make_run(seconds=10, nodes=8)
 
     def make(summary=(), **tables):
-        tables["fault"] = {"kind": [], "t": [], "until": []}
+        tables["fault"] = {"kind": [], "t": [], "until": [], "who": []}
 
         def rows(table, *_):
             if table not in tables:
@@ -154,6 +154,7 @@ def test_traffic_by_node_spans_the_nodes_and_compares_the_busiest_with_the_media
     (line,) = panel.shapes
     assert (line.x.tolist(), line.y.tolist()) == ([0, 0.5, 1], [10, 20, 50])
     assert line.label == "a: the busiest node sends 2.5 times the median"
+    assert panel.title == "Busiest: node-0 (50 B/s), node-2 (20 B/s), node-1 (10 B/s)"
     assert all(0 <= position <= panel.x.high for position in panel.x.names)
 
 
@@ -177,6 +178,7 @@ def test_published_and_filtered_shares_fill_each_of_at_most_eight_panels(run_wit
 def test_topology_gives_each_node_the_colour_of_its_sixth_of_the_arrival_times(run_with):
     nodes = {
         "node": [3, 1, 2, 0],
+        "name": ["d", "b", "c", "a"],
         "x": [3, 1, 2, 0],
         "y": [0, 5, 0, 0],
         "reached_t": [6, 1.5, 3.5, 0],

@@ -28,9 +28,18 @@ function createBar({ priority, subjects, share, value, detail }) {
   return row;
 }
 
+// Return a metric's results once for each priority that it has in some group.
+function splitByPriority([name, result]) {
+  if (!result.by_priority) return [[name, result]];
+  return Object.entries(result.by_priority).map(([priority, part]) => [
+    `${name} of ${part.groups.join(", ")}`,
+    { ...part, priority },
+  ]);
+}
+
 // Return the results of alarms and of each metric, the most urgent first.
 function listReactions(truth, priorities) {
-  const results = Object.entries(truth?.metrics ?? {});
+  const results = Object.entries(truth?.metrics ?? {}).flatMap(splitByPriority);
   if (truth?.alarms) {
     const { alarms } = truth;
     results.unshift(["alarms", { ...alarms, priority: "critical", changes: alarms.count }]);

@@ -15,12 +15,14 @@ function fillTable(id, { headings = [], rows = [] }) {
 export function showResult({ result }) {
   byId("result").hidden = !result;
   if (!result) return;
-  const { number, overview, metrics, notes, trade, effects } = result;
+  const { number, overview, groups, metrics, notes, trade, effects } = result;
   setText("summary-title", `Summary of run ${number}`);
   fillTable("overview", { rows: overview });
+  fillTable("by-group", groups);
+  byId("by-group").hidden = !groups.rows.length;
   fillTable("by-metric", metrics);
   byId("summary-notes").replaceChildren(
-    ...[metrics.note, ...notes].filter(Boolean).map((note) => create("li", "", note)),
+    ...[groups.note, metrics.note, ...notes].filter(Boolean).map((note) => create("li", "", note)),
   );
 
   byId("since").hidden = !effects.length;
