@@ -32,7 +32,7 @@ cdef class Transport:
     cdef Links _links
     cdef EventQueue _queue
     cdef object _node_count, _large, _reliable
-    @cython.locals(source=int, target=int, size=cython.longlong, now=cython.longlong, delay=cython.longlong, packet=Packet)
+    @cython.locals(source=int, target=int, size=cython.longlong, now=cython.longlong, number=cython.longlong, delay=cython.longlong, packet=Packet)
     cdef send_datagram(self, Endpoint sender, object peer, object content, object payload)
     @cython.locals(moved=Packet)
     cdef cross(self, Packet packet, long long now)

@@ -111,8 +111,12 @@ class Transport:
         size = self._check_size(payload) + self.overhead
         now = self._queue.now
         sender.count_datagram(size)
-        if self._links.is_simple:
-            delay = self._links.simple_delay(source, target, sender.number_datagram(target), size)
+        if self._links.is_direct:
+            if self._links.is_simple:
+                number = sender.number_datagram(target)
+            else:
+                number = self._links.next_number(source, target)
+            delay = self._links.simple_delay(source, target, number, size)
             if delay >= 0:
                 self._queue.put(self._pack(source, target, content, size, False), now + delay)
             return

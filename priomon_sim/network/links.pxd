@@ -23,11 +23,11 @@ cdef class MessageCounter:
 
 cdef class Links:
     cdef readonly dict lost
-    cdef readonly bint is_simple, limited
+    cdef readonly bint is_simple, is_direct, limited
     cdef readonly Routes routes
     cdef bint _is_flat
     cdef unsigned long long _seed
-    cdef object _default, _nat_groups
+    cdef object _default, _nat_groups, _regions
     cdef tuple _latency
     cdef double _loss
     cdef dict _cuts, _last_outbound, _burst_schedules, _lines, _dropped_bytes

@@ -118,12 +118,14 @@ class Links:
     - `lines`: the models of individual uplinks (key `node`) and downlinks (key `~node`).
     - `neighbours`: the graph of an underlay. With it, `overrides` has the models of edges.
     - `paths`: the end-to-end rules between nodes of an underlay that are not neighbours.
-    - `regions`: the models that replace `default` between the regions of an overlay.
+    - `regions`: the models that replace `default` between the regions of an overlay. They
+      differ from it only in latency and independent loss.
 
     Attributes:
 
     - `lost`: the number of lost datagrams, by cause. TCP segments are retransmitted instead.
     - `is_simple`: whether all links have only the default's latency and independent loss.
+    - `is_direct`: the same, but these two may depend on the regions of a link's ends.
     - `limited`: whether datagrams must be moved step by step with `cross`, because a bandwidth is
       limited or the edges of an underlay have different conditions.
     """
@@ -153,6 +155,7 @@ class Links:
         self.lost = {"loss": 0, "queue": 0, "unreachable": 0}
         self._seed = seed & 0xFFFFFFFFFFFFFFFF
         self._default = default
+        self._regions = regions
         self._latency = tuple(map(float, default.latency))  # floats are faster in compiled code
         self._loss = default.loss.usual
         self.routes = Routes(
@@ -201,9 +204,9 @@ class Links:
     def _update_flags(self) -> None:
         """Work out whether datagrams can take the fast path, or must be moved step by step."""
         self.limited = self.routes.limited
-        self.is_simple = (
-            self._is_flat and self.routes.is_uniform and not self._cuts and self._default.simple
-        )
+        has_exceptions = self.routes.has_exceptions or bool(self._cuts)
+        self.is_direct = self._is_flat and self._default.simple and not has_exceptions
+        self.is_simple = self.is_direct and self._regions is None
 
     def count_lost(self, cause: str) -> None:
         """Count a message that was lost."""
@@ -225,9 +228,10 @@ class Links:
         return has_path and not is_behind_nat and not self._is_cut(source, target)
 
     def _is_cut(self, source: int, target: int) -> bool:
-        return any(
-            source in sources and target in targets for sources, targets in self._cuts.values()
-        )
+        for sources, targets in self._cuts.values():  # a generator is slow
+            if source in sources and target in targets:
+                return True
+        return False
 
     def _is_blocked_by_nat(self, source: int, target: int, now: int) -> bool:
         """Return whether the target's NAT router drops a datagram from `source`.
@@ -263,7 +267,7 @@ class Links:
         in the order of the calls. Real agents use that, and the simulator uses `cross`.
         """
         number = self.next_number(source, target)
-        if not self.is_simple:
+        if not self.is_direct:
             steps = self.cross(source, target, number, source, size, now)
             while steps and steps[0][1] not in (target, ~target):  # only the last hop duplicates
                 steps = self.cross(source, target, number, steps[0][1], size, steps[0][0])
@@ -272,10 +276,14 @@ class Links:
         return (now + delay,) if delay >= 0 else ()
 
     def simple_delay(self, source: int, target: int, number: int, size: int) -> int:
-        """Return the delay (ns) of a datagram while `is_simple` is true, or -1 if it is lost."""
+        """Return the delay (ns) of a datagram while `is_direct` is true, or -1 if it is lost."""
         link = link_id(source, target)
-        loss = _datagram_loss(self._loss, size)
-        delay = datagram_delay(self._seed, link, number, 1, loss, self._latency)
+        loss, latency = self._loss, self._latency
+        if self._regions is not None:
+            of_node = self._regions.of_node  # `RegionMap.model` is not compiled
+            model = self._regions.models[of_node[source]][of_node[target]]
+            loss, latency = model.loss.usual, model.latency
+        delay = datagram_delay(self._seed, link, number, 1, _datagram_loss(loss, size), latency)
         if delay < 0:
             self.lost["loss"] += 1
         return delay

@@ -12,7 +12,7 @@ cdef class Hop:
     cdef readonly bint is_cut
 
 cdef class Routes:
-    cdef readonly bint is_uniform, limited
+    cdef readonly bint is_uniform, has_exceptions, limited
     cdef bint _has_bandwidth
     cdef unsigned long long _state
     cdef object _default, _overrides, _lines, _paths, _regions, _hops, _neighbours

@@ -75,7 +75,8 @@ class Hop:
 class Routes:
     """The conditions of all links, with the active faults on top. `Links` describes the arguments.
 
-    `is_uniform` is true while all links have the default conditions. `limited` is as in `Links`.
+    `is_uniform` is true while all links have the default conditions, and `has_exceptions` while
+    some differ from those of their regions. `limited` is as in `Links`.
     """
 
     def __init__(
@@ -144,9 +145,8 @@ class Routes:
     def _refresh(self) -> None:
         self._cached_hops.clear()
         self._cached_models.clear()
-        self.is_uniform = not (
-            self._overrides or self._lines or self._paths or self._regions or self._faults
-        )
+        self.has_exceptions = bool(self._overrides or self._lines or self._paths or self._faults)
+        self.is_uniform = not (self.has_exceptions or self._regions)
         changes = [fault.change for fault in self._faults.values() if fault.change]
         self.limited = (
             self._has_bandwidth

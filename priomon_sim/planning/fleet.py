@@ -40,7 +40,7 @@ class Fleet:
         if near.loss or far.loss:
             loss = replace(loss, usual=1 - (1 - loss.usual) * ((1 - near.loss) * (1 - far.loss)))
         latency = add_delay(default.latency, near.latency + far.latency)
-        return replace(default, latency=latency, loss=loss)
+        return replace(default, latency=tuple(map(float, latency)), loss=loss)  # floats are faster
 
     def plan_lines(self, default: LinkModel) -> dict[int, LinkModel]:
         """Return the uplinks (`node`) and downlinks (`~node`) that have a group's bandwidth."""

@@ -109,7 +109,7 @@ def warn_about_units(source: Source) -> None:
             value = parse_scalar(value)
         if isinstance(value, bool) or not isinstance(value, (int, float)):
             continue
-        name = format_path(path)
+        name = format_path(path[2:] if path[:1] == ("groups",) else path)  # without a group's name
         if LATENCY_PATH.search(name) and value >= 1:
             message = f"{value:g} means {value:g} s; if you mean milliseconds, write {value:g} ms"
         elif LOSS_PATH.search(name) and value == 1:

@@ -37,6 +37,7 @@ REFUSED_KEYS = {
     ),
     "faults": "list faults at the top level, with the group's name under nodes",
     "network": "write latency, loss and bandwidth directly in the group",
+    "queue": "set network.queue, which applies to the line of every member",
     "jitter": "a group's latency is a constant; give network.latency a distribution",
     "groups": "groups cannot be nested; list each kind of machine once",
 }

@@ -59,7 +59,7 @@ OTHER_WORDS = {
     "low": "min",
     "memory": "ram mem",
     "metrics": "priorities alarms thresholds bounds",
-    "nodes": "machines count",
+    "nodes": "machines count group",
     "period": "interval",
     "repair": "entropy",
     "sample_every": "sample sampling",
@@ -73,6 +73,7 @@ OTHER_WORDS = {
 OTHER_UNITS = {
     "bps$": "bit/s",
     "bit$": "bit/s",
+    "B$": "B/month",
     "sec[a-z]*$": "s",
     "m(in[a-z]+)?$": "min",
     "%$": "",
@@ -269,6 +270,8 @@ def _place(path: YamlPath, value: Any, written: object) -> Iterator[dict[str, An
     yield _nest(path, value)
     if len(path) > 1 and isinstance(written, dict):
         yield _nest(path[:-1], written | {path[-1]: value})
+        if path[:-2] == ("groups",):  # without its other keys, which may be wrong too
+            yield _nest(path[:-1], {"count": written.get("count"), path[-1]: value})
     example = find_example(path, written)
     parent = tuple(0 if isinstance(step, int) else step for step in path[:-1])
     with suppress(LookupError, TypeError):  # the example has no such section

@@ -78,6 +78,18 @@ def test_latency_shifts_every_quantile(latency: dict[str, Any], tmp_path: Path) 
         assert shifted - delay_quantile(plan.link.latency, share) == pytest.approx(80 * MS, abs=1)
 
 
+def test_the_fast_path_treats_each_datagram_as_the_general_one_does() -> None:
+    groups = {"near": {"count": 2}, "far": {"count": 2, "latency": "40 ms", "loss": "30%"}}
+    latency = {"kind": "uniform", "low": "1 ms", "high": "9 ms"}
+    plan = plan_fleet(groups, network={"latency": latency})
+    fast, general = plan.create_links(), plan.create_links()
+    general.cut(1, set(), set())
+
+    assert (fast.is_direct, general.is_direct) == (True, False)
+    for pair in [*permutations(range(4), 2)] * 10:
+        assert fast.arrivals(*pair, 2000, 0) == general.arrivals(*pair, 2000, 0)
+
+
 def test_members_get_their_bandwidth_budget_and_router() -> None:
     groups = {
         "office": {"count": 1, "bandwidth": "none"},
