@@ -62,6 +62,7 @@ nav:
           - guides/troubleshooting.md
       - Simulating:
           - guides/scenarios.md
+          - guides/fleets.md
           - guides/python.md
           - guides/writing-protocols.md
           - guides/protocol-library.md

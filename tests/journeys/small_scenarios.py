@@ -52,6 +52,9 @@ def compress(value, factor, key=None):
 
 def resize(scenario, nodes):
     resized = scenario | {"nodes": nodes}
+    if groups := scenario.get("groups"):
+        count = {"count": -(-nodes // len(groups))}
+        resized = scenario | {"groups": {name: group | count for name, group in groups.items()}}
     if "degree" in scenario.get("topology", {}):
         resized["topology"] = scenario["topology"] | {"degree": DEGREE}
     if sweep := scenario.get("sweep"):
