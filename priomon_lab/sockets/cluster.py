@@ -105,10 +105,10 @@ class SocketCluster:
         """Tell the observer that the run is over."""
         self._observer.end(int(self._model.driver.clock.now))
 
-    def count_bytes(self) -> tuple[int, int]:
-        """Return the bytes that all nodes have sent, and those of the busiest node."""
-        counts = [probe["bytes"] for probe in self._probes]
-        return sum(total for total, _ in counts), max((most for _, most in counts), default=0)
+    def count_bytes(self) -> list[int]:
+        """Return the bytes that each node has sent."""
+        counts = [probe["bytes"] for probe in self._probes] or [self._model.driver.count_bytes()]
+        return [*map(sum, zip(*counts, strict=True))]
 
     @property
     def datagrams_sent(self) -> int:

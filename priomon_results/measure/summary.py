@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from priomon_core.config import UDP_IPV4_HEADERS
+from priomon_results.measure.arrays import Floats, Integers
 from priomon_results.measure.bottleneck import (
     MIN_PEAK_SECONDS,
     MIN_PEAK_SHARE,
@@ -168,21 +169,22 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
 def summarise_traffic(
     *,
     seconds: float,
-    uptime: float,
-    bytes_sent: int,
-    busiest_bytes: int,
+    uptimes: Floats,
+    bytes_sent: Integers,
     datagrams: int,
     lost: Mapping[str, int],
 ) -> Summary:
     """Return the measures of a run without replicas, which has traffic but spreads no metrics.
 
-    `uptime` is the total time in seconds for which the nodes were running. There is no warm-up.
+    `uptimes` (s) and `bytes_sent` are by node. There is no warm-up.
     """
+    uptime, has_run = float(uptimes.sum()), uptimes > 0
+    busiest = float((bytes_sent[has_run] / uptimes[has_run]).max()) if uptime else None
     return {
         "spreads_metrics": False,
         "virtual_seconds": seconds,
-        "bytes_per_node_per_second": bytes_sent / uptime if uptime else None,
-        "busiest_node_bytes_per_second": busiest_bytes / seconds if seconds else None,
+        "bytes_per_node_per_second": int(bytes_sent.sum()) / uptime if uptime else None,
+        "busiest_node_bytes_per_second": busiest,
         "messages_per_node_per_second": datagrams / uptime if uptime else None,
         "lost": dict(lost),
         "loss": sum(lost.values()) / datagrams if datagrams else None,

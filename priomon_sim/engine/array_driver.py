@@ -296,13 +296,12 @@ class ArrayDriver:
         """Return the number of running nodes."""
         return len(self.running) - self._down
 
-    def count_bytes(self) -> tuple[int, int]:
-        """Return the bytes that all nodes have sent, and those of the busiest node."""
-        most = max(
-            int(self._sent[nodes].max()) + self._sent_by_phase[phase]
-            for phase, nodes in self._phases.items()
-        )
-        return self.bytes_sent, most
+    def count_bytes(self) -> NDArray[np.int64]:
+        """Return the bytes that each node has sent."""
+        sent = self._sent.astype(np.int64)
+        for phase, nodes in self._phases.items():
+            sent[nodes] += self._sent_by_phase[phase]
+        return sent
 
     def trace_hash(self) -> str:
         """Return a hash of the time of each batch so far, and the sums of its node numbers."""

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+import numpy as np
+from numpy.typing import NDArray
+
 from priomon_sim.engine.array_driver import ArrayDriver
 from priomon_sim.engine.lean_driver import LeanDriver
 from priomon_sim.faults.actions import Action, StartNode, StopNode
@@ -18,13 +21,9 @@ class ChurnPlayer:
     ) -> None:
         self._driver = driver
         self._churn = churn
-        self._down = 0  # stops minus starts
-        self._down_since = 0  # the times of the stops minus those of the starts (ns)
+        self.stops_minus_starts: NDArray[np.int64] = np.zeros(len(driver.running), np.int64)
+        """By node: the times (ns) at which churn stopped it, minus those at which it started it."""
         self._schedule_next()
-
-    def downtime(self, now: int) -> int:
-        """Return the time (ns) that churn has added to the downtime of all nodes."""
-        return self._down * now - self._down_since
 
     def _schedule_next(self) -> None:
         if upcoming := next(self._churn, None):
@@ -32,23 +31,17 @@ class ChurnPlayer:
             self._driver.clock.call_at(when, lambda _: self._play(action, when))
 
     def _play(self, action: Action | ChurnBatch, now: int) -> None:
-        stopped = self._apply(action)
-        self._down += stopped
-        self._down_since += stopped * now
-        self._schedule_next()
-
-    def _apply(self, action: Action | ChurnBatch) -> int:
-        """Apply an action, and return by how many nodes it has reduced the running ones."""
         driver = self._driver
         match action:
             case ChurnBatch(stopped, started) if isinstance(driver, ArrayDriver):
-                before = driver.count_awake()
+                nodes = np.concatenate([stopped, started])
+                before = driver.running[nodes].astype(np.int64)
                 driver.churn(stopped, started)
-                return before - driver.count_awake()
+                self.stops_minus_starts[nodes] += now * (before - driver.running[nodes])
             case StopNode(node) if driver.running[node]:
                 driver.apply(action)
-                return 1
+                self.stops_minus_starts[node] += now
             case StartNode(node) if not driver.running[node]:
                 driver.apply(action)
-                return -1
-        return 0
+                self.stops_minus_starts[node] -= now
+        self._schedule_next()

@@ -61,5 +61,5 @@ cdef class LeanDriver(EventDriver):
     cdef note_delivery(self, int target, long long now)
     @cython.locals(nodes=list, messages=list, protocols=list, packet=Packet, node=LeanNode)
     cdef _prefetch(self, long long until)
-    @cython.locals(rank=cython.Py_ssize_t, sent=cython.longlong, total=cython.longlong, most=cython.longlong)
-    cpdef tuple count_bytes(self)
+    @cython.locals(rank=cython.Py_ssize_t, sent=cython.longlong)
+    cpdef list count_bytes(self)

@@ -256,16 +256,15 @@ class LeanDriver(EventDriver):
         """The number of events so far."""
         return self.queue.events
 
-    def count_bytes(self) -> tuple[int, int]:
-        """Return the bytes that have left the uplinks of all nodes, and of the busiest node."""
-        total = most = 0
+    def count_bytes(self) -> list[int]:
+        """Return the bytes that have left each node's uplink."""
+        by_node = [0] * self.sent.length
         for rank in range(self.sent.length):
             sent = self.sent.cells[rank]
             if not self.links.is_simple:
                 sent -= self.links.unsent_bytes(self._by_rank[rank], self.queue.now)
-            total += sent
-            most = max(most, sent)
-        return total, most
+            by_node[self._by_rank[rank]] = sent
+        return by_node
 
     def trace_hash(self) -> str:
         """Return a hash of the time and the target of every delivery so far."""

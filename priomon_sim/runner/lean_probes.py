@@ -6,7 +6,9 @@ from collections.abc import Callable, Generator, Mapping
 from itertools import chain
 from typing import Any, Protocol
 
+import numpy as np
 import simpy
+from numpy.typing import NDArray
 
 from priomon_results.measure.summary import Summary, summarise_traffic
 from priomon_results.store import RunWriter
@@ -28,7 +30,7 @@ class MeasuredCluster(Protocol):
     def datagrams_sent(self) -> int: ...
     @property
     def lost(self) -> Mapping[str, int]: ...
-    def count_bytes(self) -> tuple[int, int]: ...
+    def count_bytes(self) -> list[int]: ...
     def measure(self) -> None: ...
     def end(self) -> None: ...
 
@@ -79,7 +81,7 @@ class LeanProber:
         if driver.clock.is_stopped or now == self._simulation.scenario.duration:
             self._end_hooks()
         nodes = self._traffic
-        sent = nodes.bytes_sent if isinstance(nodes, ArrayDriver) else nodes.count_bytes()[0]
+        sent = nodes.bytes_sent if isinstance(nodes, ArrayDriver) else sum(nodes.count_bytes())
         traffic = sent, nodes.datagrams_sent, nodes.datagrams_sent
         # There is no coverage, lag or age, and no updates are published or delivered.
         row = now / 1e9, None, driver.count_awake(), *traffic, 0, 0, *[None] * 5
@@ -101,12 +103,10 @@ class LeanProber:
         self._writer.add("fault", self._fault_rows(now))
         self._writer.add("custom_distribution", driver.measures.distribution_rows())
         planned = sum(fault.at <= now for fault in scenario.faults)
-        sent, busiest = self._traffic.count_bytes()
         summary = summarise_traffic(
             seconds=now / 1e9,
-            uptime=(scenario.nodes * now - self._downtime(now)) / 1e9,
-            bytes_sent=sent,
-            busiest_bytes=busiest,
+            uptimes=self._uptimes(now) / 1e9,
+            bytes_sent=np.asarray(self._traffic.count_bytes()),
             datagrams=self._traffic.datagrams_sent,
             lost=self._traffic.lost,
         )
@@ -132,13 +132,15 @@ class LeanProber:
         actions = sorted([*planned, *self._injected], key=lambda each: each[0])
         return group_faults(distinct_faults(actions), plan.names)
 
-    def _downtime(self, now: int) -> int:
-        """Return the total time (ns) for which nodes have been stopped."""
-        downtime = self._simulation.churn.downtime(now)
-        for when, action in chain(self._simulation.plan.timeline.actions, self._injected):
+    def _uptimes(self, now: int) -> NDArray[np.int64]:
+        """Return the time (ns) for which each node has been running: its ends minus its starts."""
+        simulation = self._simulation
+        uptimes = simulation.churn.stops_minus_starts.copy()
+        uptimes[np.asarray(simulation.driver.running, np.bool_)] += now
+        for when, action in chain(simulation.plan.timeline.actions, self._injected):
             if when <= now and isinstance(action, StopNode | StartNode):
-                downtime += now - when if isinstance(action, StopNode) else when - now
-        return downtime
+                uptimes[action.node] += when if isinstance(action, StopNode) else -when
+        return uptimes
 
     def _fault_rows(self, now: int) -> list[FaultRow]:
         """Return a row for each fault of the scenario, and for each that a process has injected."""
