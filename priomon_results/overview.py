@@ -6,6 +6,7 @@ sentences are omitted.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -30,6 +31,7 @@ from priomon_results.measure.caveats import (
     NOT_CONVERGED,
     NOT_RECOVERED,
     OVERLOADED,
+    ROUGH_BUDGET,
     SATURATED,
     SPLIT,
     TOO_SHORT,
@@ -140,6 +142,10 @@ def _explain_caveat(caveat: Caveat, summary: Summary) -> list[str]:
         return _bottleneck_sentences(summary) if spreads_metrics(summary) else []
     if caveat is OVERLOADED:
         return [f"This run is inconclusive: {overload_reason([summary])}."]
+    if caveat is ROUGH_BUDGET:
+        basis = summary["budget_basis"]
+        minutes = math.ceil((basis["needed_seconds"] - basis["seconds"]) / 60)
+        return [f"The run is too short to predict a month's data; add at least {minutes:,} min."]
     if caveat is TOO_SHORT:
         return []  # `describe_scope` says it, together with the length of the warm-up
     return [str(caveat)]
@@ -189,8 +195,8 @@ def _result_sentences(run: Run) -> list[str]:
         delivery = summary.get("delivery")
         if delivery and delivery["count"]:
             result.append(
-                f"{format_percent(delivery['rate'])} of the updates arrived within "
-                f"{format_seconds(delivery['deadline'])}."
+                f"{format_percent(delivery['rate'])} of the nodes got an update, or a newer one, "
+                f"within {format_seconds(delivery['deadline'])}."
             )
     if summary.get(BYTES_KEY) is not None:
         result.append(_traffic_sentence(run))

@@ -63,7 +63,10 @@ def overview_rows(run: Run) -> list[OverviewRow]:
         return [*rows, *_message_rows(summary), *_custom_rows(summary)]
     if summary.get("faults") and "agreement" not in summary:
         rows.append(OverviewRow(AGREEMENT.capitalize(), PLACEHOLDER, "not measured before 0.9.0"))
-    return [*rows, *_filter_rows(run), *_baseline_rows(summary), *_custom_rows(summary)]
+    # The filter comes first, so that nobody takes the much larger bandwidth saving for its work.
+    after_traffic = next((i + 1 for i, row in enumerate(rows) if row.name == "Traffic"), len(rows))
+    rows[after_traffic:after_traffic] = _filter_rows(run)
+    return [*rows, *_baseline_rows(summary), *_custom_rows(summary)]
 
 
 def metric_section(run: Run, limit: int | None = None) -> Section:
@@ -96,6 +99,8 @@ def metric_section(run: Run, limit: int | None = None) -> Section:
         cells = format_results(alarms, alarms["count"], alarms["in_time"])
         rows.append(["alarms", "critical", *cells])
         notes.append(f"An alarm must arrive within {format_seconds(alarms['within'])}.")
+        if overtaken := alarms.get("overtaken"):
+            notes.append(f"{format_count(overtaken, 'alarm')} ended unseen by some nodes.")
     if hidden := len(metrics) - len(shown):
         notes.append(f"--details has {format_count(hidden, 'more metric')}.")
     return Section("Metrics", METRIC_HEADINGS, rows, " ".join(notes), text_columns=2)
@@ -175,15 +180,18 @@ def _custom_rows(summary: Summary) -> list[OverviewRow]:
 
 
 def _filter_rows(run: Run) -> list[OverviewRow]:
-    """Return the share of skipped samples, with the filter's own factor or its command."""
+    """Return how many times fewer values the filter publishes, and what that saves in traffic."""
     published = published_percent(run.summary)
     if published is None:
         return []
-    meaning = "by the priority filter"
+    if not 0 < published < 100 or not allows_saving(run.summary):
+        skipped = format_percent(1 - published / 100)
+        return [OverviewRow("Samples skipped", skipped, "by the priority filter")]
+    meaning = "fewer values published than sampled"
     saving = find_saving(run.strategy, variants_of(run))
-    has_budget = run.parameters.get("data", "none") != "none"  # the command refuses a data budget
-    if saving and published < 100 and run.mode == "sim" and not has_budget:
-        meaning = "by the filter (its factor: `priomon sim saving`)"
+    has_budget = bool(run.summary.get("budget_used"))  # the command refuses a data budget
+    if saving and run.mode == "sim" and not has_budget:
+        meaning = "fewer values published (see `priomon sim saving`)"
         if saving.by_filter is not None:
-            meaning = f"by the filter, whose own factor is {format_factor(saving.by_filter)}"
-    return [OverviewRow("Samples skipped", format_percent(1 - published / 100), meaning)]
+            meaning = f"fewer values published; {format_less_or_more(saving.by_filter)} traffic"
+    return [OverviewRow("Filter's saving", format_factor(100 / published), meaning)]

@@ -528,8 +528,8 @@ TABLES = {
         "and whether it crossed an alarm threshold; versions count on when a node restarts"
     ),
     "alarm": (
-        "a true crossing of an alarm threshold: whether it was delivered, pending, missed or "
-        "untracked, and its time to reach 99% of the nodes"
+        "a true crossing of an alarm threshold: whether it was delivered, pending, overtaken, "
+        "missed or untracked, and its time to reach 99% of the nodes"
     ),
     "true_error": (
         "a histogram bin of the error against the true values, without the warm-up; "

@@ -15,6 +15,7 @@ from typing import Any, Literal, NamedTuple
 
 from priomon_results.alarm_interval import note_different_checks
 from priomon_results.comparison.changes import Changes, OtherChange, SettingChange, find_changes
+from priomon_results.comparison.corrections import find_corrections
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_factor, format_number
 from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.measure.caveats import OVERLOADED, describe_caveats
@@ -180,10 +181,15 @@ def judge_difference(before: Side, after: Side) -> Trade:
         (dict(flatten_settings(side.source.parameters)), side.source.code_version)
         for side in (before, after)
     )
+    corrections = find_corrections(
+        *((side.source.code_version, side.summaries) for side in (before, after))
+    )
+    notes += map(str, corrections)
     for headline in max(old, new, key=len) | old | new:
         a, b = old.get(headline), new.get(headline)
         redefining = find_redefining(headline.name, paths)
-        if a and b and has_baseline and not (redefining or a.is_pending or b.is_pending):
+        differs = redefining or any(headline.name in each.incomparable for each in corrections)
+        if a and b and has_baseline and not (differs or a.is_pending or b.is_pending):
             pairs = _pair_values(a, before, b, after) if is_paired else []
             rows.append(TradeRow(headline, a, b, _judge(a, b, pairs, same_seed), pairs))
         else:

@@ -2,7 +2,8 @@
 
 An *alarm* is a crossing of a metric's threshold, in either direction, between a generation's first
 update and its end. It is *missed* if the value crosses back, or the node stops, before a sample
-sees it. A spike between two samples is thus two missed alarms.
+sees it. A spike between two samples is thus two missed alarms. A published alarm is *overtaken* if
+more than 1% of the nodes got a later value from the other side instead; see overtaken.py.
 """
 
 from __future__ import annotations
@@ -17,15 +18,20 @@ from priomon_core.alarm_checks import CHECK_WINDOW_NS
 from priomon_core.config import NEVER
 from priomon_core.metrics import Metric
 from priomon_results.measure.arrays import Booleans, Floats, Integers, Records
-from priomon_results.measure.dissemination import ALARM_SHARE, alarm_crossings
+from priomon_results.measure.dissemination import ALARM_SHARE
 from priomon_results.measure.intervals import Interval
+from priomon_results.measure.overtaken import AlarmKey, OvertakenAlarms, alarm_crossings
 from priomon_results.measure.stages import Workload
 
-Outcome = Literal["delivered", "pending", "missed", "untracked"]
+Outcome = Literal["delivered", "pending", "overtaken", "missed", "untracked"]
+FOLLOWED_OUTCOMES = ("delivered", "pending", "overtaken")
 
 
 class Alarm(NamedTuple):
-    """A crossing at the time `at` (ns), and the `seconds` until 99% of the nodes knew, or NaN."""
+    """A crossing at the time `at` (ns), and the `seconds` until 99% of the nodes knew.
+
+    Those are infinite if the alarm was overtaken, and NaN for the other undelivered ones.
+    """
 
     at: int
     node: int
@@ -99,7 +105,7 @@ class AlarmTracker:
         """Return 1 for values at or above their threshold, 0 for others, and NaN for no value."""
         return np.where(np.isfinite(values), values >= self._thresholds, math.nan)
 
-    def list_alarms(self, followed: Records) -> list[Alarm]:
+    def list_alarms(self, followed: Records, overtaken: OvertakenAlarms) -> list[Alarm]:
         """Return all alarms in time order, given the updates that were followed."""
         columns = (followed[name].tolist() for name in ("slot", "version", "published_at"))
         spread = followed["reached"][:, ALARM_SHARE].tolist()
@@ -108,7 +114,10 @@ class AlarmTracker:
         for (at, node, metric), update in self._published.items():
             if update in times:
                 published_at, seconds = times[update]
+                seconds = overtaken.seconds.get(AlarmKey(*update, metric), seconds)
                 outcome: Outcome = "pending" if math.isnan(seconds) else "delivered"
+                if math.isinf(seconds):
+                    outcome = "overtaken"
                 alarms.append(Alarm(at, node, metric, outcome, (published_at - at) / 1e9 + seconds))
             else:
                 alarms.append(Alarm(at, node, metric, "untracked"))

@@ -141,7 +141,7 @@ COMMON_ENTRIES = (
         "busiest_node_bytes_per_second",
         "busiest node",
         "B/s",
-        "Traffic of the node that sends the most.",
+        "Traffic of the node that sends the most while it runs.",
         needs_metrics=False,
     ),
     CatalogEntry(every_update_once, "every update once", "B/s"),
@@ -343,6 +343,15 @@ OUTDATED_ENTRY = CatalogEntry(
     "Share of the answers that lacked an update which had been published when the read finished.",
     applies=conditions.ANSWERED_READS,
 )
+CUT_OFF_ENTRY = CatalogEntry(
+    "detection.cut_off_deaths",
+    "cut-off deaths",
+    "",
+    "Running nodes that were declared dead while a partition cut them off.",
+    parts={"nodes": "", "outages": ", each outage"},
+    applies=conditions.PARTITION_WITH_DETECTOR,
+    headline=HeadlineRule(8.3, headline_texts.explain_cut_off_deaths, is_about_faults=True),
+)
 RECOVERY_ENTRY = CatalogEntry(
     "recovery.seconds",
     "recovery",
@@ -369,7 +378,7 @@ ALARM_ENTRIES = only_with(
         "alarm_seconds",
         "alarm",
         "s",
-        "Time from the publication of an alarm until 99% of the nodes know.",
+        "Time from the publication of an alarm until 99% of the nodes have it or a newer update.",
         parts=QUANTILE_PARTS,
         count_key="alarm_seconds.count",
     ),
@@ -433,11 +442,9 @@ BUDGET_ENTRIES = only_with(
         "budget_used",
         "data budget used",
         "%",
-        "Share of a node's data budget that it used, prorated to the run's duration.",
+        "Share of its data budget that a node uses in a month, at its rate after the warm-up.",
         parts={"p50": "", "max": " max"},
-        headline=HeadlineRule(
-            10, "by the node that spent the largest share", chance=10, part="max"
-        ),
+        headline=HeadlineRule(10, headline_texts.explain_budget, chance=10, part="max"),
         defined_by=r"data(\.budget)?|groups\..+\.data",
     ),
 )
@@ -518,7 +525,7 @@ COMPUTED_SAVING_ENTRY = CatalogEntry(
     applies=conditions.JOB_DONE,
     higher_is_better=True,
     headline=HeadlineRule(
-        7, "from encoding, protocol and filter, versus JSON", chance=1.3, same_seed_chance=1.15
+        7, "versus all state as JSON; mostly not the filter", chance=1.3, same_seed_chance=1.15
     ),
     defined_by=r"gossip\.period",
 )
@@ -537,6 +544,7 @@ OPTIONAL_ENTRIES = {
 """Entries that only some runs have, by the summary key that holds their values."""
 
 CLOSING_ENTRIES = (
+    CUT_OFF_ENTRY,
     RECOVERY_ENTRY,
     AGREEMENT_ENTRY,
     OUTDATED_ENTRY,

@@ -90,6 +90,11 @@ def _is_mostly_warmup(summary: Summary) -> bool:
     return bool(summary["start_up"]["seconds"] > summary["virtual_seconds"] / 2 + ROUNDING_SECONDS)
 
 
+def _is_short_for_budget(summary: Summary) -> bool:
+    basis = summary.get("budget_basis")
+    return bool(basis and basis["seconds"] < basis["needed_seconds"])
+
+
 NOT_CONVERGED = Caveat("not converged", "the cluster did not converge", _lacks_convergence)
 UNDELIVERED = Caveat(
     "undelivered", "most updates never arrived, so there is no saving", _loses_most_updates
@@ -133,6 +138,9 @@ MOSTLY_WARMUP = Caveat(
     "(repeat a run from before 0.10.0, or else lower `measure.every`)",
     _is_mostly_warmup,
 )
+ROUGH_BUDGET = Caveat(
+    "rough budget", "the time was too short to predict a month's data", _is_short_for_budget
+)
 OVERLOADED = Caveat(
     "inconclusive",
     "the host was overloaded, so the result is inconclusive",
@@ -159,6 +167,7 @@ CAVEATS = (
     SATURATED,
     TOO_SHORT,
     MOSTLY_WARMUP,
+    ROUGH_BUDGET,
     AGENT_LOST,
     *LIVE_CAVEATS,
 )

@@ -70,6 +70,13 @@ TRUE_THRESHOLDS = Condition(
 HEALED_PARTITION = Condition(
     lambda run: run.get("recovery"), lambda scenario: has_fault(scenario, "partition")
 )
+PARTITION_WITH_DETECTOR = Condition(
+    # Before 0.11.0, only its recovery showed that a run had a partition.
+    lambda run: (
+        run.get("detection") and run["detection"].get("cut_off_deaths", run.get("recovery"))
+    ),
+    lambda scenario: DETECTOR.to_scenario(scenario) and has_fault(scenario, "partition"),
+)
 FAULTS = Condition(
     lambda run: run.get("agreement"),
     lambda scenario: any(fault["kind"] != "spike" for fault in scenario["faults"]),

@@ -125,7 +125,10 @@ class DeliveryTracker:
         seconds = (
             np.maximum(deliveries.times[selected] - starts[updates].repeat(end - first), 0) / 1e9
         )
-        return dates[updates].repeat(end - first), seconds, deliveries.counts[selected]
+        counts = deliveries.counts[selected]
+        if timing[0] is Start.ALARM and timing[1] in deliveries.is_overtaken:
+            counts = counts * ~deliveries.is_overtaken[timing[1]][selected]
+        return dates[updates].repeat(end - first), seconds, counts
 
     def latencies(self, timing: Timing, group: int, since: int, pending: Deliveries) -> Latencies:
         """Return the distribution from `since` (ns) on, with the deliveries that are `pending`."""

@@ -22,6 +22,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
 from priomon_core.deprecation import renamed_keyword
+from priomon_results.measure.called_dead import CalledDead, Partition
 from priomon_results.stats.quantiles import percentiles
 
 Accusation = Literal["suspicion", "death"]
@@ -112,20 +113,6 @@ class _Stop:
         return self.noticed[index] if index < len(self.noticed) else None
 
 
-@dataclass(slots=True)
-class _Partition:
-    """A one-way partition from `sources` to `targets`. `until` is the time at which it healed."""
-
-    sources: frozenset[int]
-    targets: frozenset[int]
-    until: int | None = None
-
-    def separates(self, a: int, b: int) -> bool:
-        a_to_b = a in self.sources and b in self.targets
-        b_to_a = b in self.sources and a in self.targets
-        return a_to_b or b_to_a
-
-
 class DetectionTracker:
     """Tracks failure detection times and false positives in one run.
 
@@ -149,10 +136,12 @@ class DetectionTracker:
         self.started_at: dict[int, int] = {}  # by node, unless it has run from the beginning
         self._down_since: dict[int, int] = {}  # by node
         self._past_downtime = 0
+        self._outages: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)  # past, by node
+        self.called_dead = CalledDead(self._current.keys(), suspicion_lifetime)
         self.healed_at: int | None = None  # when the latest partition ended
         self._paused: set[int] = set()
         self._resumed_at: dict[int, int] = {}  # by instance
-        self._partitions: dict[int, _Partition] = {}
+        self._partitions: dict[int, Partition] = {}
         # For each running instance, the observers that wrongly consider it dead.
         self._declared_dead_by: defaultdict[int, set[int]] = defaultdict(set)
         self._stops: dict[int, _Stop] = {}  # by instance
@@ -179,6 +168,7 @@ class DetectionTracker:
         self._paused.discard(instance)
         self._resumed_at.pop(instance, None)
         self._down_since[node] = at
+        self.called_dead.forget_reach()
         for stop in self._stops.values():
             stop.waiting.discard(instance)
         for observers in self._declared_dead_by.values():
@@ -203,6 +193,8 @@ class DetectionTracker:
         self._current[node] = instance
         self._running.add(instance)
         self.started_at[node] = at
+        self.called_dead.forget_reach()
+        self._outages[node].append((self._down_since[node], at))
         self._past_downtime += at - self._down_since.pop(node)
 
     def on_pause(self, node: int) -> None:
@@ -214,13 +206,17 @@ class DetectionTracker:
         self._paused.discard(self._current[node])
         self._resumed_at[self._current[node]] = at
 
-    def on_partition(self, number: int, sources: frozenset[int], targets: frozenset[int]) -> None:
+    def on_partition(
+        self, number: int, sources: frozenset[int], targets: frozenset[int], at: int = 0
+    ) -> None:
         """Record that datagrams no longer pass from the nodes `sources` to `targets`."""
-        self._partitions[number] = _Partition(sources, targets)
+        self._partitions[number] = Partition(sources, targets, at)
+        self.called_dead.forget_reach()
 
     def on_heal(self, number: int, at: int) -> None:
         """Record that a partition has healed, and forget those that healed long ago."""
         self._partitions[number].until = self.healed_at = at
+        self.called_dead.forget_reach()
         self._partitions = {
             number: partition
             for number, partition in self._partitions.items()
@@ -276,6 +272,16 @@ class DetectionTracker:
         """Return the total time (ns) for which nodes were down, summed over all nodes."""
         return self._past_downtime + sum(now - since for since in self._down_since.values())
 
+    def uptime(self, node: int, since: int, now: int) -> int:
+        """Return the time (ns) for which a node has been running or paused since `since`."""
+        outages = [*self._outages.get(node, ()), (self._down_since.get(node, now), now)]
+        return now - since - sum(max(0, end - max(start, since)) for start, end in outages)
+
+    def joined_at(self, node: int) -> int:
+        """Return when a node that was absent at the beginning started (ns), or else 0."""
+        start, end = self._outages.get(node, [(0, 0)])[0]
+        return 0 if start else end
+
     def summary(self, period: int, names: Sequence[str] = ()) -> dict[str, Any]:
         """Return the `detection` entry of a run's summary.
 
@@ -304,7 +310,13 @@ class DetectionTracker:
             },
             "false_suspicions": self._count_by_circumstances("suspicion"),
             "false_deaths": self._count_by_circumstances("death"),
+            "cut_off_deaths": self._count_cut_off_deaths(),
         }
+
+    def _count_cut_off_deaths(self) -> dict[str, int] | None:
+        if not self._partitions and self.healed_at is None:
+            return None
+        return {"nodes": len(self.called_dead.cut_off), "outages": self.called_dead.cut_off.total()}
 
     def _count_by_circumstances(self, kind: Accusation) -> dict[str, int]:
         return {circumstances: self.counts[kind, circumstances] for circumstances in CIRCUMSTANCES}
@@ -324,6 +336,8 @@ class DetectionTracker:
             for partition in self._partitions.values()
             if self._is_recent(partition.until, at)
         ]
+        if kind == "death" and subject not in self._paused:
+            self.called_dead.add(at, *nodes, recent)
         if subject in self._paused or any(partition.separates(*nodes) for partition in recent):
             return
         circumstances: Circumstances = "healthy"

@@ -7,13 +7,13 @@ once it has received that version or a newer one. Only live nodes other than the
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import repeat
 from typing import NamedTuple
 
 import numpy as np
 
-from priomon_core.metrics import ABSENT, Metric, Priority
+from priomon_core.metrics import Metric, Priority
 from priomon_results.measure.arrays import (
     Booleans,
     Floats,
@@ -24,7 +24,17 @@ from priomon_results.measure.arrays import (
     to_cells,
 )
 from priomon_results.measure.fleet import Fleet
-from priomon_results.measure.intervals import Arrivals, Interval
+from priomon_results.measure.intervals import (
+    ORIGIN,
+    Arrivals,
+    Interval,
+)
+from priomon_results.measure.overtaken import (
+    AlarmKey,
+    OvertakenAlarms,
+    alarm_crossings,
+    find_overtaken,
+)
 from priomon_results.measure.staleness import Publications
 from priomon_results.stats.histogram import Histogram, round_counts
 from priomon_results.stats.quantiles import (
@@ -68,6 +78,7 @@ class Deliveries(NamedTuple):
     """Deliveries of `updates`: at `times[i]`, `counts[i]` nodes got or awaited `indexes[i]`.
 
     `indexes` is sorted. `starts` has a row for each update; see `DisseminationTracker.advance`.
+    `is_overtaken` says, by metric, which deliveries hid an alarm; see overtaken.py.
     """
 
     updates: Records
@@ -75,6 +86,7 @@ class Deliveries(NamedTuple):
     indexes: Integers
     times: Integers
     counts: Integers
+    is_overtaken: Mapping[int, Booleans] = {}
 
 
 class _Block(NamedTuple):
@@ -98,6 +110,7 @@ class DisseminationTracker:
     def __init__(self, fleet: Fleet, timings: int) -> None:
         nodes = len(fleet.group_of)
         self.first_contact: Floats = np.full(nodes, math.nan)
+        self.overtaken = OvertakenAlarms()
         self._first_published_at: int | None = None
         self._metrics = fleet.metrics
         self._priorities = fleet.priorities[fleet.group_of]
@@ -207,7 +220,7 @@ class DisseminationTracker:
         if self._first_published_at is None:
             self._first_published_at = int(interval.publications.times[interval.slots[0], 1])
             self.first_contact[0] = 0.0
-        times, observers, *_ = interval.arrivals[interval.arrivals[:, 2] == 0].T
+        times, observers, *_ = interval.arrivals[interval.arrivals[:, ORIGIN] == 0].T
         np.fmin.at(self.first_contact, observers, (times - self._first_published_at).clip(0) / 1e9)
 
     def _deliver(self, interval: Interval) -> Deliveries:
@@ -228,10 +241,63 @@ class DisseminationTracker:
 
         order = np.flatnonzero(is_first)[stable_order(indexes[is_first])]
         indexes, times, observers = indexes[order], times[arrivals[order]], observers[order]
-        self._note_shares(lacking, indexes, times, interval.start)
         is_due = self._live_since[observers] <= self._updates["published_at"].copy()[indexes]
+        hidden: dict[int, Booleans] = {}
+        if self._updates["is_alarm"].any():
+            hidden = self._find_overtaken(interval, indexes, after[arrivals[order]], is_due)
+            self._time_overtaken(hidden, lacking, indexes, times, interval.start)
+        self._note_shares(lacking, indexes, times, interval.start)
         indexes, times = indexes[is_due], times[is_due]
-        return Deliveries(self._updates, self._starts, indexes, times, np.ones_like(indexes))
+        hidden = {metric: each[is_due] for metric, each in hidden.items()}
+        return Deliveries(
+            self._updates, self._starts, indexes, times, np.ones_like(indexes), hidden
+        )
+
+    def _find_overtaken(
+        self, interval: Interval, indexes: Integers, received: Integers, is_due: Booleans
+    ) -> dict[int, Booleans]:
+        """Return which deliveries hid an alarm, for each metric of which any did."""
+        updates = self._updates
+        is_newer = is_due & updates["is_alarm"][indexes] & (received > updates["version"][indexes])
+        hides = np.zeros((len(indexes), len(self._metrics)), np.bool_)
+        hides[is_newer] = found = find_overtaken(
+            interval.publications, self._metrics, updates[indexes[is_newer]], received[is_newer]
+        )
+        return {metric: hides[:, metric] for metric in np.flatnonzero(found.any(axis=0)).tolist()}
+
+    def _time_overtaken(
+        self,
+        hidden: Mapping[int, Booleans],
+        lacking: Integers,
+        indexes: Integers,
+        times: Integers,
+        start: int,
+    ) -> None:
+        """Do for overtaken alarms what `_note_shares` does for updates, which must come second."""
+        updates, spare = self._updates, self._count_spare()[:, ALARM_SHARE]
+        is_open = np.isnan(updates["reached"][:, ALARM_SHARE])
+        alarms = set(self.overtaken.list_undecided(updates))
+        for metric, hides in hidden.items():
+            alarms.update((row, metric) for row in set(indexes[hides].tolist()) if is_open[row])
+        for row, metric in alarms:
+            update, own = updates[row], slice(*indexes.searchsorted([row, row + 1]))
+            seen = times[own][~hidden[metric][own]] if metric in hidden else times[own]
+            self.overtaken.add(
+                AlarmKey(int(update["slot"]), int(update["version"]), metric),
+                (np.append(start, seen) - update["published_at"]).clip(0) / 1e9,
+                unseen=len(times[own]) - len(seen),
+                needed=lacking[row] - spare[row],
+                spare=spare[row],
+            )
+
+    def _count_others(self) -> Integers:
+        """Return the number of live nodes other than each update's origin, as a column."""
+        return np.asarray(self._live.sum() - self._live[self._updates["node"]])[:, None]
+
+    def _count_spare(self) -> Integers:
+        """Return how many nodes may lack each update (row) when it has reached each share."""
+        others = self._count_others()
+        return others - np.ceil(np.round(others * SHARES, 9)).astype(np.int64)
 
     def _note_shares(
         self, lacking: Integers, indexes: Integers, times: Integers, start: int
@@ -242,8 +308,7 @@ class DisseminationTracker:
         that lacked it have stopped at `start`.
         """
         updates = self._updates
-        others = (self._live.sum() - self._live[updates["node"]])[:, None]
-        needed = np.ceil(np.round(others * SHARES, 9)).astype(np.int64) - others + lacking[:, None]
+        others, needed = self._count_others(), lacking[:, None] - self._count_spare()
         counts = np.bincount(indexes, minlength=len(updates))
         is_reached = np.isnan(updates["reached"]) & (others > 0) & (needed <= counts[:, None])
         nth = np.where(is_reached & (needed > 0), (counts.cumsum() - counts)[:, None] + needed, 0)
@@ -370,23 +435,13 @@ def alarm_delays(delays: Floats, waited: Floats, within: float) -> dict[str, flo
     """Summarise the `delays` of alarms. `in_time` is the share that took at most `within` seconds.
 
     An alarm that is still spreading has the delay NaN, and has `waited` so far. It is a censored
-    observation (see `kaplan_meier_weights`).
+    observation (see `kaplan_meier_weights`). An overtaken alarm has an infinite delay.
     """
     count = len(delays)
-    delays, weights = kaplan_meier_weights(delays, waited)
+    delays, weights = kaplan_meier_weights(delays, np.where(np.isinf(delays), math.inf, waited))
     return {
         "count": count,
         **percentiles(delays, weights),
         "in_time": round(float(weights[delays <= within].sum()) / count, 12) if count else None,
         "within": within,
     }
-
-
-def alarm_crossings(
-    publications: Publications, metrics: Sequence[Metric], origins: Integers, versions: Integers
-) -> Booleans:
-    """Return whether each update (row) crossed the alarm threshold of each metric (column)."""
-    thresholds = [metric.alarm_level for metric in metrics]
-    old, new = publications.levels[origins, versions - 1], publications.levels[origins, versions]
-    was_measured = (publications.last_change[origins, versions - 1] > 0) & (old < ABSENT)
-    return np.asarray(((old >= thresholds) != (new >= thresholds)) & was_measured & (new < ABSENT))

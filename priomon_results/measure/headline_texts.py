@@ -18,7 +18,7 @@ from priomon_results.measure.pending import count_pending_crashes, has_nothing_t
 def explain_delivery(summary: Summary) -> str:
     """Explain the delivery rate, with its deadline."""
     deadline = format_seconds(summary["delivery"]["deadline"])
-    return f"of the sent updates reach a node within {deadline}"
+    return f"of nodes get an update, or a newer one, in {deadline}"
 
 
 def explain_queries(summary: Summary) -> str:
@@ -27,6 +27,24 @@ def explain_queries(summary: Summary) -> str:
     if outdated is None:
         return f"of {format_count(count, 'quorum read')} succeed in time"
     return f"of {format_count(count, 'read')}; {format_percent(outdated)} of answers were outdated"
+
+
+def explain_budget(summary: Summary) -> str:
+    """Explain the largest share of a data budget, and give the cost of the start."""
+    if not (basis := summary.get("budget_basis")):  # before 0.11.0
+        return "the largest share, inflated by the start"
+    if not basis["start_bytes"]:
+        return "in a month, at a rate that includes the start"
+    return f"in a month, plus up to {format_bytes(basis['start_bytes'])} for the start"
+
+
+def explain_cut_off_deaths(summary: Summary) -> str:
+    """Explain the number of running nodes that were declared dead during a partition."""
+    counts = summary["detection"]["cut_off_deaths"]
+    nodes = "running node" if counts["nodes"] == 1 else "running nodes"
+    if counts["outages"] > counts["nodes"]:
+        return f"{nodes} declared dead, in {counts['outages']:,} outages"
+    return f"{nodes} declared dead while cut off"
 
 
 def explain_detection(summary: Summary) -> str:

@@ -13,7 +13,11 @@ import numpy as np
 
 from priomon_core.config import NEVER
 from priomon_results.measure.arrays import Floats, Integers, expand_ranges, number_distinct
-from priomon_results.measure.intervals import Interval
+from priomon_results.measure.intervals import (
+    OBSERVER,
+    ORIGIN,
+    Interval,
+)
 from priomon_results.measure.stages import Stages
 from priomon_results.stats.histogram import Histogram
 
@@ -27,7 +31,7 @@ class Holders:
     def __init__(self, interval: Interval) -> None:
         live, origins = interval.live, interval.origins
         arrivals = interval.arrivals
-        counts = (live & (interval.tracks >= 0))[arrivals[:, 2]] & live[arrivals[:, 1]]
+        counts = (live & (interval.tracks >= 0))[arrivals[:, ORIGIN]] & live[arrivals[:, OBSERVER]]
         times, _, nodes, before, after = arrivals.T if counts.all() else arrivals.T[:, counts]
         tracks = interval.tracks[nodes]
         is_pair = live[:, None] & live[origins]

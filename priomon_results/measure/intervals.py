@@ -29,6 +29,7 @@ The rows of the tracked origins are in time order, and so are those of each othe
 node restarts, its versions and the other nodes' versions of it become 0 without a row.
 """
 
+TIME, OBSERVER, ORIGIN, OLD_VERSION, NEW_VERSION = range(5)  # the columns of `Arrivals`
 NO_ARRIVALS: Arrivals = np.zeros((0, 5), np.int64)
 
 Sample = tuple[int, int, int, Sequence[float]]
@@ -176,14 +177,14 @@ class IntervalBuffer:
         times, versions, parts = zip(*self._waiting, strict=True)
         arrivals = parts[0] if len(parts) == 1 else np.concatenate(parts)
         snapshots = np.arange(len(parts)).repeat([*map(len, parts)])  # of each arrival
-        is_remote = arrivals[:, 1] != arrivals[:, 2]
+        is_remote = arrivals[:, OBSERVER] != arrivals[:, ORIGIN]
         arrivals, snapshots = arrivals.compress(is_remote, axis=0), snapshots[is_remote]
 
         # Apply the arrivals of each snapshot to the versions of the one before.
         actual, expected = np.array(versions), np.array([self._held, *versions[:-1]])
-        tracks = self._tracks[arrivals[:, 2]]
-        cells = snapshots * self._held.size + arrivals[:, 1] * len(self._origins) + tracks
-        expected.put(cells[tracks >= 0], arrivals[:, 4][tracks >= 0])
+        tracks = self._tracks[arrivals[:, ORIGIN]]
+        cells = snapshots * self._held.size + arrivals[:, OBSERVER] * len(self._origins) + tracks
+        expected.put(cells[tracks >= 0], arrivals[:, NEW_VERSION][tracks >= 0])
         differs = (actual != expected) & self._is_pair
         differs[-1, restarts] = differs[-1, :, restarts[self._origins]] = False
         if differs.any():

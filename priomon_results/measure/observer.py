@@ -54,8 +54,8 @@ class Observer:
     `detection` attribute.
 
     The attributes `publications` (by node) and `history` (by slot) come from the latest snapshot,
-    and `coverage` (the share of node pairs that know each other) from the latest call to `probe`.
-    `windows` holds the distributions from all such calls. `converged_at` is the first time (ns) at
+    and `coverage` (the share of node pairs that know each other) from the latest flushed probe.
+    `windows` holds the distributions from all probes. `converged_at` is the first time (ns) at
     which at least two nodes were live and all of them knew each other.
     """
 

@@ -30,6 +30,7 @@ from priomon_results.measure.dissemination import (
 )
 from priomon_results.measure.every_update_once import every_update_once
 from priomon_results.measure.latency import combine_latencies
+from priomon_results.measure.node_rates import measure_node_rates, summarise_budgets
 from priomon_results.measure.observer import Observer
 from priomon_results.measure.priorities import summarise_priorities
 from priomon_results.measure.queries import summarise_queries
@@ -38,7 +39,7 @@ from priomon_results.measure.staleness import Distributions
 from priomon_results.measure.truth import summarise_truth
 from priomon_results.measure.warmup import Traffic, Window
 from priomon_results.stats.histogram import Histogram
-from priomon_results.stats.quantiles import PERCENTILES, finite_or_none, median
+from priomon_results.stats.quantiles import PERCENTILES, finite_or_none
 
 Summary = dict[str, Any]
 
@@ -63,7 +64,7 @@ class RunFacts:
     alarm_within: int = 5_000_000_000  # the deadline for alarms (ns)
     start: str = "cold"  # "known" if all nodes know each other from the start
     names: Sequence[str] = ()
-    budget_used: Sequence[float] = ()  # percent of the prorated budget, for each metered node
+    budgets: Sequence[int] = ()  # by node: the bytes per month, or 0 without a data budget
     deadline: int = 5_000_000_000  # the deadline for the delivery rate (ns)
     bandwidths: Sequence[Bandwidth] = ()
     lines: Mapping[int, Line] = field(default_factory=dict)
@@ -91,7 +92,8 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         downtime -= warmup.downtime
     uptime = facts.nodes * seconds - downtime / 1e9
     per_node_second = 1 / uptime if uptime else math.nan
-    busiest = max(traffic.bytes_sent, default=0)
+    rates = measure_node_rates(observer, warmup, facts.traffic, facts.now, facts.budgets)
+    busiest = max((node.sent for node in rates if node.sent is not None), default=None)
     datagrams = sum(traffic.datagrams_sent)
     needed = traffic.published * (facts.nodes - 1)  # deliveries, if each update arrives once
     names = [metric.name for metric in observer.metrics]
@@ -107,9 +109,6 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
     detection = None
     if observer.detection is not None and facts.detects:
         detection = observer.detection.summary(facts.period, facts.names)
-    budget_used = None
-    if facts.budget_used:
-        budget_used = {"p50": median(facts.budget_used), "max": max(facts.budget_used)}
     return {
         "scenario": facts.scenario,
         "seed": facts.seed,
@@ -126,7 +125,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         "coverage_final": observer.coverage,
         "coverage_curve": observer.coverage_curve,
         "bytes_per_node_per_second": finite_or_none(sum(traffic.bytes_sent) * per_node_second),
-        "busiest_node_bytes_per_second": busiest / seconds if seconds else None,
+        "busiest_node_bytes_per_second": busiest,
         "messages_per_node_per_second": finite_or_none(traffic.messages_sent * per_node_second),
         "every_update_once_bytes_per_node_per_second": once_traffic,
         "lower_bound_bytes_per_node_per_second": once_traffic,  # the key in 0.1.0
@@ -158,7 +157,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         "queries": summarise_queries(observer.queries, since),
         "examination": facts.examination,
         "timers": facts.timers,
-        "budget_used": budget_used,
+        **summarise_budgets(rates, facts.budgets),
         "saving_vs_baseline": None,
         "custom_measures": {},
         "churn": [],
@@ -301,7 +300,10 @@ def _priority_and_alarm_summary(
     if publications is not None and any(metric.alarm is not None for metric in metrics):
         updates = tracker.updates(since, "is_alarm")
         waited = (facts.now - updates["published_at"]) / 1e9
-        alarms = alarm_delays(updates["reached"][:, ALARM_SHARE], waited, facts.alarm_within / 1e9)
+        arrived, within = updates["reached"][:, ALARM_SHARE], facts.alarm_within / 1e9
+        # A newer update delivers this one, but it may not tell of the alarm.
+        known = alarm_delays(tracker.overtaken.correct(updates, arrived), waited, within)
+        alarms = alarm_delays(arrived, waited, within) | {"in_time": known["in_time"]}
     return {
         "lag_seconds_by_class": lags,
         "dissemination_seconds_by_class": dissemination,

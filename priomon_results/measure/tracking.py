@@ -158,4 +158,6 @@ class Tracking:
 
     def list_alarms(self) -> list[Alarm]:
         """Return all alarms, in time order."""
-        return self.alarms.list_alarms(self.dissemination.updates(flag="is_alarm"))
+        return self.alarms.list_alarms(
+            self.dissemination.updates(flag="is_alarm"), self.dissemination.overtaken
+        )

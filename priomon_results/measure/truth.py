@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from priomon_core.metrics import Priority
+from priomon_results.measure.alarms import FOLLOWED_OUTCOMES
 from priomon_results.measure.delivery import Start
 from priomon_results.measure.dissemination import alarm_delays
 from priomon_results.measure.fleet import Fleet, Selection
@@ -107,7 +108,7 @@ def _summarise_alarms(tracking: Tracking, since: int, within: float) -> dict[str
     all_alarms = tracking.list_alarms()
     alarms = [alarm for alarm in all_alarms if alarm.at >= since]
     outcomes = Counter(alarm.outcome for alarm in alarms)
-    followed = [alarm for alarm in alarms if alarm.outcome in ("delivered", "pending")]
+    followed = [alarm for alarm in alarms if alarm.outcome in FOLLOWED_OUTCOMES]
     delays = np.array([alarm.seconds for alarm in followed])
     waited = np.array([(tracking.now - alarm.at) / 1e9 for alarm in followed])
     # The followed alarms stand for the untracked ones too.
@@ -116,6 +117,7 @@ def _summarise_alarms(tracking: Tracking, since: int, within: float) -> dict[str
         "count": len(alarms),
         "in_warmup": len(all_alarms) - len(alarms),
         "missed": outcomes["missed"],
+        "overtaken": outcomes["overtaken"],
         "untracked": outcomes["untracked"],
         "within": within,
         "in_time": in_time * (1 - outcomes["missed"] / len(alarms)) if alarms else None,

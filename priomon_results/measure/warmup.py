@@ -27,6 +27,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.config import NEVER, SECOND
+from priomon_core.data_budget import ETHERNET_HEADER_BYTES
 from priomon_results.measure.staleness import Distributions, Staleness
 from priomon_results.stats.quantiles import median, quantiles
 
@@ -66,6 +67,12 @@ class Traffic:
     queue_drops: int = 0
     busy_times: Mapping[int, int] = field(default_factory=dict)
     node_samples: NodeSamples = field(default=0, compare=False)
+    frames: Sequence[int] = ()  # by node: the datagrams sent and received
+
+    def billed_bytes(self, node: int) -> int:
+        """Return what a node's data budget counts: both directions, with Ethernet headers."""
+        headers = ETHERNET_HEADER_BYTES * self.frames[node] if self.frames else 0
+        return self.bytes_sent[node] + self.bytes_received[node] + headers
 
     def since(self, before: Traffic) -> Traffic:
         """Return the increase of every counter since an earlier time in the same run."""
@@ -88,6 +95,7 @@ class Traffic:
             self.queue_drops - before.queue_drops,
             {line: busy - before.busy_times.get(line, 0) for line, busy in self.busy_times.items()},
             self.node_samples - before.node_samples,
+            frames=subtract(self.frames, before.frames) or (),
         )
 
 
@@ -238,6 +246,10 @@ class Windows:
         """Return the times (ns) at which the windows start, including the one under way."""
         return [0] + [window.end for window in self._windows]
 
+    def find_window(self, time: int) -> Window | None:
+        """Return the first window that ends at or after `time` (ns), unless that is the last."""
+        return next((window for window in self._windows[:-1] if window.end >= time), None)
+
     def periods(self, since: int, length: float) -> Iterator[tuple[int, int, Traffic]]:
         """Yield the start, end and traffic of each shortest run of windows that lasts `length` ns.
 
@@ -280,6 +292,9 @@ class Windows:
         rates = np.diff(total_bytes) / np.maximum(1, np.diff(times))
         half = len(rates) // 2
         if half < MIN_HALF_RUN_ROUNDS:
+            # Too few rounds for MSER. A cluster that converged well before a fault has started.
+            if converged is not None and 2 * converged < (self._first_fault or 0):
+                return max(int(times[half]), converged), False
             return 0, False
 
         if converged is None or converged > times[half]:

@@ -15,6 +15,7 @@ from typing import Literal
 import numpy as np
 
 from priomon_results.formatting import format_percent, format_seconds
+from priomon_results.measure.alarms import FOLLOWED_OUTCOMES
 from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.plots.chart import (
     MUTED,
@@ -275,7 +276,7 @@ def _alarm_curve(run: RunRows, has_truth: bool) -> Curve | None:
     """
     if has_truth:
         rows = rows_after_warmup(run, "alarm")
-        began, is_followed = rows["t"], np.isin(rows["outcome"], ["delivered", "pending"])
+        began, is_followed = rows["t"], np.isin(rows["outcome"], FOLLOWED_OUTCOMES)
         seen = int(np.count_nonzero(rows["outcome"] != "missed")) / max(len(began), 1)
     else:
         rows = rows_after_warmup(run, "update_spread", "published_t")
@@ -283,6 +284,8 @@ def _alarm_curve(run: RunRows, has_truth: bool) -> Curve | None:
     if not is_followed.any():
         return (np.zeros(1), np.zeros(1)) if len(began) and not seen else None
     observed_for = (run.run.virtual_seconds or math.inf) - began[is_followed]
+    if has_truth:
+        observed_for[rows["outcome"][is_followed] == "overtaken"] = math.inf
     delays, weights = kaplan_meier_weights(rows["t99"][is_followed], observed_for)
     delivered = np.isfinite(delays)
     times = np.append(0.0, delays[delivered])

@@ -93,6 +93,11 @@ class Traffic:
         return list(self._datagrams)
 
     @property
+    def frames(self) -> list[int]:
+        """The number of datagrams that each node has sent and received."""
+        return list(self._frames)
+
+    @property
     def messages_sent(self) -> int:
         """The total number of datagrams and TCP messages sent."""
         return sum(self._datagrams) + self.streams

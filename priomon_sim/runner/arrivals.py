@@ -7,7 +7,12 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_results.measure.intervals import NO_ARRIVALS, Arrivals, ClusterSnapshot
+from priomon_results.measure.intervals import (
+    NO_ARRIVALS,
+    ORIGIN,
+    Arrivals,
+    ClusterSnapshot,
+)
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.traffic import DeliveryLog
 
@@ -31,7 +36,7 @@ class OriginLog:
 
     def _convert(self, rows: NDArray[np.int64]) -> None:
         arrivals = rows.take(ARRIVAL_COLUMNS, axis=1)
-        arrivals[:, 2] = self._origins.take(rows[:, 4])  # from the track to its node
+        arrivals[:, ORIGIN] = self._origins.take(rows[:, 4])  # from the track to its node
         self._output.append(arrivals)
 
     def flush(self) -> None:

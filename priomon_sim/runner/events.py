@@ -113,12 +113,12 @@ class EventDispatcher:
             case ResumeNode(node):
                 verdicts.on_resume(node, when)
             case CutLinks(cut, sources, targets):
-                verdicts.on_partition(cut, sources, targets)
+                verdicts.on_partition(cut, sources, targets, when)
             case HealLinks(cut):
                 verdicts.on_heal(cut, when)
             case DegradeEdges(change, _, None, (sources, targets)):
                 self._failed_edges.add(change)
-                verdicts.on_partition(change, sources, targets)
+                verdicts.on_partition(change, sources, targets, when)
             case RestoreLinks(change) if change in self._failed_edges:
                 verdicts.on_heal(change, when)
 

@@ -301,11 +301,6 @@ def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
     """Return the summary of a simulation up to its current time."""
     driver = simulation.driver
     traffic = driver.traffic
-    budget_percentages = [
-        100 * traffic.budget_spent(node) / traffic.budget_allowance(node, driver.now)
-        for node, budget in enumerate(traffic.budgets)
-        if budget and driver.now
-    ]
     facts = collect_run_facts(
         simulation.scenario,
         now=driver.now,
@@ -314,7 +309,7 @@ def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
         lost=driver.links.lost,
         faults=simulation.dispatcher.count_faults(),
         events=driver.clock.events,
-        budget_used=budget_percentages,
+        budgets=traffic.budgets,
         bandwidths=line_bandwidths(simulation.scenario, simulation.plan),
         lines=_other_lines(simulation),
         narrowest_line=narrowest_line(simulation.plan),
@@ -422,4 +417,5 @@ def _total_traffic(simulation: Simulation) -> Traffic:
         driver.links.lost["queue"],
         driver.links.busy_times(driver.now),
         by_node.astype(np.int32) if simulation.plan.groups else 0,
+        frames=driver.traffic.frames,
     )

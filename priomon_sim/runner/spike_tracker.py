@@ -17,7 +17,13 @@ import numpy as np
 from priomon_core.config import SECOND
 from priomon_core.metrics import ABSENT, Metric
 from priomon_results.measure.arrays import Booleans, Integers
-from priomon_results.measure.intervals import Arrivals, ClusterSnapshot, Sample
+from priomon_results.measure.intervals import (
+    OBSERVER,
+    ORIGIN,
+    Arrivals,
+    ClusterSnapshot,
+    Sample,
+)
 from priomon_results.measure.staleness import Publications
 from priomon_results.overview_spikes import Outcome
 from priomon_sim.engine.true_values import TrueValues
@@ -89,7 +95,7 @@ class SpikeWatch:
 
     def _add_arrivals(self, history: Publications, slot: int, arrivals: Arrivals) -> None:
         """Handle all receivers of a version at once. A node receives versions in rising order."""
-        times, observers, _, _, versions = arrivals[self._waiting[arrivals[:, 1]]].T
+        times, observers, _, _, versions = arrivals[self._waiting[arrivals[:, OBSERVER]]].T
         for version in sorted(set(versions[versions >= self._first_shown[slot]].tolist())):
             chosen = (versions == version) & self._waiting[observers]
             receivers = observers[chosen]
@@ -228,8 +234,8 @@ class SpikeTracker:
         samples_of = defaultdict(list)
         for sample in samples:
             samples_of[sample[1]].append(sample)
-        arrivals = arrivals[arrivals[:, 2].argsort(kind="stable")]
-        edges = arrivals[:, 2].searchsorted(np.arange(len(newest) + 1))
+        arrivals = arrivals[arrivals[:, ORIGIN].argsort(kind="stable")]
+        edges = arrivals[:, ORIGIN].searchsorted(np.arange(len(newest) + 1))
         for watch in started:
             own = arrivals[edges[watch.node] : edges[watch.node + 1]]
             if snapshot.now == 0:

@@ -147,7 +147,7 @@ def test_summary_sentences_reflect_the_results(make_run: MakeRun) -> None:
     assert sentences(run) == [
         "40 nodes gossiped for 30 s with the scuttlebutt strategy (seed 1).",
         "Every node knew every other node after 14 s.",
-        "90% of the updates arrived within 5 s.",
+        "90% of the nodes got an update, or a newer one, within 5 s.",
         "A node sent 1 kB/s on average (the busiest 3 kB/s), 25 times less than in baseline-demon.",
     ]
     worse = {
@@ -306,7 +306,7 @@ CRASHES = {"crashes": 2, "unnoticed": 1, "seconds": {"t99": {"p50": 6.0}}}
     ("changes", "name", "value", "meaning"),
     [
         ({}, "Convergence time", "14 s", "every node"),
-        ({}, "Delivery rate", "90%", "within 5 s"),
+        ({}, "Delivery rate", "90%", "or a newer one, in 5 s"),
         ({}, "Low reaction to a sample", "20 s", "from a sample"),
         ({}, "Traffic", "1 kB/s", "mean per node"),
         ({}, "Bandwidth saving", "90x", "JSON"),

@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 import priomon_sim as sim
-from priomon_results.formatting import format_percent, format_seconds
+from priomon_results.formatting import format_factor, format_percent, format_seconds
 from priomon_results.measure.caveats import CAVEATS
 from priomon_results.measure.headlines import read_figures
 from priomon_sim.cli.main import main
@@ -75,10 +75,10 @@ def test_summary_has_the_skipped_samples_and_then_the_filters_factor(call, tmp_p
     printed = call("run", SMALL)
     summary = sim.reopen(tmp_path / "it.db").summary
     sent, skipped = (sum(summary[key].values()) for key in ("published", "filtered"))
-    assert f"Samples skipped {format_percent(skipped / (sent + skipped))}" in printed
-    assert "(its factor: `priomon sim saving`)" in printed
-    factor = re.search(r"([\d.]+x) from the filter", call("saving", SMALL))[1]
-    assert f"whose own factor is {factor}" in call("run", SMALL)
+    assert f"Filter's saving {format_factor((sent + skipped) / sent)}" in printed
+    assert "(see `priomon sim saving`)" in printed
+    factor = re.search(r"([\d.]+)x from the filter", call("saving", SMALL))[1]
+    assert f"published; {factor} times less traffic" in call("run", SMALL)
 
 
 def test_every_view_in_a_report_has_the_summarys_value(call, tmp_path):

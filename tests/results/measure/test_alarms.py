@@ -6,6 +6,7 @@ import numpy as np
 
 from priomon_core.metrics import Metric
 from priomon_results.measure.alarms import AlarmTracker
+from priomon_results.measure.overtaken import OvertakenAlarms
 from priomon_results.measure.staleness import Publications
 
 METRICS = (Metric("cpu", "%", 1.0, alarm=80),)
@@ -35,5 +36,5 @@ def test_missed_alarms_of_every_generation_count_but_none_between_them():
             restarts=np.array([restarts], bool),
         )
         tracker.advance(interval, NO_UPDATES)
-    alarms = tracker.list_alarms(NO_UPDATES)
+    alarms = tracker.list_alarms(NO_UPDATES, OvertakenAlarms())
     assert [(each.at, each.outcome) for each in alarms] == [(t, "missed") for t in (3, 4, 23, 24)]

@@ -1,0 +1,72 @@
+"""Lists the measures that a release has corrected. Stored runs keep their earlier figures."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from priomon_results.measure.entry import Summary
+
+
+class Correction(NamedTuple):
+    """What runs from before a `release` got wrong, if it `affects` them.
+
+    The error is too large to compare the `incomparable` headlines at all.
+    """
+
+    release: str
+    text: str
+    affects: Callable[[Summary], object]
+    incomparable: Sequence[str] = ()
+
+    def __str__(self) -> str:
+        return f"Before {self.release}, {self.text}."
+
+
+def _has_alarms(summary: Summary) -> bool:
+    return bool((summary.get("alarm_seconds") or {}).get("count"))
+
+
+def _has_downtime(summary: Summary) -> bool:
+    if "fault_groups" not in summary:  # before 0.9.0
+        return bool(summary.get("faults"))
+    kinds = {group["kind"] for group in summary["fault_groups"]}
+    return bool(summary.get("churn") or kinds & {"crash", "leave"})
+
+
+def _has_early_fault(summary: Summary) -> bool:
+    has_fault = summary.get("faults") or summary.get("spike_groups")
+    return bool(has_fault) and summary.get("settled") is False and not summary.get("start_up")
+
+
+CORRECTIONS = (
+    Correction(
+        "0.11.0",
+        "the data budget used included the start, so it is not comparable",
+        lambda summary: summary.get("budget_used"),
+        ["data budget used max"],
+    ),
+    Correction(
+        "0.11.0",
+        "the accuracy and reaction time of alarms also counted nodes that got only the all-clear",
+        _has_alarms,
+    ),
+    Correction("0.11.0", "the busiest node's rate included its downtime", _has_downtime),
+    Correction("0.11.0", "an early fault left the warm-up in all figures", _has_early_fault),
+)
+
+
+def find_corrections(*sides: tuple[str, Sequence[Summary]]) -> list[Correction]:
+    """Return the corrections that lie between two sides, given as a code version and summaries."""
+    (old, summaries), (new, _) = sorted(sides, key=lambda side: _parse_release(side[0]))
+    return [
+        correction
+        for correction in CORRECTIONS
+        if _parse_release(old) < _parse_release(correction.release) <= _parse_release(new)
+        and any(map(correction.affects, summaries))
+    ]
+
+
+def _parse_release(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)[:3]]

@@ -1,0 +1,176 @@
+"""Tests that a measure's single declaration gives it one value in every view."""
+
+import math
+from dataclasses import replace
+
+import pytest
+import yaml
+from click.testing import CliRunner
+
+import priomon_sim as sim
+from priomon_results.comparison.agreement import compare_summaries
+from priomon_results.comparison.trade import weigh_change
+from priomon_results.measure import catalog
+from priomon_results.measure.entry import CatalogEntry, HeadlineRule, Missing, value_or_none
+from priomon_results.measure.headlines import list_headlines
+from priomon_results.measure.names import measure_identifier
+from priomon_results.overview_tables import overview_rows
+from priomon_sim.cli.main import main
+from priomon_sim.sweeps.goals import available_measures, find_measure
+from tests.support.reference import random_scenario
+
+pytestmark = pytest.mark.essential
+
+SMALL = {"nodes": 4, "duration": 12, "defaults": "agent"}
+BUDGET = {"data": {"budget": "200 MB/month", "nodes": 1}}
+CUT = {"kind": "partition", "at": 3, "lasts": 2, "nodes": 1}
+FEATURES = [
+    BUDGET | {"gossip": {"strategy": "tree"}, "detection": {"detector": "swim"}},
+    {"queries": {"rate": 2, "level": "majority"}},
+    {"network": {"bandwidth": "8 kbit/s"}},
+    {"network": {"loss": "100%"}},
+]
+
+
+def run(**settings):
+    return sim.run(quiet=True, **settings)
+
+
+def read_sweep(sweep, number=1):
+    query = "SELECT measure, median FROM point_table WHERE number = ?"
+    return dict(sweep.db.execute(query, [number]))
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_every_measure_has_one_value_in_all_views(seed):
+    settings = random_scenario(seed) | FEATURES[seed % len(FEATURES)]
+    result = run(**settings)
+    summary = result.summary
+    swept = read_sweep(sim.sweep(**settings, grid={"nodes": [5]}, seeds=1, quiet=True))
+    goals = available_measures(sim.load(**settings))
+    compared = {row.measure.label: row.a.median for row in compare_summaries([summary], [summary])}
+    for name, value in swept.items():
+        goal = find_measure(measure_identifier(name), goals)
+        assert goal.read_all([summary]) == [value], name
+        if not name.endswith(": error p99"):
+            assert compared[goal.label] == (math.inf if value is None else value), name
+    assert "cpu: error p99 in bounds" in compared and "cpu: error p99" not in compared
+
+    rows = [*result.db.execute("SELECT * FROM headlines")]
+    viewed = {row[1]: row[3] for row in rows}
+    printed = {row.name.lower(): row.value for row in overview_rows(result._rows.run)}
+    for headline in list_headlines([summary]):
+        value = swept.get(headline.name)
+        if value is not None:
+            value *= 100 if headline.name == "query success" else 1
+            if not (headline.metric or headline.is_alarm):
+                assert printed[headline.label] == headline.format(value)
+        assert viewed.pop(headline.label) == value
+    assert not viewed
+
+    # Without the stored rows, the view reads the summary with the SQL of 0.10.0.
+    result.db.execute("DELETE FROM headline")
+    old = [*result.db.execute("SELECT * FROM headlines")]
+    assert [row for row in rows if row[1] in {each[1] for each in old}] == old
+
+
+def test_reader_says_why_a_value_is_missing():
+    def read(name, **settings):
+        result = run(**SMALL, **settings)
+        measure = catalog.find_built_in(name)
+        reading = measure.reading(result.summary)
+        stored = result.db.execute("SELECT measure, value, missing FROM headline")
+        assert (measure.label, value_or_none(reading), reading) in stored
+        return reading
+
+    crash = {"kind": "crash", "at": 11.5, "nodes": 1}
+    reboot = crash | {"at": 5, "back_after": 0.1}
+    assert read("convergence time", network={"loss": "100%"}) is Missing.NEVER
+    assert read("99 % hold it dead", faults=[crash]) is Missing.NOT_YET
+    assert read("99 % hold it dead", faults=[reboot]) is Missing.NOTHING_TO_TIME
+
+
+def test_new_headline_needs_only_its_entry(monkeypatch):
+    entry = CatalogEntry("events", "effort", "", "Events.", headline=HeadlineRule(11, "in all"))
+    monkeypatch.setattr(catalog, "COMMON_ENTRIES", (*catalog.COMMON_ENTRIES, entry))
+    result = run(**SMALL)
+    new = result._rows.run
+    assert overview_rows(new)[-1][::2] == ("Effort", "in all")
+    assert ("effort", result.events) in result.db.execute("SELECT measure, value FROM headlines")
+    assert "effort" in available_measures(sim.load(**SMALL))
+
+    old = replace(new, summary={key: new.summary[key] for key in new.summary.keys() - {"events"}})
+    rows = {row.measure.name: row for row in compare_summaries([old.summary], [new.summary])}
+    assert rows["effort"].cells()[1] == "not stored"
+    assert "Effort" not in [row.name for row in overview_rows(old)]
+
+
+class CountsOwnDeaths(sim.Protocol):
+    def begin(self, peers):
+        if self.cluster_size == 4 and not self.stable_storage:
+            self.stable_storage["counted"] = True
+            self.count_event("cut-off deaths", 0.5, "souls")
+
+
+def test_custom_measure_keeps_its_name_in_runs_that_do_not_record_it(tmp_path):
+    settings = {"nodes": 3, "duration": 30, "start": "known", "detection": {"detector": "swim"}}
+    settings |= {"faults": [CUT | {"lasts": 25}], "seeds": 1, "folder": tmp_path, "quiet": True}
+    sim.sweep(gossip={"strategy": CountsOwnDeaths}, grid={"nodes": [5, 4, 3]}, **settings)
+    database = sim.sweep(grid={"nodes": [3]}, **settings).db
+    query = "SELECT median, unit FROM point_table WHERE measure = 'cut-off deaths'"
+    assert [*database.execute(query)] == [(0, "souls"), (2, "souls"), (0, "souls"), (1, "")]
+
+
+def test_comparison_with_an_older_run_names_the_corrections_that_affect_it():
+    new = run(**SMALL, **BUDGET)._rows.run
+    old = replace(new, code_version="0.9.0+abc")
+    for pair, count in [((old, new), 1), ((new, old), 1), ((old, old), 0), ((new, new), 0)]:
+        trade = weigh_change(*([each] for each in pair))
+        assert sum(note.startswith("Before 0.11.0") for note in trade.notes) == count
+        assert sum(row.effect == "not comparable" for row in trade.rows) == count
+
+
+def test_filter_comes_before_the_saving_with_its_own_factor():
+    result = run(**SMALL)
+    own, total = overview_rows(result._rows.run)[-2:]
+    published, skipped = (sum(result.summary[key].values()) for key in ("published", "filtered"))
+    assert float(own.value.removesuffix("x")) == pytest.approx(1 + skipped / published, rel=0.02)
+    assert (own.name, total.name) == ("Filter's saving", "Bandwidth saving")
+
+
+@pytest.fixture
+def call(tmp_path, monkeypatch):
+    monkeypatch.setattr("priomon_results.plots.render._save_with_matplotlib", lambda *_, **__: None)
+
+    def invoke(command, settings, *options):
+        (tmp_path / "it.yaml").write_text(yaml.safe_dump(SMALL | settings))
+        words = [command, str(tmp_path / "it.yaml"), "-o", str(tmp_path), "--on", "serial"]
+        return CliRunner().invoke(main, [*words, *options], catch_exceptions=False)
+
+    return invoke
+
+
+# Of the seeds 1 to 3, only the first has an alarm.
+ONE_ALARM = {"nodes": 6, "duration": 40, "start": "known", "metrics": {"cpu": {"alarm": 60}}}
+
+
+@pytest.mark.parametrize(
+    ("settings", "goal", "seeds", "exit_code"),
+    [
+        (BUDGET, "data_budget_used_max <= 10000%", "1..1", 0),
+        (BUDGET, "data_budget_used_max <= 0.001%", "1..1", 3),
+        ({}, "data_budget_used_max <= 100%", "1..1", 2),
+        (ONE_ALARM, "alarm_reaction_time <= 30 s", "1..2", 0),
+        (ONE_ALARM, "alarm_reaction_time <= 1 ms", "1..2", 3),
+        (ONE_ALARM, "alarm_reaction_time <= 30 s", "2..2", 3),
+    ],
+)
+def test_goal_is_judged_by_the_seeds_that_measured_it(call, settings, goal, seeds, exit_code):
+    result = call("tune", settings, "--goal", goal, "--trials", "1", "--seeds", seeds)
+    assert result.exit_code == exit_code, result.output
+
+
+def test_goal_of_a_sweep_can_name_a_measure_that_only_its_points_have():
+    sweep = {"goal": "data_budget_used_max <= 90%, saving >= 1 times", "baseline": {"data": "none"}}
+    result = sim.sweep(**SMALL, sweep=sweep, grid={"data": ["50 GB/month"]}, seeds=1, quiet=True)
+    assert {"data budget used max", "saving"} <= read_sweep(result).keys()
