@@ -53,7 +53,12 @@ class ConfigurationApi:
         """Return the configuration without secrets, and the reasons why it may be incomplete."""
         incomplete = await self._prepare_export(request)
         document = self._configuration.export(with_secrets=False)
-        return {"version": FORMAT_VERSION, "configuration": document, "incomplete": incomplete}
+        return {
+            "version": FORMAT_VERSION,
+            "configuration": document,
+            "incomplete": incomplete,
+            "warnings": self._configuration.find_exposed_secrets(),
+        }
 
     @endpoint("GET /v1/configuration/encrypted")
     async def export_encrypted(self, request: Request) -> Json:

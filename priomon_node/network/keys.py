@@ -248,7 +248,10 @@ def write_key(path: Path, key: Key) -> None:
             path.unlink()  # an empty file would block every later start
             raise
     except FileExistsError:
-        advice = f"to add a key to it, run `priomon keygen >> {path}`"
+        advice = (
+            f"to add a key to it, run `priomon keygen >> {path}`; "
+            "to replace a stolen key, create a new file and copy it over this one"
+        )
         raise KeyringError(f"{path} exists; {advice}") from None
     except OSError as error:
         raise KeyringError(f"cannot write the key file {path}: {error.strerror}") from error

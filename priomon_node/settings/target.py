@@ -10,7 +10,7 @@ import re
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Literal
-from urllib.parse import urlsplit
+from urllib.parse import parse_qsl, urlsplit
 
 from priomon_core.errors import SettingError
 from priomon_node.runtime.redaction import HIDDEN, redact
@@ -32,6 +32,10 @@ _URL_WITHOUT_SCHEME = re.compile(r"(?:[\w-]+\.)+[^\W\d_]{2,}/\S*")
 _POSSIBLE_LOGIN = re.compile(r"\A(\w+://)?.*@", re.DOTALL)
 # In https://admin:12/34@nas/, the standard reads admin as the host and /34@nas/ as the path.
 _SPLIT_LOGIN = re.compile(r"\w+://[\w-]+:\d*[/?#][^@]*(?<!/)@")
+_SECRET_NAME = re.compile(
+    r"(?i)(key|token|secret|pass(word|wd)?|pwd?|auth(orization)?|sig(nature)?|credentials?|jwt)$"
+)
+_RANDOM_TEXT = re.compile(r"(?i)(?=[a-z]*\d)(?=\d*[a-z])[a-z\d]{16}|[\da-f]{8}(-[\da-f]{4}){4}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +88,13 @@ class Target:
         """Whether the URL has the placeholder *** instead of a password."""
         parts = urlsplit(self.url)
         return HIDDEN in (parts.username, parts.password)
+
+    @property
+    def has_key_in_query(self) -> bool:
+        """Whether a parameter of the URL has the name of a secret, or looks random."""
+        query = urlsplit(self.url).query
+        has_secret_name = any(_SECRET_NAME.search(name) for name, _ in parse_qsl(query))
+        return has_secret_name or _RANDOM_TEXT.search(query) is not None
 
     @property
     def has_split_login(self) -> bool:
