@@ -67,6 +67,9 @@ class Feature(NamedTuple):
     """`doctor`, `status` and `show` print the parts of features with lower positions first."""
     root_service: str | None = None
     """The name of a module that is a `priomon_node.cli.root_services.RootService`."""
+    leave_cluster: str | None = None
+    """For `join`: a function (state directory, folder for old files, machine's name) that sets
+    aside what the feature knows of the previous cluster, and returns a message or ""."""
     serves_page: bool = False
     """Whether the feature serves a web page at /, which `up` then announces."""
 

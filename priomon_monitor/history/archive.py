@@ -53,6 +53,7 @@ from priomon_monitor.history.silent_periods import (
 )
 from priomon_node.state.directory import make_private
 
+FILE_NAME = "history.db"
 # SQLite's `user_version` is this number followed by one byte for the schema version.
 FILE_MAGIC = 0x507248
 LOCK_TIMEOUT_SECONDS = 1.0  # long enough for a previous agent to finish shutting down
@@ -145,7 +146,7 @@ class Archive:
         data is deleted if the file is over its size limit.
         """
         blocks, events = list(blocks), list(events)
-        with self._transaction() as database:
+        with self.transaction() as database:
             for block in blocks:
                 _put_block(database, block, replace)
             database.executemany("INSERT OR IGNORE INTO event VALUES (?, ?, ?, ?)", events)
@@ -163,7 +164,7 @@ class Archive:
 
     def erase(self, periods: Iterable[SilentPeriod]) -> None:
         """Erase the values that were only held during silent periods."""
-        with self._transaction() as database:
+        with self.transaction() as database:
             for period in periods:
                 _erase(database, period)
 
@@ -172,7 +173,7 @@ class Archive:
 
         The coarsest tier comes first, and the blocks of each tier are ordered by time.
         """
-        with self._transaction() as database:
+        with self.transaction() as database:
             blocks: list[Block] = []
             for tier in reversed(TIERS):
                 blocks += _read_blocks(database, tier, node, since, until)
@@ -187,7 +188,7 @@ class Archive:
 
         Also return the time from which the result is complete, or None if no events are stored.
         """
-        with self._transaction() as database:
+        with self.transaction() as database:
             rows = database.execute(
                 "SELECT * FROM event WHERE at >= ? AND at < ? AND node > '' "
                 "ORDER BY at DESC LIMIT ?",
@@ -200,7 +201,7 @@ class Archive:
 
     def incidents(self, since: float, until: float = math.inf) -> list[HistoryEvent]:
         """Return the rows of the incidents that ended between two times; see incidents.py."""
-        with self._transaction() as database:
+        with self.transaction() as database:
             query = "SELECT * FROM event WHERE at > ? AND at < ? AND node = ''"
             # The rows at time 0 are backups of the lists of metrics.
             rows = map(HistoryEvent._make, database.execute(query, (max(since, 0), until)))
@@ -212,7 +213,7 @@ class Archive:
         Each `tier` (resolution) divides time into periods of a fixed length. Return None if there
         is no such period. With `node`, only the blocks of that node count.
         """
-        with self._transaction() as database:
+        with self.transaction() as database:
             query = f"SELECT max(start) FROM {tier.name} WHERE start < ?"
             start = _scalar(database, query, (before,))
             # One look-up per period is much faster than a scan of all nodes' rows.
@@ -224,7 +225,7 @@ class Archive:
     def span_at(self, tier: Tier, start: int, node: str | None = None) -> Span:
         """Return the events of the period from `start`, and the blocks of all nodes or of one."""
         condition = "start = :start" if node is None else "start = :start AND node = :node"
-        with self._transaction() as database:
+        with self.transaction() as database:
             rows = database.execute(
                 f"SELECT node, declared, track FROM {tier.name} JOIN metrics ON id = metrics "
                 f"WHERE {condition}",
@@ -240,14 +241,14 @@ class Archive:
 
         Blocks after `now` (Unix seconds) are ignored, because the clock may once have been ahead.
         """
-        with self._transaction() as database:
+        with self.transaction() as database:
             query = f"SELECT max(start) FROM {EXACT.name} WHERE start <= ?"
             start: int | None = _scalar(database, query, (now,))
             return start
 
     def check(self) -> None:
         """Raise an error if the file is unusable, and restore it if it was deleted."""
-        with self._transaction():
+        with self.transaction():
             pass
 
     def close(self) -> None:
@@ -257,7 +258,7 @@ class Archive:
             connection.close()
 
     @contextmanager
-    def _transaction(self) -> Iterator[sqlite3.Connection]:
+    def transaction(self) -> Iterator[sqlite3.Connection]:
         """Yield the database inside a transaction, after opening or repairing it if needed."""
         try:
             if self._connection is None:

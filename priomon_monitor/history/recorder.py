@@ -7,6 +7,8 @@ new track. Checks and heartbeats have tracks too, as if they were nodes.
 
 Machines without a hardware clock can start with a time that is wrong by hours. When the clock is
 corrected, the open tracks are shifted to the correct time.
+
+An agent that is suspended or frozen knows nothing of that time, so no value is held across it.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 
 from priomon_core.cluster.members import Member
-from priomon_core.config import SECOND
+from priomon_core.config import NEVER, SECOND
 from priomon_core.filter import Change
 from priomon_core.metrics import ABSENT, Metric
 from priomon_core.state.identity import Identity
@@ -39,6 +41,7 @@ MAX_TRACK_BYTES = 16_384
 # only from the next span on.
 MAX_TRACKS_PER_NODE = 8
 MAX_DELAY_ROUNDS = 10  # gossip rounds that an update may take to arrive
+MIN_SLEEP_NS = 5 * SECOND  # a busy machine can delay an agent for less than this
 SPAN_NS = EXACT.span * SECOND
 
 
@@ -67,6 +70,9 @@ class Recorder:
         """Blocks that will not change any more. The caller removes them after saving them."""
         self.on_update: Callable[[Identity, int, int], None] = lambda *_: None
         """Called with the origin, version and sample time (ns) of each update that arrives."""
+        self.on_wake: Callable[[float, float], None] = lambda *_: None
+        """Called with the start and end (Unix seconds) of a time in which the agent did not run."""
+        self._awake_at = NEVER  # when the agent runs next, unless it is suspended
         latest = agent.replica.latest
         for slot, version in enumerate(agent.replica.versions):
             times = latest.sampled(slot, version)
@@ -107,9 +113,25 @@ class Recorder:
 
     def erase(self, period: SilentPeriod) -> None:
         """Erase the unsaved values that were only held during a silent period."""
-        node = period.node
-        period = period.after_last_change(self.unsaved_blocks(node))
+        period = period.after_last_change(self.unsaved_blocks(period.node))
         self.finished[:] = map(period.erase_from, self.finished)
+        self._erase_open_blocks(period)
+
+    def expect_call(self, within: int) -> None:
+        """Note that the agent is awake, and calls again `within` ns unless it is suspended."""
+        self.rotate()
+        self._awake_at = self._agent.now_ns() + within
+
+    def _erase_sleep(self, since: float, until: float) -> None:
+        self.finished[:] = [
+            SilentPeriod(block.node, since, until).erase_from(block) for block in self.finished
+        ]
+        for node in self._tracks:
+            self._erase_open_blocks(SilentPeriod(node, since, until))
+        self.on_wake(since, until)
+
+    def _erase_open_blocks(self, period: SilentPeriod) -> None:
+        node = period.node
         tracks = self._tracks.get(node, [])
         for index, block in enumerate(self.open_blocks(node)):
             tracks[index] = NodeTrack(tracks[index].metrics)
@@ -160,6 +182,10 @@ class Recorder:
         self._attribution.release()
         if not 0 <= now - self._start < SPAN_NS:
             self._begin_span(now // SPAN_NS * SPAN_NS)
+        awake_at, running_at = self._awake_at, now - offset
+        self._awake_at = max(awake_at, running_at)
+        if running_at - awake_at >= MIN_SLEEP_NS:
+            self._erase_sleep((awake_at + offset) / SECOND, now // TICK_NS * TICK_NS / SECOND)
 
     def close(self) -> None:
         """Mark all values as unknown from now on, and move the open blocks to `self.finished`."""

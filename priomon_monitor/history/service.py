@@ -22,7 +22,7 @@ from priomon_core.config import SECOND
 from priomon_core.formatting import format_duration
 from priomon_core.metrics import Metric
 from priomon_core.state.identity import Identity
-from priomon_monitor.history.archive import ADVICE_BY_CODE, Archive, RepairedError
+from priomon_monitor.history.archive import ADVICE_BY_CODE, FILE_NAME, Archive, RepairedError
 from priomon_monitor.history.blocks import (
     EXACT,
     MAX_CLOCK_SKEW_SECONDS,
@@ -37,6 +37,7 @@ from priomon_monitor.history.blocks import (
 )
 from priomon_monitor.history.gaps import Gap, Gaps, decode_gaps, encode_gaps
 from priomon_monitor.history.interruptions import Interruptions
+from priomon_monitor.history.leaving import set_history_aside
 from priomon_monitor.history.recorder import Recorder
 from priomon_monitor.history.silent_periods import (
     SilentPeriod,
@@ -59,7 +60,7 @@ from priomon_monitor.history.transfer import MAX_INCIDENT_DELAY_SECONDS, encode_
 from priomon_node.agent import Agent
 from priomon_node.cluster.last_sign import date_failure
 from priomon_node.network.peers import live_peers
-from priomon_node.runtime.concurrency import DiskWorker, sleep_until_tick
+from priomon_node.runtime.concurrency import DiskWorker, next_tick, sleep_until_tick
 from priomon_node.runtime.logs import EVENTS, UP, Log, format_event, style_for
 from priomon_node.runtime.types import Json
 from priomon_node.state.last_run import LastRun, LastRunFile
@@ -106,13 +107,15 @@ class History:
         """Peers that may have the missing history, but must be upgraded before they send it."""
         self.backfill_error: str | None = None
         """The error of the last failed request for the missing history."""
+        self.slept_since = inf
+        """The start of a suspend of this agent that the backfill has yet to see (Unix seconds)."""
         self.gaps = Gaps()
         """The periods that are missing because another machine was unreachable."""
         self._advice = ""
         self._unreported_repairs: list[RepairedError] = []
         self._repair_notice_until = 0.0  # Unix seconds
         self._limit_bytes = round(megabytes * 1e6)
-        self._archive = Archive(folder / "history.db", self._limit_bytes)
+        self._archive = Archive(folder / FILE_NAME, self._limit_bytes)
         self._last_run_file = LastRunFile(folder)
         self._last_run: LastRun | None = None
         self._has_read_last_run = False
@@ -123,6 +126,7 @@ class History:
         # These events have times on the agent's monotonic clock, because the wall clock may jump.
         self._unsaved: list[HistoryEvent] = []
         self._unerased: list[SilentPeriod] = []  # those whose values may still be on disk
+        self._unsaved_sleeps: list[HistoryEvent] = []  # as reports of downtime
         self._failed_at: dict[str, int] = {}  # of the dead machines that have no event yet (ns)
         # When the agent met its first peer; its network may come up late.
         self._first_peer_ns: int | None = None
@@ -136,8 +140,29 @@ class History:
         self._recorder = Recorder(agent, self._clock, saved)
         self._interruptions = Interruptions(agent, self._open_hidden_gap)
         self._recorder.on_update = self._interruptions.note_update
+        self._recorder.on_wake = self._record_sleep
         self._record_event(agent.identity.name, "started", UP.singular)
         self._log.listeners.append(self._on_report)
+
+    def note_awake(self) -> None:
+        """Call this at every tick, so that a missing call reveals a suspend."""
+        seconds = next_tick(1.0) - asyncio.get_running_loop().time()
+        self._recorder.expect_call(round(seconds * SECOND))
+
+    def _record_sleep(self, since: float, until: float) -> None:
+        self.slept_since = min(self.slept_since, since)
+        self._unsaved_sleeps.append(encode_downtime(self._agent.identity.name, since, until))
+
+    async def leave_cluster(self, subfolder: str) -> str:
+        """Set the other machines' history aside, and return a message or "". Raises `OSError`."""
+        await self._save()
+        target, name = self._archive.file.parent / subfolder, self._agent.identity.name
+        message = await self._run_on_disk(partial(set_history_aside, self._archive, target, name))
+        if message is None:
+            raise OSError(f"cannot set the previous cluster's history aside: {self.problem}")
+        for gap in list(self.gaps):
+            self.gaps.close(gap)
+        return message
 
     def record_subjects(
         self, metrics: Sequence[Metric], values: SubjectValues, peaks: SubjectValues | None = None
@@ -659,13 +684,17 @@ class History:
         """Run `work` in the disk thread and return its result, or None if the disk fails."""
         # No later read or write may find the values that have been taken back.
         unerased, self._unerased = self._unerased, []
+        sleeps, self._unsaved_sleeps, now = self._unsaved_sleeps, [], self.now()
 
         def retry_after_repair() -> Result:
             try:
-                if unerased:
-                    with suppress(sqlite3.OperationalError):  # a full disk can still be read
+                with suppress(sqlite3.OperationalError):  # a full disk can still be read
+                    if unerased:
                         self._archive.erase(unerased)
                         unerased.clear()
+                    if sleeps:
+                        self._archive.save([], sleeps, now)
+                        sleeps.clear()
                 return work()
             except RepairedError as error:
                 # Report it later: the caller may have timed out during a long repair.
@@ -680,6 +709,7 @@ class History:
             return None
         finally:
             self._unerased += unerased  # the next call tries again
+            self._unsaved_sleeps += sleeps
             while self._unreported_repairs:
                 self._report_problem(self._unreported_repairs.pop(0))
                 self._repair_notice_until = self.now() + REPAIR_NOTICE_SECONDS

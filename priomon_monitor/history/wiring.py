@@ -30,5 +30,7 @@ def start_history(program: Program) -> History | None:
         "gaps in the history": backfill.run,
         "history of returning machines": returns.run,
     }
+    program.lifecycle.periodic_checks["sleep"] = history.note_awake
+    program.joining.on_leave.append(history.leave_cluster)
     program.lifecycle.on_close.append(history.close)
     return history

@@ -132,7 +132,7 @@ def join(
         # Stop the service first, because it saves the old cluster's state as it stops.
         local_service().stop_service()
     if settings.state_dir is not None:
-        _set_state_aside(settings.state_dir)
+        _set_state_aside(settings.state_dir, _shares_a_key(key_file, cluster))
     _save_cluster(key_file, cluster)
     start_agent(file, flags, service, root_services)
 
@@ -329,14 +329,21 @@ def _parse_response(inviter: Address, response: Json) -> _Cluster:
     return _Cluster(keys, cluster)
 
 
-def _set_state_aside(state_dir: Path) -> None:
+def _shares_a_key(key_file: Path, cluster: _Cluster) -> bool:
+    with suppress(PriomonError):
+        if keyring := Keyring.load(key_file, {}):
+            return any(key in cluster.keys for key in keyring.keys)
+    return False
+
+
+def _set_state_aside(state_dir: Path, is_rejoining: bool) -> None:
     """Move the previous cluster's state out of the way, and say what it contained."""
     from priomon_node.cluster.joining import leave_cluster_while_stopped
 
     try:
         # The holders of open invitations must not get the new keys.
         (state_dir / INVITATIONS.name).unlink(missing_ok=True)
-        message = leave_cluster_while_stopped(state_dir)
+        message = leave_cluster_while_stopped(state_dir, is_rejoining)
     except OSError as error:
         raise click.ClickException(f"cannot set the previous state aside: {error}") from None
     if message:

@@ -7,13 +7,14 @@ ones of the same name in the cluster, and its silences would apply to all machin
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 
 from priomon_core.shared.entry import Entry
 from priomon_node.agent import Agent
 from priomon_node.cluster.data_keys import DATA_KEYS_FILE, DataKeys
+from priomon_node.features import installed_features, load
 from priomon_node.network.keys import Keyring
 from priomon_node.runtime.logs import Log
 from priomon_node.state.directory import (
@@ -59,6 +60,13 @@ class Joining:
         self._data_keys = data_keys
         self._has_seeds = has_seeds
         self._log = log
+        self.on_leave: list[Callable[[str], Awaitable[str]]] = []
+        """Functions that move a feature's state to the named subfolder, and return a message."""
+
+    async def prepare_to_join(self) -> str:
+        """Like `leave_cluster`, but also set the features' state aside. Raises `OSError`."""
+        messages = [await leave(_archive_name()) for leave in self.on_leave]
+        return " ".join(filter(None, [self.leave_cluster(), *messages]))
 
     def leave_cluster(self) -> str:
         """Set the shared state aside before joining a cluster. Return what was left behind."""
@@ -101,16 +109,26 @@ def leave_cluster(agent: Agent, state: StateDirectory, data_keys: DataKeys) -> s
     return message
 
 
-def leave_cluster_while_stopped(folder: Path) -> str:
-    """Like `leave_cluster`, for the state directory of a stopped agent. Raises `OSError`."""
+def leave_cluster_while_stopped(folder: Path, is_rejoining: bool = False) -> str:
+    """Like `leave_cluster`, for the state directory of a stopped agent. Raises `OSError`.
+
+    The features keep their state if the machine `is_rejoining` the same cluster.
+    """
     entries: list[Entry] = []
     config = STORES["config"]
     for name in (config.backup_name, config.name):
         with suppress(FileNotFoundError, StoredError):
             entries = config.read((folder / name).read_bytes()).entries
     archive = folder / _archive_name()
+    messages = [_describe_left_behind(entries, archive)]
+    name = ""
+    with suppress(FileNotFoundError, StoredError):
+        name = MEMBERS.read((folder / MEMBERS.name).read_bytes()).name
+    for feature in installed_features():
+        if feature.leave_cluster and not is_rejoining:
+            messages.append(load(feature.leave_cluster)(folder, archive, name))
     move_files(CLUSTER_FILES, folder, archive)
-    return _describe_left_behind(entries, archive)
+    return " ".join(filter(None, messages))
 
 
 def _archive_name() -> str:

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 from priomon_node.state.directory import replace_file
 
 VERSION = 1
+HISTORY_RUN_FILE = "history.json"
 
 
 class LastRun(NamedTuple):
@@ -29,7 +30,7 @@ class LastRun(NamedTuple):
 class LastRunFile:
     """Reads and writes the file `name` in `folder`. Its methods may block on the disk."""
 
-    def __init__(self, folder: Path, name: str = "history.json") -> None:
+    def __init__(self, folder: Path, name: str = HISTORY_RUN_FILE) -> None:
         self._path = folder / name
         self._written: str | None = None
 

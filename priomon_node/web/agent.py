@@ -48,12 +48,15 @@ class AgentApi:
         return {"discarded": self._shared_state.discard_unreadable()}
 
     @endpoint("DELETE /v1/shared-state")
-    def set_shared_state_aside(self, request: Request) -> Json:
+    async def set_shared_state_aside(self, request: Request) -> Json:
         """Empty the stores of an agent that has no peers, so that it can join a cluster."""
         if not self._get_agent().peers.is_alone:
             advice = "stop the agent, and run `priomon join --replace`"
             raise HTTPException(409, f"this machine is in a cluster; {advice}")
-        return {"left_behind": self._joining.leave_cluster()}
+        try:
+            return {"left_behind": await self._joining.prepare_to_join()}
+        except OSError as error:
+            raise HTTPException(503, str(error)) from None
 
     @endpoint(f"POST {RELOAD_PATH}")
     def reload(self, request: Request) -> Json:

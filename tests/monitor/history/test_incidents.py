@@ -120,7 +120,7 @@ def test_failing_disk_is_an_error_and_loses_no_incident(site, monkeypatch):
 
     async def scenario():
         with monkeypatch.context() as patch:
-            patch.setattr(Archive, "_transaction", fail)
+            patch.setattr(Archive, "transaction", fail)
             await site.record(SHOP, ended(900, 100))
             with pytest.raises(OSError, match="disk I/O error"):
                 await site.periods()

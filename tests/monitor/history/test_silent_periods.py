@@ -62,3 +62,34 @@ def test_peer_that_stayed_up_overrules_a_machine_with_a_restored_backup():
         cluster.start("db")
         cluster.wait(40)
         assert cluster.chart("web", "db")["metrics"]["cpu"]["mean"][5:150] == [10] * 145
+
+
+@pytest.mark.parametrize(
+    ("period", "seconds"),
+    [
+        pytest.param(2, 70, marks=pytest.mark.essential),
+        *(
+            pytest.param(*each, marks=pytest.mark.verify)
+            for each in [(1, 25), (5, 401), (60, 1300)]
+        ),
+    ],
+)
+def test_suspended_machine_has_no_history_and_fetches_that_of_its_peer(period, seconds):
+    with RecordedCluster(("history",), period=period) as cluster:
+        cluster.start_time += 240  # a block ends during the sleep
+        cluster.start("web", "laptop")
+        cluster.wait(asleep := 30 + 3 * period)
+        cluster.isolate("laptop")
+        cluster["laptop"].suspend()
+        cluster.cpu["web"] = 60
+        cluster.wait(seconds)
+        cluster.isolate()
+        cluster["laptop"].resume()
+        cluster.wait(60 + 6 * period)
+        awake = asleep + seconds
+        for observer in ("web", "laptop"):
+            values = cluster.chart(observer, "laptop")["metrics"]["cpu"]["mean"]
+            assert set(values[asleep + 3 : awake - 1]) == {None}, observer
+            assert set(values[2 * period : asleep] + values[awake + 2 * period :]) == {10}, observer
+        values = cluster.chart("laptop", "web")["metrics"]["cpu"]["mean"]
+        assert set(values[asleep + period + 2 : awake]) == {60}
