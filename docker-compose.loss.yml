@@ -1,7 +1,7 @@
 # Drops 20% of the gossip that arrives at each node with iptables, as an independent check of the
 # simulator's link model. Its image is based on the agent's, so build that first:
-#   docker-compose build key
-#   docker-compose -f docker-compose.yml -f docker-compose.loss.yml up
+#   docker compose build key
+#   docker compose -f docker-compose.yml -f docker-compose.loss.yml up
 
 services:
   node:
@@ -17,6 +17,7 @@ services:
     user: root
     cap_add: [NET_ADMIN, SETGID, SETUID]
 
-  # This scenario has no packet loss of its own.
+  # With `--network real`, the agents measure the loss, and the simulation gets that.
   orchestrator:
-    command: [orchestrate, scenarios/live10.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --all-agents, --strict, --token-file, /etc/priomon/orchestrator.token]
+    command: [orchestrate, scenarios/live10.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --all-agents, --network, real, --strict, --token-file, /etc/priomon/orchestrator.token]
+    environment: {PRIOMON_LAB_SLOWDOWN: 1}  # a real network cannot be slowed

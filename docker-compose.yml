@@ -2,9 +2,11 @@
 # http://localhost:4000. The results are written to ./results. See docs/getting-started/live.md.
 #
 # Lines in a file .env beside this one change the defaults for all commands:
-#   AGENTS=12     the number of agents
-#   SLOWDOWN=4    runs their clock four times slower, for many agents or a busy host
-#   COMPILE=yes   compiles the simulator, which takes several minutes and helps from about 30 agents
+#   AGENTS=12           the number of agents
+#   AGENT_CPUS=1        these two limit each agent's container, which the agent then measures instead of the host;
+#   AGENT_MEMORY=512m   they are off by default, because some engines cannot set limits
+#   SLOWDOWN=4          runs their clock four times slower, for many agents or a busy host
+#   COMPILE=yes         compiles the simulator, which takes several minutes and helps from about 30 agents
 
 services:
   # Creates the cluster's key and the agents' HTTP token on the first start. Each file is
@@ -12,7 +14,7 @@ services:
   key:
     image: priomon-compose  # it lacks the scenarios, so it must not replace the image `priomon`
     pull_policy: build  # an image of this name in a registry would be a stranger's
-    build: {context: ., target: program, args: {COMPILE: "${COMPILE:-}"}}
+    build: &build {context: ., target: program, args: {COMPILE: "${COMPILE:-}"}}
     entrypoint: [sh, -ec]
     command:
       - |
@@ -42,6 +44,8 @@ services:
       PRIOMON_SEEDS: node
       PRIOMON_TAGS: guest=yes  # no alert when an agent is removed
     deploy: {replicas: "${AGENTS:-10}"}  # the next `up` or `run` would undo a `--scale`
+    cpus: ${AGENT_CPUS:-0}
+    mem_limit: ${AGENT_MEMORY:-0}
     healthcheck: {disable: true}  # ten checks at once would delay the timers that a run measures
     depends_on:
       key: {condition: service_completed_successfully}
@@ -90,6 +94,7 @@ services:
   priomon:
     <<: *orchestrator
     profiles: [priomon]
+    build: *build  # only if the image is missing
     entrypoint: [sh, -c, *as-owner, priomon]
     command: [--help]
     environment: {}

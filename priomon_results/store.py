@@ -465,6 +465,7 @@ class RunWriter:
         self._clock = clock
         self._started = self._last_commit = clock()
         self._pending: dict[str, list[tuple[Any, ...]]] = {}
+        self._tables: set[str] = set()  # that have got rows
         self._finished = False
 
     def add(self, table: str, rows: Iterable[tuple[Any, ...]]) -> None:
@@ -475,6 +476,7 @@ class RunWriter:
         if table not in self._pending:
             self._store.columns(table)  # raises for an unknown table
             self._pending[table] = []
+            self._tables.add(table)
         remaining = iter(rows)  # all at once could take hundreds of MB
         while batch := [*islice(remaining, BATCH_ROWS)]:
             self._pending.setdefault(table, []).extend(batch)
@@ -482,6 +484,13 @@ class RunWriter:
                 self.flush()
         if self._clock() - self._last_commit >= BATCH_SECONDS:
             self.flush()
+
+    def discard_rows(self) -> None:
+        """Delete the rows that `add` has got, to measure the run again. Raises `StoreError`."""
+        self._pending.clear()
+        with self._store.transaction() as connection:
+            for table in self._tables:
+                connection.execute(f"DELETE FROM {table} WHERE run = ?", (self.run,))
 
     def keep(self, recording: bytes) -> None:
         """Store the run's recording, which the HTML player replays. Raises `StoreError`."""

@@ -33,7 +33,7 @@ from starlette.routing import Route
 from priomon_core.errors import SettingError
 from priomon_lab.experiment.amendments import Amendment, NewSpike
 from priomon_lab.experiment.assignment import Assignment, read_assignment
-from priomon_lab.experiment.greeting import Greeting, identify_code
+from priomon_lab.experiment.greeting import Greeting, identify_code, identify_host
 from priomon_lab.experiment.json_fields import from_json
 from priomon_lab.experiment.participant import Participant, Sampler, replace_agent
 from priomon_lab.experiment.probing import ProbeRequest, probe_peers
@@ -112,7 +112,14 @@ class ExperimentApi:
         wildcard = str(bound) if is_wildcard else None
         host = socket.gethostname()
         return Greeting(
-            self._instance, host, self._code, wildcard, now_ns(), time.time_ns(), can_slow_down=True
+            self._instance,
+            host,
+            self._code,
+            wildcard,
+            now_ns(),
+            time.time_ns(),
+            can_slow_down=True,
+            measured_host=None if all(self._program.samples.machine.limited) else identify_host(),
         )
 
     async def _probe_peers(self, request: Request) -> Response:

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import socket
 from functools import cache
 from hashlib import blake2b
+from pathlib import Path
 from typing import NamedTuple
 
 from priomon_core import ROOT, __version__
 
+BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 # The code that decides what a node does in an experiment.
 AGENT_FOLDERS = (
     "priomon_core",
@@ -30,6 +33,7 @@ class Greeting(NamedTuple):
         monotonic: The clock on which it runs experiments, in ns.
         unix: Its system clock at the same moment, in ns.
         can_slow_down: Whether it accepts an assignment's `slowdown`, as agents after 0.9.0 do.
+        measured_host: The result of `identify_host`, or None if it measures its container.
     """
 
     instance: str
@@ -39,6 +43,16 @@ class Greeting(NamedTuple):
     monotonic: int
     unix: int
     can_slow_down: bool = False
+    measured_host: str | None = None
+
+
+def identify_host() -> str:
+    """Return an ID that all containers on a machine share, although their host names differ."""
+    try:
+        source = BOOT_ID.read_bytes()
+    except OSError:  # only Linux has the file
+        source = socket.gethostname().encode()
+    return blake2b(source, digest_size=8).hexdigest()
 
 
 @cache

@@ -73,7 +73,7 @@ class Roster(list[Member]):
 def greet(client: Client) -> Greeting:
     """Ask an agent for its host, its code and the time. Raises `ClientError`."""
     answer = client.request("GET", "/v1/experiment", "instance")
-    answer.setdefault("can_slow_down", False)
+    answer = Greeting._field_defaults | answer  # older agents lack these fields
     return Greeting(*(answer[name] for name in Greeting._fields))
 
 

@@ -10,7 +10,6 @@ from threading import Event, Lock
 from urllib.parse import quote
 
 import numpy as np
-from numpy.typing import NDArray
 
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
@@ -25,8 +24,11 @@ from priomon_lab.orchestrator.assignments import create_assignment
 from priomon_lab.orchestrator.clocks import AgentClock
 from priomon_lab.orchestrator.contact import Contact
 from priomon_lab.orchestrator.controls import Controls, reserve_generations
-from priomon_lab.orchestrator.detection import RevisableDispatcher, describe_stops
-from priomon_lab.orchestrator.history import History
+from priomon_lab.orchestrator.detection import describe_stops
+from priomon_lab.orchestrator.following import choose_stored
+from priomon_lab.orchestrator.machine_samples import note_shared_host
+from priomon_lab.orchestrator.measurement import LatestProbe, Measurement
+from priomon_lab.orchestrator.outages import OutageFinder
 from priomon_lab.orchestrator.queries import plan_reads
 from priomon_lab.orchestrator.script import Script
 from priomon_lab.orchestrator.slowdown import find_obstacle, suggest_slowdown
@@ -35,34 +37,27 @@ from priomon_lab.orchestrator.traces import TraceMerger
 from priomon_lab.orchestrator.view import ClusterView
 from priomon_node.client.http_client import ClientError
 from priomon_node.runtime.types import Json
-from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.overload import advise_slowdown, describe_lateness, is_overloaded
-from priomon_results.measure.priorities import summarise_priorities
 from priomon_results.measure.summary import Summary, summarise
-from priomon_results.measure.truth import summarise_truth
-from priomon_results.measure.warmup import Traffic
+from priomon_results.measure.tracking import uninterrupted
 from priomon_results.overview import stop_sentence
 from priomon_results.slowdown import SLOWDOWN
 from priomon_results.store import RunWriter
 from priomon_results.values.stages import Stages
 from priomon_results.values.tables import write_values
 from priomon_sim.engine.generations import Generations
-from priomon_sim.invariants.check import cluster_info
 from priomon_sim.network import topology
 from priomon_sim.runner.build import ClusterPlan
-from priomon_sim.runner.events import fault_rows, max_suspicion_time
+from priomon_sim.runner.events import fault_rows
 from priomon_sim.runner.experiment import code_version
 from priomon_sim.runner.fault_summary import summarise_faults
-from priomon_sim.runner.following import choose_followed
 from priomon_sim.runner.probes import (
     collect_run_facts,
-    create_observer,
     line_bandwidths,
     narrowest_line,
 )
-from priomon_sim.runner.replay import collect_values, create_recorder, replay_header
+from priomon_sim.runner.replay import collect_values, replay_header
 from priomon_sim.runner.spike_summary import summarise_spikes
-from priomon_sim.runner.spike_tracker import SpikeTracker
 from priomon_sim.scenario.document import Scenario
 
 # These times are on the clock of the run, which may be slowed. Only the first lead is not.
@@ -80,28 +75,6 @@ MIN_OVERLOAD_NS = 5 * SECOND  # before this time, a few late timers would seem t
 
 class LiveError(PriomonError):
     """The agents cannot run the scenario, or have stopped responding."""
-
-
-class _LatestProbe(Observer):
-    """An observer that keeps the latest cluster snapshot and traffic counters, for the web UI."""
-
-    last: tuple[ClusterSnapshot, Traffic] | None = None
-    is_watched = False
-    priorities: Json | None = None  # only if `is_watched`
-    truth: Json | None = None  # likewise
-    alarm_deadline = 0  # ns
-
-    def probe(
-        self, snapshot: ClusterSnapshot, truth: NDArray[np.float64], traffic: Traffic
-    ) -> None:
-        super().probe(snapshot, truth, traffic)
-        self.last = snapshot, traffic
-        if self.is_watched:  # between probes, `split` would put deliveries into the wrong window
-            split = self.split()
-            self.priorities = summarise_priorities(
-                self, split, traffic.samples, traffic.node_samples
-            )
-            self.truth = summarise_truth(self, split.steady_since, self.alarm_deadline)
 
 
 class LiveRun:
@@ -146,38 +119,16 @@ class LiveRun:
         self._generations = generations = Generations.of(
             reserve_generations(plan), descriptions, plan.names
         )
-        measure, detection = scenario.measure, scenario.detection.settings()
         self.script = Script(scenario, plan)
         self._script_lock = Lock()  # a user's actions come from other threads
         self._controls = Controls(plan, members, self.script, self._clock, scenario.duration)
         self._view = ClusterView(generations, plan.metrics)
-        grace = max_suspicion_time(detection, scenario.nodes, plan.gossip.period)
-        self._dispatcher = RevisableDispatcher(self.script.actions, generations, grace)
-        self.observer = create_observer(
-            _LatestProbe, scenario, plan, self._dispatcher, writer, self.script.workload
-        )
-        self.observer.alarm_deadline = measure.alarm_within
-        self._recorder = create_recorder(
-            scenario, plan, generations, self._dispatcher, logs_all=True
-        )
-        history = History(
-            cluster_info(plan, generations, detection), self.script.actions, measure.every
-        )
-        self._spikes = SpikeTracker(
-            plan, self.script.spikes, self.script.known_values, self.script.stopped_nodes
-        )
-        self.traces = TraceMerger(
-            generations,
-            plan.metrics,
-            measure.spread_every,
-            measure.every,
-            plan.sample_every,
-            self._dispatcher,
-            history,
-            self._recorder,
-            self.script.known_values,
-            self._spikes,
-        )
+        self._measurement = Measurement(scenario, plan, generations, self.script, writer)
+        self._outages = OutageFinder()
+        self._host_note = note_shared_host(members) if plan.series is None else None
+        if self._host_note:
+            writer.add_note(self._host_note)
+        self._followed: dict[int, int] = {}  # the peer of each node whose values are stored
         faults = fault_rows(plan.timeline.actions, generations.names)
         end = scenario.duration / SECOND
         self._pauses = [
@@ -202,6 +153,16 @@ class LiveRun:
         self._contact = Contact(members, AGENT_TIMEOUT_SECONDS * slowdown, self._timeout * slowdown)
         self._awaited: set[int] = set()  # the silent nodes that have not been given up
         self._has_reported_overload = False
+
+    @property
+    def observer(self) -> LatestProbe:
+        """The observer that computes the run's measures."""
+        return self._measurement.observer
+
+    @property
+    def traces(self) -> TraceMerger:
+        """The merged traces of all agents."""
+        return self._measurement.traces
 
     @property
     def now(self) -> int:
@@ -270,16 +231,23 @@ class LiveRun:
         return snapshot.now / SECOND, self.observer.coverage, nodes
 
     def latest_findings(self) -> Json:
-        """Return the current `truth`, `priorities`, `alarms` and `stops` of `Progress`."""
+        """Return the fields of `Progress` that describe what the run has found so far."""
         return {
             "truth": self.observer.truth,
             "priorities": self.observer.priorities,
             "alarms": self._view.describe_alarms(),
             "stops": [stop | {"text": stop_sentence(stop)} for stop in self._describe_stops()],
+            "outages": self._describe_outages(),
+            "host_note": self._host_note,
         }
 
+    def _describe_outages(self) -> list[Json]:
+        return [outage.describe(self._plan.names) for outage in self.script.outages]
+
     def _describe_stops(self) -> list[Json]:
-        return describe_stops(self._dispatcher.verdicts, self.script, self._generations.names)
+        return describe_stops(
+            self._measurement.dispatcher.verdicts, self.script, self._generations.names
+        )
 
     def topology_layout(self) -> Json:
         """Return the nodes' names, their positions (-1 to 1) and the edges."""
@@ -291,7 +259,7 @@ class LiveRun:
         """Return the summary of the run so far."""
         details = {
             "lost": self.traces.lost(),
-            "faults": self._dispatcher.count_faults(),
+            "faults": self._measurement.dispatcher.count_faults(),
             "examination": self.traces.check_invariants().to_dict(),
         }
         details |= {
@@ -306,9 +274,9 @@ class LiveRun:
                 self._scenario, now=self.now, traffic=self.traces.traffic(), **details
             ),
         )
-        actions = self._dispatcher.applied
+        actions = self._measurement.dispatcher.applied
         summary |= summarise_faults(self._scenario, self._plan, actions, self.observer, self.now)
-        summary |= summarise_spikes(self._plan, self._spikes.list_results())
+        summary |= summarise_spikes(self._plan, self._measurement.spikes.list_results())
         summary |= self._plan.workload_summary | self._plan.measured
         endings = [ending for _, ending in self.traces.endings.values() if ending]
         hop_delays = [ending["hop_delay"] for ending in endings if "hop_delay" in ending]
@@ -316,6 +284,9 @@ class LiveRun:
         summary |= self._link_summary | {
             SLOWDOWN: self._slowdown,
             "stops": self._describe_stops(),
+            "outages": self._describe_outages(),
+            "followed": [[*pair] for pair in self._followed.items()],
+            "can_be_slowed": self._can_be_slowed(),
             "killed": [self._generations.names[node] for node in sorted(self.script.lost)],
             "processing_seconds": estimate_update_delay(hop_delays, len(self._members)),
             "resolution": {
@@ -336,12 +307,13 @@ class LiveRun:
             if not member.is_local and is_overloaded(self.traces.timers(node))
         ]
         timers = self.traces.timers()
-        kernel = self._network is not None
-        if is_overloaded(timers) and not find_obstacle(
-            self._scenario, kernel, self._is_real, self._members
-        ):
+        if is_overloaded(timers) and self._can_be_slowed():
             timers["suggested_slowdown"] = suggest_slowdown(timers, self._slowdown)
         return {**timers, "slow_agents": slow}
+
+    def _can_be_slowed(self) -> bool:
+        kernel = self._network is not None
+        return not find_obstacle(self._scenario, kernel, self._is_real, self._members)
 
     def _describe_agent(self, node: int) -> Json:
         member, clock = self._members[node], self._clocks.get(node)
@@ -358,10 +330,16 @@ class LiveRun:
 
     def write_final_tables(self) -> None:
         """Store the tables and the recording that are only complete at the end."""
+        if self._outages.has_returns:
+            with uninterrupted():
+                self._writer.discard_rows()
+                self._measurement = self._measurement.repeat()
         layout = self.topology_layout()
         self.observer.record_queries(self.traces.list_queries())
         self.observer.write_final_tables(
-            **layout, samples=self.traces.samples(), faults=self._dispatcher.fault_rows()
+            **layout,
+            samples=self.traces.samples(),
+            faults=self._measurement.dispatcher.fault_rows(),
         )
         header = replay_header(
             self._scenario,
@@ -377,7 +355,7 @@ class LiveRun:
         )
         followed = self._write_values(header)
         self._writer.keep(
-            self._recorder.finish(
+            self._measurement.recorder.finish(
                 header, self.traces.published(), layout["places"], layout["edges"], followed
             )
         )
@@ -386,10 +364,15 @@ class LiveRun:
         """Store the values of the followed nodes, which depend on the user's faults too."""
         script, log = self.script, self.traces.publications
         run = collect_values(
-            self._recorder, header, self._generations, log, script.workload, script.spikes
+            self._measurement.recorder,
+            header,
+            self._generations,
+            log,
+            script.workload,
+            script.spikes,
         )
-        nodes = choose_followed(self._scenario, self._plan, run.faults, script.spikes)
-        followed = [Stages(run, node) for node in nodes]
+        followed = choose_stored(self._scenario, self._plan, script, run)
+        self._followed = {stages.node: stages.peer for stages in followed}
         write_values(self._writer, run, followed)
         return followed
 
@@ -485,15 +468,15 @@ class LiveRun:
     def _merge_traces(self) -> None:
         """Measure the new entries. An agent that is given up counts as crashed until it is back."""
         absent = self._find_absent()
+        witnesses = set(range(len(self._members))) - absent - self._awaited
         lost = {node: self.traces.reported_until(node) for node in self._contact.lost}
         with self._script_lock:
-            self.script.set_lost(lost)
-            actions = list(self.script.actions)
-            faults = [at for at, _ in actions] + [spike.start for _, spike in self.script.spikes]
-        self._dispatcher.revise(actions)
-        self.observer.detection = self._dispatcher.verdicts
-        if faults:
-            self.observer.windows.note_fault(min(faults))
+            for node, since in lost.items():
+                is_lost_by_peers = self._view.is_declared_dead(node, witnesses)
+                is_explained = self.script.has_ordered_outage(node, since, self._clock())
+                self._outages.note_absence(node, since, is_lost_by_peers and not is_explained)
+            self.script.set_lost(lost, self._outages.list_outages())
+            self._measurement.update_faults()
         self.traces.feed_observer(self.observer, absent)
 
     def _find_absent(self) -> set[int]:
@@ -543,15 +526,13 @@ class LiveRun:
             self._contact.note_error(node, error)
             return
         if node in self._contact.lost:
-            self._writer.add_note(
-                f"{self._plan.names[node]} was out of contact and given up, so the measures "
-                f"leave it out from {self.traces.reported_until(node) / SECOND:g} s "
-                f"to {self.now / SECOND:g} s."
-            )
+            self._outages.note_return(node, self._clock())
+            self._log(f"the agent of {self._plan.names[node]} responds again")
         self._contact.note_response(node, time.monotonic())
         entries = trace["entries"][self._entries_read[node] - trace["first"] :]
         self._check_actions(node, entries)
-        self.traces.add_entries(node, entries)
+        self._measurement.add_entries(node, entries)
+        self._outages.add_entries(node, entries)
         self._view.add_entries(node, entries)
         self._entries_read[node] = max(
             self._entries_read[node], trace["first"] + len(trace["entries"])

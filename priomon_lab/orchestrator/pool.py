@@ -58,10 +58,9 @@ class Capacity:
             check_size(scenario)  # do not advise more containers than a machine can run
             raise SettingError(
                 f"nodes: found {scenario.nodes}, but only {len(self.agents)} agents respond; "
-                "start more with "
-                f"`echo AGENTS={scenario.nodes} >> .env && "
-                "docker compose up --detach --no-recreate`, "
-                "or without Compose with `python -m priomon_lab agent`"
+                f"add the line `AGENTS={scenario.nodes}` to the file .env, "
+                "and run `docker compose up --detach --no-recreate`; "
+                "without Compose, start more with `python -m priomon_lab agent`"
             )
 
 

@@ -33,8 +33,8 @@ class Progress:
     The field names are the keys of the JSON document. The field `number` is 0 before the first run.
     `t_seconds` is the run time that the current phase has reached, and `since` is when the phase
     began, in monotonic seconds. `nodes`, `priorities`, `alarms`, `stops` and `picture` (the
-    topology layout) come from `LiveRun`, as does `truth`. `result` describes the stored run, once
-    it is complete.
+    topology layout) come from `LiveRun`, as do `truth`, `outages` and `host_note`. `result`
+    describes the stored run, once it is complete.
     """
 
     number: int = 0
@@ -64,6 +64,8 @@ class Progress:
     workload: str | None = None
     result: Json | None = None
     slowdown: int = 1
+    outages: Sequence[Json] = ()
+    host_note: str | None = None
 
     @property
     def running(self) -> bool:

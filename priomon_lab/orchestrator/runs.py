@@ -231,7 +231,7 @@ class RunManager:
             self._log(self._action_lines.get())
         if self._live is None or (latest := self._live.latest_probe()) is None:
             return
-        previous_stops = self.progress.stops
+        previous_stops, known_outages = self.progress.stops, len(self.progress.outages)
         previous_coverage, (seconds, coverage, nodes) = self.progress.coverage, latest
         self.progress = replace(
             self.progress.with_probe(seconds, coverage, nodes), **self._live.latest_findings()
@@ -239,6 +239,8 @@ class RunManager:
         for stop in self.progress.stops:
             if stop["seconds"] is not None and stop not in previous_stops:
                 self._log(stop["text"])
+        for outage in self.progress.outages[known_outages:]:
+            self._log(outage["text"])
         if coverage == 1.0 and previous_coverage != 1.0:
             self._log("all nodes know each other")
         unresponsive = {number for number, node in enumerate(nodes) if node["lost"]}

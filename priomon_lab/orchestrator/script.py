@@ -1,20 +1,23 @@
-"""Keeps the faults of a live run: the planned ones, the user's, and agents that were killed."""
+"""Keeps the faults of a live run: the planned ones, the user's, and those that befell agents."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import count
 from operator import itemgetter
 from typing import Any
 
 import numpy as np
 from pydantic import TypeAdapter
 
-from priomon_core.config import NEVER
+from priomon_core.config import NEVER, SECOND
+from priomon_lab.orchestrator.outages import Outage
 from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.faults.actions import (
     CutLinks,
     DegradeLinks,
+    HealLinks,
     PauseNode,
     ResumeNode,
     SkewClock,
@@ -26,6 +29,7 @@ from priomon_sim.faults.actions import (
 from priomon_sim.faults.spikes import Spike
 from priomon_sim.faults.targets import MemberNames
 from priomon_sim.runner.build import ClusterPlan, plan_spikes
+from priomon_sim.runner.replay import replay_faults
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault, Faults, NetworkFault
 from priomon_sim.scenario.units import DURATION
@@ -40,6 +44,7 @@ class Script:
         workload: The true values of the nodes, or None if agents measure their machines.
         known_values: The workload, or else NaN apart from the spikes.
         lost: The last sign of life of each agent that has stopped responding, by node.
+        outages: The pauses and partitions from which such agents have returned.
     """
 
     def __init__(self, scenario: Scenario, plan: ClusterPlan) -> None:
@@ -54,6 +59,7 @@ class Script:
             unknown, plan.step, spikes=self.spikes, is_sampled=True
         )
         self.lost: Mapping[int, int] = {}
+        self.outages: list[Outage] = []
 
     def preview(self, at: int, action: StopNode | StartNode) -> list[TimedAction]:
         """Return the actions that the agents would carry out after `add`."""
@@ -69,11 +75,21 @@ class Script:
         self.known_values.spikes_of(node).add(spike)
         self.spikes.append((node, spike))
 
-    def set_lost(self, lost: Mapping[int, int]) -> None:
-        """Count exactly these agents as crashed for good, each from the given time."""
-        if lost != self.lost:
-            self.lost = lost
+    def set_lost(self, lost: Mapping[int, int], outages: Sequence[Outage] = ()) -> None:
+        """Count exactly these agents as crashed from the given times, and these past outages."""
+        outages = [outage for outage in outages if outage.start < self._scenario.duration]
+        if (lost, outages) != (self.lost, self.outages):
+            self.lost, self.outages = lost, outages
             self._update_actions()
+
+    def has_ordered_outage(self, node: int, start: int, end: int) -> bool:
+        """Return whether the scenario or the user stops or cuts off a node within a period."""
+        return any(
+            fault["kind"] in ("crash", "leave", "pause", "starve", "partition")
+            and node in fault["nodes"]
+            and (fault["until"] is None or fault["until"] >= start / SECOND)
+            for fault in replay_faults(self._ordered, end, self._scenario.nodes)
+        )
 
     def _update_actions(self) -> None:
         joins = self._plan.timeline.joins  # an agent that is lost before then crashes as it joins
@@ -85,7 +101,19 @@ class Script:
         ]
         end = self._scenario.duration
         crashes = [(at, StopNode(node)) for node, at in lost.items() if at < end]
-        self.actions[:] = _possible_actions([*carried_out, *crashes])
+        outages = [(at, action) for at, action in self._outage_actions() if at < end]
+        self.actions[:] = _possible_actions([*carried_out, *outages, *crashes])
+
+    def _outage_actions(self) -> Iterator[TimedAction]:
+        cuts = count(-1, -1)  # planned cuts count upwards
+        for start, end, node, kind in self.outages:
+            if kind == "pause":
+                yield from [(start, PauseNode(node)), (end, ResumeNode(node))]
+                continue
+            sides = frozenset([node]), frozenset(range(self._scenario.nodes)) - {node}
+            for sources, targets in (sides, sides[::-1]):
+                cut = next(cuts)
+                yield from [(start, CutLinks(cut, sources, targets)), (end, HealLinks(cut))]
 
     def stopped_nodes(self, now: int) -> set[int]:
         """Return the nodes that have crashed, have left or have yet to join at the time `now`."""
@@ -104,7 +132,9 @@ class Script:
         """
         if self.actions == self._plan.timeline.actions and self.spikes == plan_spikes(self._plan):
             return self._scenario
-        written = TypeAdapter(Faults).validate_python([*self._node_faults(), *self._spike_faults()])
+        written = TypeAdapter(Faults).validate_python(
+            [*self._node_faults(), *self._spike_faults(), *self._unplanned_partitions()]
+        )
         faults = sorted([*self._network_faults(), *written], key=lambda fault: fault.at)
         return self._scenario.model_copy(update={"faults": tuple(faults)})
 
@@ -140,6 +170,11 @@ class Script:
                     start, pause = pauses[node]
                     pause["lasts"] = DURATION.format(max(1, at - start))
         return faults
+
+    def _unplanned_partitions(self) -> Iterator[dict[str, Any]]:
+        for start, end, node, kind in self.outages:
+            if kind == "partition":
+                yield self._fault(kind, start, node) | {"lasts": DURATION.format(end - start)}
 
     def _spike_faults(self) -> Iterator[dict[str, Any]]:
         for node, spike in self.spikes:

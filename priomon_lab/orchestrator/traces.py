@@ -26,6 +26,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from priomon_core.config import NEVER
 from priomon_core.metrics import Metric
 from priomon_lab.experiment.json_fields import from_json
 from priomon_lab.experiment.participant import LATE_NS
@@ -33,6 +34,7 @@ from priomon_lab.kernel.network import Counters
 from priomon_lab.kernel.schedule import Schedule
 from priomon_lab.orchestrator.arrivals import ArrivalLog
 from priomon_lab.orchestrator.history import History, count_published
+from priomon_lab.orchestrator.machine_samples import MachineSamples
 from priomon_lab.orchestrator.queries import parse_reads
 from priomon_node.runtime.logs import EVENT_TYPES
 from priomon_results.measure.arrays import CappedCells
@@ -68,11 +70,11 @@ EMPTY_SNAPSHOT: dict[str, Any] = {
 
 @dataclass(slots=True)
 class _TimerCounts:
-    """The probes that a node has taken and skipped, and the delays (ns) of the late ones."""
+    """The probes that a node has taken and skipped, and each late one's time and delay (ns)."""
 
     taken: int = 0
     skipped: int = 0
-    delays: list[int] = field(default_factory=list)
+    delays: list[tuple[int, int]] = field(default_factory=list)
 
 
 class TraceMerger:
@@ -102,7 +104,6 @@ class TraceMerger:
         self._metrics = metrics
         self._slot = {identity.key: slot for slot, identity in enumerate(generations.origins)}
         self._follow_every, self._probe_every = follow_every, probe_every
-        self._sample_every = sample_every
         self._dispatcher = dispatcher
         self._history = history
         self._recorder = recorder
@@ -141,7 +142,7 @@ class TraceMerger:
         # Final snapshots only count once all earlier probes have been merged.
         self._is_drained = False
         self._events: list[MembershipEvent] = []
-        self._sampled: list[list[list[float]]] = [[] for _ in range(nodes)]
+        self._sampled = [MachineSamples(len(metrics), sample_every) for _ in range(nodes)]
         self._offered: list[list[Sample]] = [[] for _ in range(origins)]  # by slot
         self._reads: list[tuple[int, Sequence[Any]]] = []  # each entry with its node
 
@@ -157,7 +158,7 @@ class TraceMerger:
                     slot = self._trace_slots[node] = self._generations.slots[node][generation - 1]
                     versions[:] = 0
                     value_log.record_restart(now, node)
-                    self._skip_samples(node, now // self._sample_every)
+                    self._sampled[node].note_start(now)
                     if self._workload is not None:
                         self._workload.note_restart(node, now)
                 case "published":
@@ -175,13 +176,11 @@ class TraceMerger:
                     now, event, values = content
                     self._events.append((now, slot, from_json(event, values, EVENT_TYPES[event])))
                 case "sampled":
-                    self._sampled[node].append(
-                        [np.nan if value is None else value for value in content[0]]
-                    )
+                    self._sampled[node].add(content[0])
                 case "offered" | "checked":
                     now, version, values = content
-                    if self._workload is not None and kind == "offered":
-                        self._workload.note_sample(node, now)
+                    if kind == "offered":
+                        self._note_sample(node, now)
                     sample = now, node, version, np.array(values, float).tolist()
                     self._offered[slot].append(sample)
                     value_log.record_reading(slot, now, version, sample[3], kind == "offered")
@@ -193,7 +192,7 @@ class TraceMerger:
                     self.endings[node] = slot, content[1]
                     self._ended_at = content[0]
                 case "late":
-                    timers.delays.append(content[1])
+                    timers.delays.append((content[0], content[1]))
                 case "skipped":
                     timers.skipped += 1
                     instant, generation = content
@@ -211,6 +210,16 @@ class TraceMerger:
                     if instant > self.merged_until:
                         self._pending_probes[node][instant] = slot, state, versions.copy()
 
+    def _note_sample(self, node: int, now: int) -> None:
+        self._sampled[node].place_latest(now)
+        if self._workload is not None:
+            self._workload.note_sample(node, now)
+
+    def excuse_delays(self, node: int, start: int, end: int) -> None:
+        """Forget a node's late timers in a period (ns) in which it was paused."""
+        timers = self._timers[node]
+        timers.delays = [(due, delay) for due, delay in timers.delays if not start <= due <= end]
+
     def reported_until(self, node: int) -> int:
         """Return the time (ns) of the latest probe that a node has reported."""
         return self._reported_until[node]
@@ -221,13 +230,8 @@ class TraceMerger:
             if key in self._slot:
                 row[self._slot[key]] = version
 
-    def _skip_samples(self, node: int, count: int) -> None:
-        """Pad a node's samples to `count` rows with NaN, for the samples skipped while down."""
-        rows = self._sampled[node]
-        rows += [[np.nan] * len(self._metrics)] * (count - len(rows))
-
-    def feed_observer(self, observer: Observer, silent: Collection[int]) -> None:
-        """Give `observer` each snapshot that all nodes except the `silent` ones have reported."""
+    def feed_observer(self, observer: Observer, silent: Collection[int], end: int = NEVER) -> None:
+        """Give `observer` each snapshot up to `end` that all but the `silent` nodes have sent."""
         self._is_drained = False
         while True:
             due = min(
@@ -237,7 +241,7 @@ class TraceMerger:
             if not any(until >= due for until in self._reported_until):
                 self._is_drained = True
                 return
-            if any(
+            if due > end or any(
                 until < due and node not in self.endings and node not in silent
                 for node, until in enumerate(self._reported_until)
             ):
@@ -384,7 +388,7 @@ class TraceMerger:
         `skipped_snapshots` counts those of nodes that were running. A delay that is not late is 0.
         """
         counts = self._timers if node is None else [self._timers[node]]
-        late = sorted((delay for each in counts for delay in each.delays), reverse=True)
+        late = sorted((delay for each in counts for _, delay in each.delays), reverse=True)
         total = max(1, sum(each.taken for each in counts), len(late))
         excused = int(total * MAX_LATE_SHARE)
         return {
@@ -448,12 +452,9 @@ class TraceMerger:
         return sorted(queries, key=lambda query: query.at)
 
     def measured_series(self) -> list[NDArray[np.float64]]:
-        """Return each node's samples of its machine, as float64 [samples, metrics].
-
-        A node without samples gets one row of NaN.
-        """
-        no_samples = [[np.nan] * len(self._metrics)]
-        return [np.array(rows or no_samples) for rows in self._sampled]
+        """Return each node's samples of its machine; see `MachineSamples`."""
+        end = max(self._ended_at, self.merged_until)
+        return [samples.to_series(end) for samples in self._sampled]
 
     def lost(self) -> dict[str, int]:
         """Return the number of datagrams that the network dropped, by cause."""

@@ -14,6 +14,7 @@ from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
 from priomon_lab.orchestrator.agents import LogLine, Member
 from priomon_lab.orchestrator.live import LiveRun
+from priomon_lab.orchestrator.machine_samples import MEASURED_NOTE
 from priomon_lab.orchestrator.records import create_record_folder, write_record
 from priomon_lab.orchestrator.slowdown import check_slowdown
 from priomon_lab.orchestrator.supported import check_live_scenario
@@ -198,7 +199,7 @@ def simulate_twin(
         store,
         progress,
         series=series,
-        recorder=ReplayRecorder(),
+        recorder=ReplayRecorder(dict(live.get("followed", ()))),
         known_as=known_as or played,
         for_live_run=True,
     )
@@ -290,6 +291,8 @@ def play(
     check_slowdown(slowdown, scenario, kernel, real, members)
     members = testbed.choose_addresses(members)
     plan = plan_cluster(scenario)
+    if plan.series is None:
+        plan.notes[0] = MEASURED_NOTE  # the first note names the source of the values
     notes = [
         *note_slowdown(slowdown),
         *plan.notes,

@@ -129,7 +129,8 @@ class Comparison:
         if not labels or self.inconclusive:  # an overload comes with its own advice
             return []
         option = f"--slowdown {SLOWDOWN_FOR_SHORT_WAITS * read_slowdown(live)}"
-        advice = "on idle machines" if live.get("network") else f"with {option}"
+        can_be_slowed = live.get("can_be_slowed", not live.get("network"))
+        advice = f"with {option}" if can_be_slowed else "on idle machines"
         names = format_names(labels)
         return [f"short waits for a processor may explain {names}, so repeat the run {advice}"]
 

@@ -23,6 +23,8 @@ from priomon_results.measure.headlines import DETECTION, read_figures
 LIVE_PRIORITY_LATENCY = Tolerance(0.25, late_seconds=PROCESSING_SECONDS)
 # The range of many seeds already covers most of what differs by chance.
 PRIORITY_LATENCY_BEYOND_RANGE = replace(LIVE_PRIORITY_LATENCY, limit=0.15)
+# These apply only to live runs, so that comparisons of simulations keep their exit codes.
+LIVE_TOLERANCES = {"query success": Tolerance(0.05)}
 CUSTOM_MEASURE = Tolerance(0.10)  # for a user's protocol on real sockets
 # A kernel network or a real one does not share the simulation's random numbers.
 INDEPENDENT_NETWORKS = {"kernel": "kernel", "real": "real network"}  # with their labels
@@ -91,7 +93,7 @@ def with_live_tolerance(
     Every measure of time allows for the measured `delay` of the agents' processing. If `strict`,
     that replaces the fixed allowance, and otherwise it counts towards it.
     """
-    tolerance = measure.tolerance
+    tolerance = LIVE_TOLERANCES.get(measure.name, measure.tolerance)
     if tolerance == PRIORITY_LATENCY:
         tolerance = PRIORITY_LATENCY_BEYOND_RANGE if uses_range else LIVE_PRIORITY_LATENCY
     if tolerance and measure.unit == "s" and delay is not None:

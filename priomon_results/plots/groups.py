@@ -33,10 +33,13 @@ def group_by_scenario(runs: Sequence[RunRows]) -> dict[str, list[RunRows]]:
         key = (run.scenario, run.mode, run.scenario_hash, run.code_version)
         groups.setdefault(key, []).append(rows)
     labelled = {}
+    run_live = {rows.run.scenario for rows in runs if rows.run.mode == "live"}
     for (scenario, mode, scenario_hash, version), members in groups.items():
         details = short_class_name(members[0].run.strategy)
         if mode == "live":
             details += ", live"
+        elif scenario in run_live:
+            details += ", simulated"
         label = f"{scenario} ({details})"
         if label in labelled:
             label += f" {scenario_hash[:6]} {version}"

@@ -32,9 +32,7 @@ def choose_followed(
     Every group has a member among them.
     """
     by_name = sorted(range(scenario.nodes), key=plan.names.__getitem__)
-    in_order = sorted(spikes, key=lambda each: (each[1].start, plan.names[each[0]]))
-    spiked = [*dict.fromkeys(node for node, _ in in_order)][:MAX_SPIKED_NODES]
-    named = dict.fromkeys([*scenario.followed_nodes(plan.names), *spiked])
+    named = list_named(scenario, plan, spikes)
 
     affected = {node for fault in faults for node in fault["nodes"]}
     healthy = [node for node in by_name if node not in affected]
@@ -48,6 +46,15 @@ def choose_followed(
         if members and set(chosen).isdisjoint(members):
             chosen.append(_find_typical(plan, [n for n in members if n not in affected] or members))
     return [*dict.fromkeys([*chosen, *by_name])][: max(len(chosen), MIN_FOLLOWED_NODES)]
+
+
+def list_named(
+    scenario: Scenario, plan: ClusterPlan, spikes: Sequence[tuple[int, Spike]]
+) -> list[int]:
+    """Return the nodes in `measure.follow`, and then those that have the first spikes."""
+    in_order = sorted(spikes, key=lambda each: (each[1].start, plan.names[each[0]]))
+    spiked = [*dict.fromkeys(node for node, _ in in_order)][:MAX_SPIKED_NODES]
+    return [*dict.fromkeys([*scenario.followed_nodes(plan.names), *spiked])]
 
 
 def _is_mostly_down(node: int, faults: Sequence[Fault], seconds: float) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_right
-from collections.abc import Generator, Iterable, Sequence
+from collections.abc import Generator, Iterable, Mapping, Sequence
 from operator import itemgetter
 from typing import Any, Literal
 
@@ -56,15 +56,17 @@ def create_recorder(
     generations: Generations,
     dispatcher: EventDispatcher,
     logs_all: bool = False,
+    peers: Mapping[int, int] | None = None,
 ) -> Recorder:
     """Create a run's recorder, and subscribe the recorder to membership changes.
 
     With `logs_all`, it logs the values of every node, so that those to store can be chosen later.
+    `peers` replaces the choice of the followed nodes, and has the peer of each.
     """
     faults = replay_faults(plan.timeline.actions, scenario.duration, scenario.nodes)
-    followed = choose_followed(scenario, plan, faults, plan.spikes)
+    followed = [*peers] if peers else choose_followed(scenario, plan, faults, plan.spikes)
     logged = range(scenario.nodes) if logs_all else followed
-    peers = {node: choose_peer(node, scenario.nodes, faults) for node in logged}
+    peers = peers or {node: choose_peer(node, scenario.nodes, faults) for node in logged}
     tracks = select_tracked_slots(generations.slots, followed)
     recorder = dispatcher.recorder = Recorder(plan.metrics, generations.node, tracks, peers)
     return recorder
@@ -101,10 +103,15 @@ def collect_values(
 class ReplayRecorder:
     """Feeds a simulation's samples, deliveries and periodic snapshots to a `Recorder`."""
 
+    def __init__(self, peers: Mapping[int, int] | None = None) -> None:
+        self._peers = peers  # see `create_recorder`
+
     def attach(self, simulation: Simulation) -> None:
         """Start recording. Call this before the simulation runs."""
         scenario, plan, driver = simulation.scenario, simulation.plan, simulation.driver
-        recorder = create_recorder(scenario, plan, driver.generations, simulation.dispatcher)
+        recorder = create_recorder(
+            scenario, plan, driver.generations, simulation.dispatcher, peers=self._peers
+        )
         self.recorder = recorder
         self._simulation = simulation
         edges = {at for _, spike in plan.spikes for at in (spike.start, spike.end)}

@@ -19,6 +19,7 @@ import pytest
 import yaml
 
 from priomon_lab.orchestrator.validation import RANGE_SEEDS
+from priomon_results.schema import Run
 from priomon_results.store import Store
 from tests.journeys.reader import Commands
 from tests.lab.cli.test_cluster import has_live_rows
@@ -66,7 +67,7 @@ class Project:
         ]
         for path in [
             path
-            for name in [*sent, ".dockerignore", "Dockerfile", "docker-compose.yml"]
+            for name in [*sent, ".dockerignore", "Dockerfile", "docker-compose*.yml", "deploy"]
             for path in ROOT.glob(name)
         ]:
             if path.is_dir():
@@ -75,16 +76,22 @@ class Project:
                 )
             else:
                 shutil.copy(path, folder)
-        scenario = folder / "scenarios/live-alarms.yaml"
-        brief = {
-            "duration": "6 s",
-            "faults": [],
-            "measure": {"every": "1.9 s", "after": "0 s"},
-        }
-        scenario.write_text(yaml.safe_dump(yaml.safe_load(scenario.read_text()) | brief))
+        measure = {"every": "1.9 s", "after": "0 s"}
+        self.edit_scenario("live-alarms", duration="6 s", faults=[], measure=measure)
         (folder / "results").mkdir()
         if os.geteuid() == 0:
             os.chown(folder / "results", OWNER, OWNER)
+
+    def edit_scenario(self, name: str, **edits: Any) -> None:
+        scenario = self.folder / f"scenarios/{name}.yaml"
+        scenario.write_text(yaml.safe_dump(yaml.safe_load(scenario.read_text()) | edits))
+
+    def wait_for_runs(self, name: str) -> list[Run]:
+        """Return the live run of a scenario and its simulations, once they are complete."""
+        final = until(lambda: is_listening() and state()["number"] and ended())
+        assert final["phase"] == "complete", final["log"]
+        with Store(self.folder / f"results/{name}/{name}.db", readonly=True) as store:
+            return store.runs()
 
     def compose(self, *words: str) -> str:
         return run(*self.program, "--project-name", "priomon-test", *words, folder=self.folder)
@@ -127,6 +134,13 @@ def state() -> dict[str, Any]:
     return found
 
 
+def is_listening() -> bool:
+    try:
+        return bool(state())
+    except OSError:
+        return False
+
+
 def ended() -> dict[str, Any] | None:
     now = state()
     return None if now["running"] else now
@@ -161,7 +175,7 @@ def test_compose_from_up_to_down(project: Project, visitor: Visitor) -> None:
     project.type(commands.take("up") + " --detach")
     check_the_first_run(project)
     ask_for_too_many_nodes(visitor)
-    run("sh", "-c", commands.take("AGENTS").replace("=12", "=6"), folder=project.folder)
+    (project.folder / ".env").write_text("AGENTS=6\n")
     project.type(commands.take("--no-recreate"))
     sweep_and_stop(project, agents=6)
     change_a_priority(visitor)
@@ -172,7 +186,41 @@ def test_compose_from_up_to_down(project: Project, visitor: Visitor) -> None:
     plot(project, commands.take("plot"))
     check_that_agents_gossip_between_runs(project)
     kill_the_orchestrator(project)
+    commands.leave_out("docker exec|docker compose up --detach node")  # they have their own test
     assert commands.remaining == ["docker compose down --volumes"]  # the fixture does this
+
+
+def test_the_loss_overlay_agrees_with_its_simulation(project: Project) -> None:
+    (project.folder / ".env").write_text("AGENTS=4\nSLOWDOWN=2\n")
+    project.edit_scenario("live10", duration="6 s")
+    for line in re.findall(r"docker compose .*", (ROOT / "docker-compose.loss.yml").read_text()):
+        project.type(line + " --detach" * line.endswith(" up"))
+    live, twin = project.wait_for_runs("live10")[:2]
+    [path] = live.summary["measured_network"]["paths"]
+    assert path["loss"] == pytest.approx(0.2, abs=0.06)
+    assert twin.summary["lost"]["loss"] > 0 == live.summary["lost"]["loss"]  # iptables drops them
+    assert state()["inconclusive"] or "traffic" not in state()["result"]["verdict"]
+
+
+def test_a_load_shows_only_in_its_own_container(project: Project) -> None:
+    page = "docs/getting-started/live.md"
+    limits = re.findall(r"(?m)^AGENT_\w+=.*", (ROOT / page).read_text())
+    (project.folder / ".env").write_text("\n".join(["AGENTS=3", *limits]))
+    # On a busy host, the loop gets only a part of a processor.
+    project.edit_scenario(
+        "live-alarms", duration="12 s", workload="none", metrics={"cpu": {"alarm": 15}}
+    )
+    project.compose("up", "--detach")
+    node = until(lambda: is_listening() and state()["nodes"])[0]
+    command = Commands(page).take("docker exec").replace("ID", node["agent_name"])
+    subprocess.run(shlex.split(command.replace("15", "5")))
+    project.wait_for_runs("live-alarms")
+    assert state()["host_note"] is None
+    assert 0 in {alarm["node"] for alarm in state()["alarms"]}
+    with Store(project.results / "live-alarms.db", readonly=True) as store:
+        sql = "SELECT name, avg(value) FROM node_values WHERE run = 1 AND metric = 'cpu' AND t > 1"
+        means = dict(store.query(f"{sql} GROUP BY name"))
+    assert means.pop(node["name"]) > 2 * max(means.values())
 
 
 def test_older_compose_runs_a_slowed_sweep_with_rootless_ownership(project: Project) -> None:
@@ -188,9 +236,9 @@ def test_older_compose_runs_a_slowed_sweep_with_rootless_ownership(project: Proj
 def sweep_and_stop(project: Project, agents: int) -> Mapping[str, Any]:
     """Edit the default sweep, start it, and stop its container. Return the live run's summary."""
     before = {each["Id"] for each in project.containers("node")}
-    scenario, database = project.folder / "scenarios/live-grid.yaml", project.folder / SWEEP_RUNS
+    database = project.folder / SWEEP_RUNS
     edits = {"duration": "10 min", "sweep": {"grid": {"nodes": [agents]}, "seeds": 1}, "plots": {}}
-    scenario.write_text(yaml.safe_dump(yaml.safe_load(scenario.read_text()) | edits))
+    project.edit_scenario("live-grid", **edits)
     name = "priomon-test-sweep"
     project.compose("run", "--detach", "--name", name, "sweep", "--repeat-disagreeing")
     try:
@@ -235,10 +283,7 @@ def ask_for_too_many_nodes(visitor: Visitor) -> None:
     visitor.open("/start")
     fill_in(visitor, {"nodes": "6"})
     visitor.press("Start")
-    assert (
-        visitor.read("[role=alert] code")
-        == "echo AGENTS=6 >> .env && docker compose up --detach --no-recreate"
-    )
+    assert visitor.read("[role=alert] code") == "AGENTS=6"
     visitor.keep("compose-start")
     (complaint,) = visitor.complaints()
     assert "status of 400" in complaint

@@ -17,7 +17,7 @@ from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric
 from priomon_core.state.identity import Address, Identity
 from priomon_lab.experiment.api import IDLE_TIMEOUT_SECONDS, ExperimentApi
 from priomon_lab.experiment.assignment import Assignment
-from priomon_lab.experiment.greeting import identify_code
+from priomon_lab.experiment.greeting import identify_code, identify_host
 from priomon_lab.experiment.json_fields import to_json
 from priomon_lab.experiment.participant import Participant
 from priomon_node.agent import Agent
@@ -445,8 +445,11 @@ def test_greeting_has_the_code_and_a_wildcard_that_is_free_to_choose(
     agent = node()
     agent.program.own_address = SimpleNamespace(bound=Address(host, 7946))
     agent.program.settings = SimpleNamespace(advertise=advertise)
-    _, greeting = agent.request("GET")
-    assert (greeting["code"], greeting["wildcard"]) == (identify_code(), wildcard)
+    for limited, measured_host in [((True, True), None), ((False, True), identify_host())]:
+        agent.program.samples = SimpleNamespace(machine=SimpleNamespace(limited=limited))
+        _, greeting = agent.request("GET")
+        assert (greeting["code"], greeting["wildcard"]) == (identify_code(), wildcard)
+        assert greeting["measured_host"] == measured_host
 
 
 def test_start_is_on_the_agents_own_clock_and_can_be_corrected(node):

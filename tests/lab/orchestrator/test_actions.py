@@ -203,8 +203,10 @@ def test_agent_that_responds_again_has_not_crashed(lab):
     lab.advance(1)
     assert lab.faults() == lab.stops() == []
     assert lab.run.summary()["detection"]["crashes"] == 0
-    [note] = lab.notes()
-    assert note.startswith("node2 was out of contact") and note.endswith("from 4 s to 37 s.")
+    assert lab.log[-1] == "the agent of node2 responds again"
+    assert 3 in lab.live_counts()
+    lab.run.write_final_tables()
+    assert lab.live_counts() == [4] * 38
 
 
 @pytest.mark.parametrize("silent", [{NODE2}, {0, 1, 2, 3}], ids=["one agent", "all"])

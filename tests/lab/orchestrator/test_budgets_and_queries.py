@@ -1,8 +1,11 @@
 """Compares the data budgets and the quorum reads of real agents with their simulation."""
 
+from dataclasses import replace
+
 import pytest
 
 import priomon_sim as sim
+from priomon_results.comparison.agreement import compare_groups
 from priomon_results.store import Store
 from tests.lab.orchestrator.virtual_run import play_with_twin
 
@@ -30,6 +33,10 @@ def test_agents_make_the_reads_of_their_simulation(tmp_path):
     assert 0.3 < measured["success"] == predicted["success"] < 0.7
     for key in ("latency_seconds", "age_seconds"):
         assert measured[key]["p50"] == pytest.approx(predicted[key]["p50"], rel=0.2)
+    too_good = replace(runs[1], summary={**runs[1].summary, "queries": predicted | {"success": 1}})
+    for model, is_inside in [(runs[1], True), (too_good, False)]:
+        verdicts = {row.measure.name: row.inside for row in compare_groups([model], [runs[0]])}
+        assert verdicts["query success"] is is_inside
 
 
 def test_a_metered_agent_sends_as_little_as_in_its_simulation(tmp_path):

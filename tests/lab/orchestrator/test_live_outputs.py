@@ -47,7 +47,9 @@ def test_live_run_stays_in_front_of_its_extra_seeds(tmp_path, monkeypatch):
         assert (tmp_path / "compare/coverage.svg").read_text("utf-8") in html
     plot.unlink()
     invoke("plot three.db")
-    assert all(name in plot.read_text("utf-8") for name in ("(tree)", "(tree, live)", "seed 1 "))
+    assert all(
+        name in plot.read_text("utf-8") for name in ("(tree, simulated)", "(tree, live)", "seed 1 ")
+    )
     assert invoke("show three.db").count(" live ") == 1
     assert "play.html" in invoke("play three.db")
 

@@ -246,7 +246,7 @@ def test_form_offers_the_agents_that_are_there(site, four_agents):
     assert 'name="set.nodes" value="4"' in site.request("/start", **BROWSER)[2]
     status, _, page = submit(site, {"nodes": "5"})
     assert (status, site.runs.progress.number) == (400, 0)
-    assert "<code>echo AGENTS=5 &gt;&gt; .env &amp;&amp; docker compose up --detach" in page
+    assert "<code>AGENTS=5</code> to the file .env, and run <code>docker compose up" in page
 
 
 @pytest.mark.parametrize(

@@ -302,9 +302,9 @@ def test_measured_series_keeps_every_sample() -> None:
     run.feed(2, ["sampled", [4.0, 5.0]])
     first, second, third = run.traces.measured_series()
     assert np.array_equal(first, [[1.0, np.nan], [2.0, 3.0]], equal_nan=True)
-    # A node without samples gets one row of NaN.
-    assert np.array_equal(second, [[np.nan, np.nan]], equal_nan=True)
-    assert third.tolist() == [[4.0, 5.0]]
+    # A node without samples gets NaN, and the last sample is held beyond the end.
+    assert np.array_equal(second, [[np.nan, np.nan]] * 2, equal_nan=True)
+    assert third.tolist() == [[4.0, 5.0]] * 2
 
 
 def born(generation: int, now: int) -> Entry:

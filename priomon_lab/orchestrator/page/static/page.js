@@ -55,12 +55,14 @@ function showUpdate(state) {
     state.phase === "live"
       ? "Raise an alarm or crash a node. The simulation then gets the same events."
       : "The nodes exist only during a run; run again to use the buttons.";
-  setText("hint", `${WORKLOADS[state.workload] ?? "The agents measure their machines."} ${hint}`);
+  const measured = state.host_note ?? "The agents measure their machines or containers.";
+  setText("hint", `${WORKLOADS[state.workload] ?? measured} ${hint}`);
 }
 
-function describeStops({ detector, stops }) {
+function describeStops({ detector, stops, outages }) {
   if (detector === "none") return "Detection is off; set detection.detector=swim";
-  return stops.at(-1)?.text ?? "No node has stopped so far";
+  const events = [...stops, ...outages].sort((a, b) => a.at_seconds - b.at_seconds);
+  return events.at(-1)?.text ?? "No node has stopped so far";
 }
 
 async function act(action, node, index) {
