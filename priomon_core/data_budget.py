@@ -30,9 +30,9 @@ EMPTY_PUSH_BYTES = 30
 UPDATE_BYTES = 12  # a typical update of one node
 ROUTINE_SHARE = 0.6
 LINK_ALARM_BURST = 100  # token bucket size for urgent pushes over one tree link
-OWN_ALARM_BURST = 25  # token bucket size for urgent pushes of a node's own alarms
 CONTACT_BURST = 50  # token bucket size for extra gossip exchanges that announce a death
 REFILL_INTERVALS = 16  # send intervals in which a token bucket gains one token
+CALLS_PER_INTERVAL = 3  # by a node that is cut off; they cost about as much as its usual traffic
 
 
 def send_interval(budget: int, nodes: int, metered: int) -> int:
@@ -42,6 +42,11 @@ def send_interval(budget: int, nodes: int, metered: int) -> int:
     `MAX_INTERVAL_NS`, however small a budget a node announces.
     """
     return min(round(MONTH * _cost(nodes, metered) / budget), MAX_INTERVAL_NS)
+
+
+def call_interval(budget: int) -> int:
+    """Return the time in ns between the pings of a node that is cut off."""
+    return send_interval(budget, 1, 0) // CALLS_PER_INTERVAL  # with one idle link
 
 
 def budget_for(pace: int, nodes: int, metered: int) -> int:
@@ -82,6 +87,11 @@ class TokenBucket:
     def __init__(self, capacity: int) -> None:
         self._capacity = capacity
         self._full_at = 0  # ns
+
+    def count(self, interval: int, now: int) -> int:
+        """Return how many tokens are available."""
+        refill_time = REFILL_INTERVALS * min(interval, MONTH)
+        return self._capacity - ceil(max(self._full_at - now, 0) / refill_time)
 
     def has_token(self, interval: int, now: int) -> bool:
         """Return whether a token is available."""

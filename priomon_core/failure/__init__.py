@@ -10,7 +10,9 @@ Each line below imports only from the lines under it:
     budgets              the rules for nodes with a data budget
     partners             chooses the peers to probe, and the helpers
     reconnect            keeps looking for departed nodes
-    swim, liveness       the default failure detector; the state of each member
+    swim                 the default failure detector
+    dropouts             lets a node with a data budget wait out a short loss of its line
+    liveness             the state of each member
     claims, suspicion    the claims that wait to be gossiped; the timeout of a suspicion
     answers              tells answers from the messages that a node sends unasked
 """

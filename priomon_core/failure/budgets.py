@@ -16,14 +16,13 @@ from __future__ import annotations
 from random import Random
 
 from priomon_core.config import NEVER, SECOND
-from priomon_core.data_budget import CONTACT_BURST, TokenBucket, send_interval
+from priomon_core.data_budget import CONTACT_BURST, TokenBucket, call_interval
 from priomon_core.failure.liveness import Membership
 from priomon_core.relays import Relays
 from priomon_core.state.messages import ACCUSATIONS, Claim, Digest, Message, State
 
 MAX_SILENCE_NS = 24 * 3600 * SECOND  # caps the waits for a node with a tiny data budget
 IDLE_PERIODS = 5  # even with a large budget, a node in an idle tree may send only this often
-CALLS_PER_INTERVAL = 3  # by a node that is cut off; they cost about as much as its usual traffic
 MAX_CALLS = 8  # at once, when the node's line has returned
 MAX_REPEATED = 8  # departures in reply to one digest
 RECONNECT_INTERVALS = 4  # send intervals between other pings to a departed node
@@ -62,8 +61,13 @@ class BudgetRules:
         budget_interval = max(self._replica.pace(self._replica.key), self._replica.pace(key))
         return budget_interval <= interval or self._random.random() * budget_interval < interval
 
-    def may_reconnect(self, key: int) -> bool:
-        """Return whether to send a ping that is due to a departed node."""
+    def may_reconnect(self, key: int, is_contested: bool, now: int) -> bool:
+        """Return whether to send a ping that is due to a departed node.
+
+        A leaf calls an unmetered node that a peer considers alive, because it may be the root.
+        """
+        if is_contested and self._is_leaf() and not self._replica.pace(key):
+            return self.may_call(now)
         return self.may_ping(key, self._membership.settings.reconnect // RECONNECT_INTERVALS)
 
     def _is_leaf(self) -> bool:
@@ -130,6 +134,14 @@ class BudgetRules:
 
     # Restoring the contact
 
+    def may_call(self, now: int) -> bool:
+        """Return whether this node may test its line with another ping, and if so, count that."""
+        replica = self._replica
+        if now - self._called_at < call_interval(replica.values.budget[replica.own]):
+            return False
+        self._called_at = now
+        return True
+
     def choose_calls(self, heard_at: int, now: int) -> list[int]:
         """Return the accused nodes that this node, which must be metered, should ping.
 
@@ -148,11 +160,10 @@ class BudgetRules:
         has_lost_unmetered = bool(unmetered) and replica.metered == replica.roster_size
         self._is_cut_off = has_lost_unmetered or heard_at < max(accused.values(), default=-NEVER)
         if not self._is_cut_off:
-            return list(accused)[-MAX_CALLS:] if was_cut_off else []
-        interval = send_interval(replica.values.budget[replica.own], 1, 0)  # with one idle link
-        if CALLS_PER_INTERVAL * (now - self._called_at) < interval:
+            # The unmetered nodes come first, because the tree needs them.
+            return sorted(accused, key=replica.pace)[:MAX_CALLS] if was_cut_off else []
+        if not self.may_call(now):
             return []
-        self._called_at = now
         self._calls += 1
         keys = unmetered or list(accused)
         return [keys[self._calls % len(keys)]]

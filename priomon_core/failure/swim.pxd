@@ -20,7 +20,7 @@ cdef class Probe:
 cdef class Swim:
     cdef public long long deadline
     cdef public object congestion
-    cdef object _actions
+    cdef object _actions, _dropouts
     cdef long long _ack_timeout, _probe_duration
     cdef int _helper_count
     cdef dict _open

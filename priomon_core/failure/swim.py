@@ -32,6 +32,7 @@ from typing import Protocol
 
 from priomon_core.config import NEVER, DetectionSettings
 from priomon_core.congestion import Congestion
+from priomon_core.failure.dropouts import Dropouts
 from priomon_core.state.replica import Replica
 
 MAX_AWARENESS_SCORE = 8  # as in Lifeguard: timeouts grow at most ninefold
@@ -159,6 +160,7 @@ class Swim:
     def __init__(self, means: DetectorActions, settings: DetectionSettings, period: int) -> None:
         self.deadline = NEVER
         self.congestion: Congestion | None = None  # set by detection.py
+        self._dropouts: Dropouts | None = None  # likewise
         self._actions = means
         self._ack_timeout = settings.probe_timeout
         self._probe_duration = max(period, 2 * settings.probe_timeout)
@@ -255,6 +257,8 @@ class Swim:
         if self.congestion is not None and self.congestion.may_be_stuck(key, now):
             if self.congestion.is_unusually_slow(key):
                 self.contacted(key, now)  # the rotation spares it, and would take minutes to return
+            return
+        if self._dropouts is not None and self._dropouts.explains_failure(probe.began_at, now):
             return
         asked = len(probe.helpers)
         reached = sum(probe.helpers.values())

@@ -394,7 +394,7 @@ class LatestValues(Values):
         self.recorder: Callable[[int, Sequence[Change], int], None] | None = None
         self._sampled = LongRow(0)  # by slot and metric
         self._moved = LongRow(0)  # likewise; see `moved_at`
-        self._last_crossing = Row(0)  # by slot
+        self._last_crossing = Row(0)  # by slot and metric
         self._follow_ups = FollowUps()
         self._identities: list[Identity | None] = []
         self._by_name: dict[str, Identity] = {}  # the newest generation, by name and full name
@@ -495,12 +495,12 @@ class LatestValues(Values):
         self.layout += 1
         for row in (self.keys, self.introduction, self.budget, self.published, self.crossed):
             row.resize(slot, by)
-        self._last_crossing.resize(slot, by)
         for row in self._rows_by_metric():
             row.resize(slot * self.metrics, by * self.metrics)
 
     def _rows_by_metric(self) -> tuple[Row | LongRow, ...]:
-        return self.priority, self.changed, self.level, self.width, self._sampled, self._moved
+        inherited = self.priority, self.changed, self.level, self.width
+        return *inherited, self._sampled, self._moved, self._last_crossing
 
     def _add_metric_columns(self, count: int) -> None:
         """Make space for `count` more metrics of every origin."""
@@ -517,7 +517,11 @@ class LatestValues(Values):
 
     def last_crossing(self, slot: int, version: int) -> int:
         """See `Values.last_crossing`. `version` must be the newest one."""
-        return self._last_crossing[slot]
+        return max([self.last_crossing_of(slot, version, index) for index in range(self.metrics)])
+
+    def last_crossing_of(self, slot: int, version: int, metric: int) -> int:
+        """See `Values.last_crossing_of`. `version` must be the newest one."""
+        return self._last_crossing[slot * self.metrics + metric]
 
     def set_period(self, period: int) -> None:
         """See `Values.set_period`."""
@@ -583,18 +587,18 @@ class LatestValues(Values):
         for metric, level in changes:
             cell = slot * self.metrics + metric
             if metrics[metric].alarm is not None:
-                self._note_urgency(slot, version, metrics[metric], self.level[cell], level)
+                self._note_urgency(slot, version, metrics[metric], cell, level)
             self.set_level(cell, level, version)
             self._sampled[cell] = sampled_at
         if self.recorder is not None:
             self.recorder(slot, changes, sampled_at)
 
-    def _note_urgency(self, slot: int, version: int, metric: Metric, old: int, new: int) -> None:
+    def _note_urgency(self, slot: int, version: int, metric: Metric, cell: int, new: int) -> None:
         """Record whether a change of a quantized value is a crossing or a follow-up."""
         key, at = self.keys[slot], self.published[slot]
-        if metric.is_above(old) != metric.is_above(new):
+        if metric.is_above(self.level[cell]) != metric.is_above(new):
             self._follow_ups.note_crossing(key, metric, new, at)
-            self.crossed[slot] = self._last_crossing[slot] = version
+            self.crossed[slot] = self._last_crossing[cell] = version
             self.has_crossed = True
         elif self._follow_ups.admit(key, metric, new, at):
             self.crossed[slot] = version

@@ -609,6 +609,10 @@ class Values:
         """Return the last version up to `version` that crossed an alarm threshold, or 0."""
         raise NotImplementedError
 
+    def last_crossing_of(self, slot: int, version: int, metric: int) -> int:
+        """Return `last_crossing` for the one metric with the index `metric`."""
+        raise NotImplementedError
+
     def set_period(self, period: int) -> None:
         """Set the gossip period (ns), which limits the time for follow-ups."""
         raise NotImplementedError

@@ -17,6 +17,8 @@ Each line below imports only from the lines under it:
     pacing             lets a flood of urgent updates share datagrams
     redundancy         decides whether copies of pushes are worth their bytes
     acks               times the acknowledgements of alarms
+    allowance          shares a metered link's urgent pushes among the metrics
+    queues             measures the queue that a flood of alarms builds
     scheduler          decides by priority what a throttled link carries, and when
 
 A node has two clocks, which call the same repair steps. Ticks run at periods of 2 s and more.
@@ -38,6 +40,7 @@ These modes change what a node or a link does:
     large       `SharedSender.fills_datagrams` a root with a lossy link sends extra waves
     lossy       `Link.lossy_until`             acks, copies, and four checks per round
     metered     `Link.interval`                one push per interval; ticks skip the link
+    queued      `Link.queue`                   no copies, later resends, and fewer urgent pushes
     throttled   `Link.throttle`                scheduler.py decides; ticks expect no acks
     slow        `Tree._is_near_slow_line`      fewer repairs, and longer timeouts
     blocked     `Neighbours.is_blocked`        no resends, copies or searches

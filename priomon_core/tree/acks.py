@@ -76,5 +76,6 @@ class AckTimer:
             self.cancel()
         elif is_news:
             self.retries = 0
+            self._ask_at = NEVER  # acks that lag behind a flood must not make every alarm ask
         else:
             self.max_silence = 0  # the peer is not paused, but may receive nothing

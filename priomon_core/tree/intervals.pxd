@@ -1,8 +1,6 @@
 # Cython type declarations for intervals.py.
 
-cimport cython
-
-from priomon_core.data_budget cimport Backoff, TokenBucket
+from priomon_core.data_budget cimport Backoff
 from priomon_core.state.replica cimport Replica
 from priomon_core.tree.links cimport Link
 
@@ -12,12 +10,9 @@ cdef class LinkIntervals:
     cdef Replica _replica
     cdef long long _period, _roster_checksum
     cdef Backoff _search_backoff
-    cdef TokenBucket _alarms
     cpdef bint refresh(self, dict links) except -1
     cpdef add_link(self, Link link)
     cpdef remove_link(self, Link link)
     cdef long long _interval_of(self, long long key) except -1
     cdef bint may_search(self, long long now) except -1
     cpdef bint is_due(self, Link link, long long now) except -1
-    @cython.locals(own=cython.Py_ssize_t, version=int)
-    cpdef bint is_alarm(self, long long now) except -1

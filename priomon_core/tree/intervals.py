@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from priomon_core.data_budget import OWN_ALARM_BURST, Backoff, TokenBucket
+from priomon_core.data_budget import Backoff
 from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer
+from priomon_core.tree.allowance import Allowance
 from priomon_core.tree.links import Link
 
 
@@ -23,7 +24,6 @@ class LinkIntervals:
         self._period = period
         self._roster_checksum = -1  # the roster's checksum when the intervals were computed
         self._search_backoff = Backoff(period)
-        self._alarms = TokenBucket(OWN_ALARM_BURST)
 
     def refresh(self, links: dict[Peer, Link]) -> bool:
         """Recompute the intervals if nodes have joined or left, and return whether any have."""
@@ -41,9 +41,11 @@ class LinkIntervals:
     def add_link(self, link: Link) -> None:
         """Set a link's send interval to the longer of its two nodes' intervals.
 
-        A metered link also gets its own update log.
+        A metered link also gets its own update log, and an allowance of urgent pushes.
         """
         link.interval = max(self.own, self._interval_of(link.key)) if self._replica.metered else 0
+        if link.interval and link.allowance is None:
+            link.allowance = Allowance()
         if link.interval and link.throttle is not None:
             link.throttle = None  # the link keeps the log that it had as a throttled link
             link.invalidate_sync()
@@ -76,20 +78,3 @@ class LinkIntervals:
         margin of a quarter interval allows for pulses that arrive early.
         """
         return self.own > 0 and now - link.flushed_at >= link.interval * 3 // 4
-
-    def is_alarm(self, now: int) -> bool:
-        """Return whether the node's latest update is an alarm or a follow-up that may leave now.
-
-        On a metered node, a token bucket limits the alarms of a value that keeps crossing its
-        threshold. Follow-ups take no token, but stop when half of the tokens are gone.
-        """
-        values = self._replica.values
-        own = self._replica.own
-        version = self._replica.versions.cells[own]
-        if values.crossed.cells[own * values.depth + version * values.step] != version:
-            return False
-        if not self.own:
-            return True
-        if values.last_crossing(own, version) != version:
-            return self._alarms.is_half_full(self.own, now)
-        return self._alarms.take(self.own, now)

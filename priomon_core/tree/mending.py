@@ -36,6 +36,7 @@ AFTERMATH_NS = 30 * TICK_NS  # for this long, trouble may show as a difference o
 ORPHAN_NS = 2 * TICK_NS  # a node that finds no new parent in this time becomes a root
 ACK_MARGIN_NS = TICK_NS // 4  # an ack may take this much longer than expected
 SILENT_PAUSE_NS = 2 * TICK_NS  # between requests to a silent neighbour
+MAX_QUEUED_NS = 5 * TICK_NS  # the longest wait for the ack of a neighbour that is still heard
 RETRY_COPIES = 3  # so that even heavy loss rarely makes a neighbour look silent
 ALONE_PAUSE_DIVISOR = 16  # a node without a link pauses for 1/16 of the time that it has had none
 OFFERS_PER_LONE_PEER = 3
@@ -167,15 +168,23 @@ class Mender:
             return NEVER
         answer_time: int = self._strategy._core_congestion.answer_time(link.key, now)
         pause = SILENT_PAUSE_NS if acks.is_silent() else (1 + acks.retries) * ACK_MARGIN_NS
-        return acks.expected_at + pause + 2 * answer_time
+        retry_at = acks.expected_at + pause + 2 * max(answer_time, link.queue.delay(now))
+        if not acks.retries or link.received_at <= acks.expected_at:
+            return retry_at
+        # While the neighbour's pushes still arrive, its ack is probably queued behind them.
+        return max(retry_at, min(link.received_at + TICK_NS, acks.expected_at + MAX_QUEUED_NS))
 
     def _retry(self, link: Link, now: int) -> None:
         """Resend what a neighbour has not acknowledged, and notice when it has become silent."""
         neighbours = self._neighbours
+        is_heard = link.received_at > link.acks.expected_at
         was_silent = link.acks.is_silent()
         link.acks.max_silence = self._senders.shared.max_silence(link)
         link.acks.note_retry(now)
         if not link.acks.is_silent():
+            if is_heard and link.acked < link.sent:
+                self._senders.shared.resend_in_doubt(link, now)
+                return
             if link.acked < link.sent:
                 self._senders.shared.retransmit(link, link.acked, link.sent, now)
             for _ in range(1 if self._strategy._core_congestion.rate else RETRY_COPIES):

@@ -4,6 +4,9 @@ Forwarding one update costs a datagram on every link, and nearly all of that is 
 few sends of each second leave at once. The pause before each further one grows, and the updates
 that arrive during a pause leave together at its end. Alarms and other critical updates have a
 pacer each, so that a busy critical metric does not delay an alarm.
+
+Even these sends can be too many for a slow line. A node whose line has a queue (queues.py) also
+pauses for as long as that queue is, so the longer the queue, the less the node adds to it.
 """
 
 from __future__ import annotations
@@ -12,6 +15,7 @@ from priomon_core.config import SECOND
 
 FREE_SENDS = 2  # in each window, without a pause
 MAX_SENDS = 6
+MAX_QUEUE_PAUSE_NS = SECOND
 # Pauses of 1, 2, 3, ... steps fill the window, with one step to spare.
 _STEPS_PER_WINDOW = sum(range(MAX_SENDS - FREE_SENDS + 1)) + 1
 

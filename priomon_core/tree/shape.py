@@ -137,7 +137,9 @@ class Shape:
                         self.offer_to((peer,), now)
         elif self._intervals.own and self.needs_parent(now):
             # The next search is far off, so try several peers at once.
-            self.offer_to([*self._strategy.choose(), *self._strategy.choose()], now, compares=False)
+            for peer in dict.fromkeys([*self._strategy.choose(), *self._strategy.choose()]):
+                if peer not in partners:
+                    self.offer_to((peer,), now, compares=False)
 
     def _bridge_trees(self, now: int) -> None:
         """Repair with the peers in better trees that had no free link, and ask them again.

@@ -16,7 +16,7 @@ cdef class PublicationLog(Values):
     cdef Row _last_alarm
     cdef LongRow _newest
     cdef EventQueue _event_queue
-    cdef dict _slots
+    cdef dict _slots, _alarms_by_metric
     cdef bint _may_be_uniform
     @cython.locals(crossing=int)
     cpdef int last_crossing(self, Py_ssize_t slot, int version) except -1

@@ -8,6 +8,7 @@ loops share this memory.
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -81,6 +82,7 @@ class PublicationLog(Values):
         self._crossings: Any = np.zeros((count, 0), np.int32)
         self._follow_ups = FollowUps()
         self._alarms: Any = np.zeros((count, 0), np.int32)  # `_crossings` without follow-ups
+        self._alarms_by_metric: dict[tuple[int, str], list[int]] = {}  # versions, by slot and name
         self._metrics_with_alarm = [None if metric.alarm is None else metric for metric in metrics]
         self._widths: Any = np.zeros((count, 0, self.metrics), np.int32)
         self.recent = Row(16 * count)
@@ -132,6 +134,7 @@ class PublicationLog(Values):
         if metric.is_above(old) != metric.is_above(new):
             self._follow_ups.note_crossing(key, metric, new, at)
             self._last_alarm[row] = version
+            self._alarms_by_metric.setdefault((slot, metric.name), [0]).append(version)
             self.crossed[row] = version
             self.has_crossed = True
             if self.on_alarm is not None:
@@ -143,6 +146,11 @@ class PublicationLog(Values):
         """See `Values.last_crossing`."""
         crossing: int = self._last_alarm.cells[slot * self.depth + version]
         return crossing
+
+    def last_crossing_of(self, slot: int, version: int, metric: int) -> int:
+        """See `Values.last_crossing_of`."""
+        versions = self._alarms_by_metric.get((slot, self.declared[metric].name), [0])
+        return versions[bisect_right(versions, version) - 1]
 
     def set_period(self, period: int) -> None:
         """See `Values.set_period`."""

@@ -62,6 +62,6 @@ class Senders:
     def retransmit_overdue(self, now: int) -> None:
         """Retransmit the pushes that asked for an acknowledgement and got none in time."""
         for link in self._neighbours.links.values():
-            is_overdue = now - link.sent_at >= link.ack_timeout
+            is_overdue = link.waited(now) >= link.ack_timeout
             if link.wants_ack and link.acked < link.sent and is_overdue:
                 self.of(link).retransmit(link, link.acked, link.sent, now)

@@ -7,7 +7,7 @@ from priomon_core.tree.intervals cimport LinkIntervals
 from priomon_core.tree.links cimport Flow, Link
 from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.senders.base cimport Sender
-from priomon_core.state.update_log cimport PeerGroup
+from priomon_core.state.update_log cimport Entries, PeerGroup
 
 cdef int LINK_TIMEOUT_PERIODS, _LOW, _CRITICAL
 cdef long long NEVER
@@ -22,6 +22,8 @@ cdef class MeteredSender(Sender):
     cdef acknowledge(self, Push push, Link link, long long now)
     @cython.locals(silence=cython.longlong, is_unacked=bint, is_silent=bint, has_work=bint)
     cdef bint maintain(self, Link link, long long now) except -1
-    @cython.locals(neighbours=Neighbours, flow=Flow, group=PeerGroup, may_alarm=bint, keyed=bint, critical=list, parts=list, turn=cython.longlong, pushes=list, last=Push)
+    @cython.locals(neighbours=Neighbours, flow=Flow, group=PeerGroup, is_urgent=bint, keyed=bint, parts=list, turn=cython.longlong, pushes=list, last=Push)
     cdef _push_updates(self, Link link, bint is_due, bint always, long long now)
     cdef bint _try_copy(self, Link link, long long now) except -1
+    @cython.locals(group=PeerGroup, critical=Entries, index=int)
+    cdef bint _try_urgent_push(self, Link link, long long now) except -1

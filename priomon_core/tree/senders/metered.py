@@ -1,19 +1,21 @@
 """The sender for metered links, on which either end has a data budget; see data_budget.py.
 
 A metered link has its own update log and a send interval, and carries one push per interval.
-Critical updates are sent immediately, and retransmitted until they are acknowledged.
+Critical updates are sent immediately if the link can afford that (allowance.py), and retransmitted
+until they are acknowledged.
 """
 
 from __future__ import annotations
 
 from priomon_core.config import NEVER
+from priomon_core.data_budget import call_interval
 from priomon_core.metrics import Priority
-from priomon_core.state.follow_ups import has_crossing
 from priomon_core.state.messages import Push
-from priomon_core.state.table import Values
 from priomon_core.state.update_log import INTRODUCED, Entries
 from priomon_core.tree.links import Link
 from priomon_core.tree.senders.base import LINK_TIMEOUT_PERIODS, Sender
+
+RETRIES_PER_CALL = 2  # retries end with the link, whereas calls can go on for days
 
 # metered.pxd declares these as C integers.
 _LOW = Priority.LOW
@@ -58,8 +60,9 @@ class MeteredSender(Sender):
         is_unacked = link.acked < link.must_ack and now - link.sent_at >= self._neighbours.period
         is_silent = 2 * min(silence, now - link.probed_at) > 3 * link.interval
         has_work = not link.is_open() or link.needs_sync() or is_unacked or is_silent
-        if not has_work or not link.backoff.try_now(link.interval, now):
+        if not has_work or not link.backoff.try_now(self._max_pause(link, is_unacked), now):
             return True
+        is_unanswered = is_unacked and link.received_at <= link.sent_at
         if link.needs_sync():
             self._neighbours.repair.compare(link.peer, forced=True)
         if not link.is_open():
@@ -67,15 +70,36 @@ class MeteredSender(Sender):
         elif is_unacked:
             self.retransmit(link, link.acked, link.sent, now)
         # A leaf behind NAT receives nothing between its polls, so only a missing poll counts.
-        if is_silent or (is_unacked and self._neighbours.intervals.own):
+        if is_silent or (is_unanswered and self._neighbours.intervals.own):
             self._strategy.silent.append(link.key)
             link.probed_at = now
         return True
 
+    def _max_pause(self, link: Link, is_unacked: bool) -> int:
+        """Return the longest pause between retries. They bring a node back after a dropout."""
+        replica = self._neighbours.replica
+        if not (is_unacked and self._neighbours.intervals.own):
+            return link.interval
+        return call_interval(replica.values.budget[replica.own]) // RETRIES_PER_CALL
+
     def _try_copy(self, link: Link, now: int) -> bool:
         """Pay for a copy as for an alarm, but keep half of the tokens for the alarms themselves."""
-        alarms = link.alarms
-        return alarms.is_half_full(link.interval, now) and alarms.take(link.interval, now)
+        return link.allowance is not None and link.allowance.take_spare(link.interval, now)
+
+    def _try_urgent_push(self, link: Link, now: int) -> bool:
+        """Return whether critical updates are waiting and may leave now. If so, pay for that."""
+        replica, group = self._neighbours.replica, link.group
+        if group is None or link.allowance is None or not group.unsent.count:
+            return False
+        critical = group.pending(replica.withheld, _CRITICAL, now, NEVER, True)
+        updates = []
+        for index in range(critical.count):
+            if critical.sources[index] != link.index:
+                slot, version = critical.slots[index], critical.versions[index]
+                updates.append((slot, critical.before[index], version))
+        if not updates:
+            return False
+        return link.allowance.take_for(updates, replica.values, link.interval, now)
 
     def _push_updates(self, link: Link, is_due: bool, always: bool, now: int) -> None:
         """Push all updates if the regular push `is_due`, and otherwise the critical ones.
@@ -85,21 +109,19 @@ class MeteredSender(Sender):
         neighbours = self._neighbours
         flow = self._flow
         group = link.group
-        may_alarm = link.alarms.has_token(link.interval, now)
-        if group is None or not (is_due or always or may_alarm):
+        if group is None:
             return
         group.acknowledge(link.acked)
+        is_urgent = self._try_urgent_push(link, now)
         keyed = not neighbours.shares_roster(link)
         slack = neighbours.choose_slack(link, False)
-        critical = flow.pending(group, _CRITICAL, now, keyed, NEVER, slack) if may_alarm else []
-        is_short = critical and not link.alarms.is_half_full(link.interval, now)
-        if is_short and _only_follow_up(critical, neighbours.replica.values):
-            critical = []  # the remaining tokens are for the alarms themselves
-        parts = critical
+        parts: list[Entries] = []
         # An overspending node skips pulses. All nodes skip the same ones, by the pulse's number.
         turn = neighbours.pulses.pulse.number + (link is neighbours.parent)
         if is_due and turn % self._strategy._core_throttle_factor == 0:
             parts = flow.pending(group, _LOW, now, keyed, NEVER, slack)
+        elif is_urgent:
+            parts = flow.pending(group, _CRITICAL, now, keyed, NEVER, slack)
         pushes = flow.build_pushes(parts, link.index, link.sent)
         self._push(link, pushes, is_due or always, now)
         flow.mark_sent(parts, group)
@@ -107,27 +129,11 @@ class MeteredSender(Sender):
             link.flushed_at = now
         if not pushes:
             return
-        if critical:
-            link.alarms.take(link.interval, now)
         last = pushes[-1]
         # A push with only new origins needs no ack, because its loss can wait for the next push.
-        if neighbours.intervals.is_leaf or (critical and not _only_introduces(last)):
+        if neighbours.intervals.is_leaf or (is_urgent and not _only_introduces(last)):
             link.must_ack = last.number
             last.asks = True
-
-
-def _only_follow_up(parts: list[Entries], values: Values) -> bool:
-    """Return whether nothing but follow-ups of alarms can have made these updates critical."""
-    if any(has_crossing(part, values) for part in parts):
-        return False
-    for part in parts:
-        for slot, _, version, base, _, _ in part:
-            if base == INTRODUCED:
-                return False
-            for metric, _ in values.changes(slot, base, version):
-                if values.priority[slot * values.metrics + metric] == _CRITICAL:
-                    return False
-    return True
 
 
 def _only_introduces(push: Push) -> bool:

@@ -1,0 +1,3 @@
+"""Constants that earlier releases exported, and that no longer have any effect."""
+
+OWN_ALARM_BURST = 25
