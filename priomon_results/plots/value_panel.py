@@ -161,7 +161,7 @@ class ValuePanel:
         """Say in each wide span of downtime when the peer noticed it."""
         series = self._series
         for start, end in series.spans("down"):
-            text = f"{series.node} stops"
+            text = f"{series.node} stops" if start else f"{series.node} has not started"
             if verdicts := [at for at, _ in series.spans("considered dead") if start <= at < end]:
                 text += f"; {series.peer} knows it {_format_delay(verdicts[0] - start)} later"
             if self._start <= start < min(end, self._end) - self._seconds_for(text):

@@ -67,7 +67,9 @@ class Story {
     const { arrivalTimes, senders } = this.recording.arrivalsOf(track, version);
     const at = arrivalTimes[track.node];
     const from = start ?? at - 0.05;
-    const reached = sortedTimesBefore(arrivalTimes, Infinity);
+    const { states } = this.recording.faultsAt(at);
+    const awaited = arrivalTimes.filter((_, node) => states[node] !== "join");
+    const reached = sortedTimesBefore(awaited, Infinity);
     const complete =
       reached[Math.min(reached.length - 1, Math.floor(reached.length * COMPLETE_SHARE))];
     return {
@@ -134,7 +136,8 @@ class Story {
   }
 
   #addStartScene(kind, time, nodes) {
-    const update = this.#firstUpdate(time, time + 5, (node) => nodes.includes(node));
+    const after = kind === "join" ? 0 : time; // a new node publishes at the very time of its start
+    const update = this.#firstUpdate(after, time + 5, (node) => nodes.includes(node));
     if (!update || !this.#isFree(time - 0.2, update.at + 1)) return;
     const scene = this.#updateScene(update, time - 0.2);
     this.scenes.push({ ...scene, kind, nodes, until: Math.min(scene.until, time + 15) });
