@@ -525,7 +525,7 @@ COMPUTED_SAVING_ENTRY = CatalogEntry(
     applies=conditions.JOB_DONE,
     higher_is_better=True,
     headline=HeadlineRule(
-        7, "versus all state as JSON; mostly not the filter", chance=1.3, same_seed_chance=1.15
+        7, "vs. all state as JSON; mostly not the filter", chance=1.3, same_seed_chance=1.15
     ),
     defined_by=r"gossip\.period",
 )

@@ -30,6 +30,8 @@ node restarts, its versions and the other nodes' versions of it become 0 without
 """
 
 TIME, OBSERVER, ORIGIN, OLD_VERSION, NEW_VERSION = range(5)  # the columns of `Arrivals`
+# The columns of the simulator's `DeliveryLog`, from which arrivals and recordings are made.
+LOG_TIME, LOG_OBSERVER, LOG_SOURCE, LOG_VERSION, LOG_TRACK, LOG_OLD_VERSION = range(6)
 NO_ARRIVALS: Arrivals = np.zeros((0, 5), np.int64)
 
 Sample = tuple[int, int, int, Sequence[float]]

@@ -66,14 +66,14 @@ class Stages:
 
     def _follow_peer(self, earlier_updates: Mapping[int, int]) -> tuple[Floats, NDArray[np.int64]]:
         """Return the times of the arrivals, and the peer's latest update after each."""
-        arrivals = self._run.log.arrivals(self.node)
+        times, slots, versions = self._run.log.arrivals(self.node).T
         # A real agent may have been killed before it reported its last updates.
-        arrivals = arrivals[arrivals[:, 2] <= self._run.publications.newest[arrivals[:, 1]]]
+        is_reported = versions <= self._run.publications.newest[slots]
         held, latest = {}, []
-        for slot, version in arrivals[:, 1:].tolist():
+        for slot, version in np.column_stack([slots, versions])[is_reported].tolist():
             held[slot] = earlier_updates[slot] + version if version else 0
             latest.append(max(held.values()))
-        return arrivals[:, 0] / 1e9, np.array(latest, np.int64)
+        return times[is_reported] / 1e9, np.array(latest, np.int64)
 
     def _decode(self, metric: int) -> Floats:
         levels = self._levels[:, metric]

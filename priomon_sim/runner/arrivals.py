@@ -8,6 +8,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_results.measure.intervals import (
+    LOG_OBSERVER,
+    LOG_OLD_VERSION,
+    LOG_TIME,
+    LOG_TRACK,
+    LOG_VERSION,
     NO_ARRIVALS,
     ORIGIN,
     Arrivals,
@@ -16,8 +21,7 @@ from priomon_results.measure.intervals import (
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.traffic import DeliveryLog
 
-# Of a `DeliveryLog`: time, observer, track, old and new version.
-ARRIVAL_COLUMNS = np.array([0, 1, 4, 5, 3])
+ARRIVAL_COLUMNS = np.array([LOG_TIME, LOG_OBSERVER, LOG_TRACK, LOG_OLD_VERSION, LOG_VERSION])
 MAX_ALARM_ORIGINS = 1000  # at a time; each makes the delivery of every message slower
 
 
@@ -36,7 +40,7 @@ class OriginLog:
 
     def _convert(self, rows: NDArray[np.int64]) -> None:
         arrivals = rows.take(ARRIVAL_COLUMNS, axis=1)
-        arrivals[:, ORIGIN] = self._origins.take(rows[:, 4])  # from the track to its node
+        arrivals[:, ORIGIN] = self._origins.take(rows[:, LOG_TRACK])  # from the track to its node
         self._output.append(arrivals)
 
     def flush(self) -> None:

@@ -13,6 +13,10 @@ import simpy
 from numpy.typing import NDArray
 
 from priomon_core.config import NEVER, SECOND
+from priomon_results.measure.intervals import (
+    LOG_OBSERVER,
+    LOG_TRACK,
+)
 from priomon_results.measure.staleness import Publications
 from priomon_results.recording import (
     Recorder,
@@ -137,7 +141,7 @@ class ReplayRecorder:
 
     def _record_peers(self, rows: NDArray[np.int64]) -> None:
         """Pass on the arrivals of followed nodes' updates at their peers."""
-        rows = rows[self._peer_of_track[rows[:, 4]] == rows[:, 1]]
+        rows = rows[self._peer_of_track[rows[:, LOG_TRACK]] == rows[:, LOG_OBSERVER]]
         for at, observer, _, version, track, *_ in rows.tolist():
             slot = self.recorder.tracks.item(track)
             self.recorder.values.record_arrival(at, observer, slot, version)

@@ -175,7 +175,10 @@ class TuningResult:
             elif miss:
                 value = _format_value(worst, goal.measure)
                 lines.append(f"  {goal}: it was {value}, {miss * 100:.3g}% off")
-        lines.append("Relax the goals, or try more candidates with --trials.")
+        if any(0 < miss < math.inf for miss in self.best.misses):
+            lines.append("Relax the goals, or try more candidates with --trials.")
+        else:  # a looser limit cannot help
+            lines.append("Try a longer duration, other --seeds, or more candidates with --trials.")
         return "\n".join(lines)
 
     def write(self, folder: Path) -> list[Path]:

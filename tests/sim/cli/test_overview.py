@@ -223,5 +223,5 @@ def test_summary_names_a_spike_and_the_causes_of_the_saving(tmp_path):
     screen = run(tmp_path, f"nodes: 5\nduration: 8 s\nfaults: [{spike}]")
     assert "At 3 s, node3's memory rose to 98%; all knew within" in screen
     assert re.search(
-        r"Bandwidth saving +\S+x +versus all state as JSON; mostly not the filter", screen
+        r"Bandwidth saving +\S+x +vs. all state as JSON; mostly not the filter", screen
     )
