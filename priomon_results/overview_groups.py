@@ -56,11 +56,16 @@ def _list_cells(name: str, results: Summary, unit: str, has_metrics: bool) -> di
         f"{unit} a\nmonth": mean,
         "Worst\nmachine": worst,
         "Budget\nused": format_percent(budget and budget / 100),
-        "Sees\n(s)": format_number(lags.get("observer")),
-        "Seen\n(s)": format_number(lags.get("origin")),
+        "Sees\n(s)": _format_lag(lags.get("observer")),
+        "Seen\n(s)": _format_lag(lags.get("origin")),
         "Alarms\nin time": in_time,
         "Called\ndead": PLACEHOLDER if deaths is None else f"{deaths:,}",
     }
+
+
+def _format_lag(seconds: float | None) -> str:
+    """Format a lag in at most five characters."""
+    return f"{seconds:.3f}" if seconds is not None and seconds < 1 else format_number(seconds)
 
 
 def group_metric_section(run: Run) -> Section:
@@ -84,11 +89,12 @@ def group_metric_section(run: Run) -> Section:
 
 
 def describe_worst_lags(summary: Summary, *, far_behind: bool) -> list[str]:
-    """Name the nodes that lag most: either those that the short summary names, or the others.
+    """Name the nodes that lag most: either for the short summary, or for the details.
 
-    With groups, the short summary has their table instead.
+    The short summary names one node if that is far behind, unless it has a table of groups.
     """
     worst = (summary.get("worst_lag") if spreads_metrics(summary) else None) or {}
+    far = [role for role in worst if _is_far_behind(worst[role]) and "node_groups" not in summary]
     return [
         LAG_SENTENCES[role].format(
             node=lag["node"],
@@ -96,7 +102,7 @@ def describe_worst_lags(summary: Summary, *, far_behind: bool) -> list[str]:
             others=format_seconds(lag["others"]),
         )
         for role, lag in worst.items()
-        if far_behind == (_is_far_behind(lag) and "node_groups" not in summary)
+        if far_behind == (role in far[:1])
     ]
 
 

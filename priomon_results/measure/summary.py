@@ -30,9 +30,10 @@ from priomon_results.measure.dissemination import (
 )
 from priomon_results.measure.every_update_once import every_update_once
 from priomon_results.measure.latency import combine_latencies
+from priomon_results.measure.node_groups import find_worst_lags, summarise_groups
 from priomon_results.measure.node_rates import measure_node_rates, summarise_budgets
 from priomon_results.measure.observer import Observer
-from priomon_results.measure.priorities import summarise_priorities
+from priomon_results.measure.priorities import count_samples, summarise_priorities
 from priomon_results.measure.queries import summarise_queries
 from priomon_results.measure.saving import prototype_binary_traffic, prototype_json_traffic
 from priomon_results.measure.staleness import Distributions
@@ -109,6 +110,17 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
     detection = None
     if observer.detection is not None and facts.detects:
         detection = observer.detection.summary(facts.period, facts.names)
+    by_group = {}
+    if observer.fleet.has_groups:
+        by_group["node_groups"] = summarise_groups(
+            observer,
+            since,
+            names=facts.names,
+            rates=rates,
+            samples=count_samples(observer.fleet, traffic.samples, traffic.node_samples),
+            alarm_within=facts.alarm_within,
+            detects=facts.detects,
+        )
     return {
         "scenario": facts.scenario,
         "seed": facts.seed,
@@ -136,6 +148,8 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         "redundancy": traffic.delivered / needed if needed else None,
         "truth": summarise_truth(observer, since, facts.alarm_within),
         "lag_seconds": _percentiles(steady.lag, with_maximum=True),
+        "worst_lag": find_worst_lags(observer.node_lags.since(since), facts.names),
+        **by_group,
         "age_seconds": _percentiles(steady.age),
         "error_in_bounds": _percentiles_by_metric(names, steady.error_in_bounds),
         "settled_error_in_bounds": _percentiles_by_metric(names, steady.settled_error),

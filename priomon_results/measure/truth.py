@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from itertools import compress
 from typing import Any
 
 import numpy as np
 
 from priomon_core.metrics import Priority
-from priomon_results.measure.alarms import FOLLOWED_OUTCOMES
+from priomon_results.measure.alarms import FOLLOWED_OUTCOMES, Alarm
 from priomon_results.measure.delivery import Start
 from priomon_results.measure.dissemination import alarm_delays
 from priomon_results.measure.fleet import Fleet, Selection
@@ -107,19 +107,25 @@ def summarise_reactions(parts: Iterable[Latencies]) -> dict[str, Any]:
 def _summarise_alarms(tracking: Tracking, since: int, within: float) -> dict[str, Any]:
     all_alarms = tracking.list_alarms()
     alarms = [alarm for alarm in all_alarms if alarm.at >= since]
+    return judge_alarms(alarms, tracking.now, within) | {
+        "in_warmup": len(all_alarms) - len(alarms),
+        "reaction_seconds": summarise_reactions(tracking.latencies(Start.ALARM, since).values()),
+    }
+
+
+def judge_alarms(alarms: Sequence[Alarm], now: int, within: float) -> dict[str, Any]:
+    """Count alarms by outcome at `now` (ns), with the share that took at most `within` seconds."""
     outcomes = Counter(alarm.outcome for alarm in alarms)
     followed = [alarm for alarm in alarms if alarm.outcome in FOLLOWED_OUTCOMES]
     delays = np.array([alarm.seconds for alarm in followed])
-    waited = np.array([(tracking.now - alarm.at) / 1e9 for alarm in followed])
+    waited = np.array([(now - alarm.at) / 1e9 for alarm in followed])
     # The followed alarms stand for the untracked ones too.
     in_time = alarm_delays(delays, waited, within)["in_time"] or 0.0
     return {
         "count": len(alarms),
-        "in_warmup": len(all_alarms) - len(alarms),
         "missed": outcomes["missed"],
         "overtaken": outcomes["overtaken"],
         "untracked": outcomes["untracked"],
         "within": within,
         "in_time": in_time * (1 - outcomes["missed"] / len(alarms)) if alarms else None,
-        "reaction_seconds": summarise_reactions(tracking.latencies(Start.ALARM, since).values()),
     }

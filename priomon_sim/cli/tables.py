@@ -57,15 +57,23 @@ def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
 
 
 def _render_groups(run: Run) -> list[str]:
-    """Return the table of groups with its footnote. Its columns move closer to fit the width."""
+    """Return the table of groups with its footnote."""
     section = group_section(run)
     if not section.rows:
         return []
-    rows = [section.headings, *section.rows]
-    widths = [max(map(len, "\n".join(column).splitlines())) for column in zip(*rows, strict=True)]
-    gap = (SUMMARY_WIDTH - sum(widths)) // (len(widths) - 1)
-    *table, blank = _render_grid(rows, range(1, len(widths)), min(max(gap, 1), COLUMN_GAP))
+    *table, blank = _render_closely([*zip(section.headings, *section.rows, strict=True)])
     return [*table, *_wrap([section.note]), blank]
+
+
+def _render_closely(columns: Sequence[Sequence[str]]) -> list[str]:
+    """Render a table with gaps that fit the width, or else in two parts that share a column."""
+    names, *numbers = columns
+    width = sum(max(map(len, "\n".join(column).splitlines())) for column in columns)
+    gap = min((SUMMARY_WIDTH - width) // len(numbers), COLUMN_GAP)
+    if gap > 0 or len(numbers) == 1:
+        return _render_grid([*zip(*columns, strict=True)], range(1, len(columns)), max(gap, 1))
+    half = len(columns) // 2
+    return _render_closely([names, *numbers[:half]]) + _render_closely([names, *numbers[half:]])
 
 
 def _render_metrics(run: Run, room: int) -> list[str]:

@@ -96,7 +96,8 @@ def invoke(command, path, nodes):
     result = CliRunner().invoke(main, shlex.split(line), catch_exceptions=False)
     if command == "sim run":  # its summary fits a small terminal
         lines = result.stdout.splitlines()
-        assert len(lines) <= 24 and all(len(each) <= 80 for each in lines), result.stdout
+        limit = 48 if "\nGroup " in result.stdout else 24  # groups add a second screen
+        assert len(lines) <= limit and all(len(each) <= 80 for each in lines), result.stdout
     return result.exit_code, " ".join(result.output.split())
 
 
