@@ -57,8 +57,8 @@ class Strategy(Receiver):
     Attributes that the node or its driver sets:
         choose: Returns the peers for one more exchange.
         departed: The keys of the nodes that are dead or have left.
-        guests: The number of NATs whose nodes have contacted this node recently. Those nodes may
-            have no other way into the cluster.
+        guests: The number of NATs whose nodes have contacted this node recently, plus one while it
+            relays around a firewall. Those nodes may have no other way into the cluster.
         throttle_factor: A node that is overspending its data budget sends updates only with every
             n-th pulse. This is n; see `data_budget.throttle_factor`.
 

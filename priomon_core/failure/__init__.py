@@ -10,6 +10,8 @@ Each line below imports only from the lines under it:
     budgets              the rules for nodes with a data budget
     partners             chooses the peers to probe, and the helpers
     reconnect            keeps looking for departed nodes
+    scout                tests which peers are behind a firewall, and watches those
+    reach                the peers behind a firewall, and the relays to them
     swim                 the default failure detector
     dropouts             lets a node with a data budget wait out a short loss of its line
     liveness             the state of each member

@@ -21,7 +21,7 @@ cdef class Partners:
     cdef Replica _replica
     cdef Relays _relays
     cdef object _directory, _random
-    cdef Activity _congestion
+    cdef Activity _congestion, _reach
     cdef PeerRotation _rotation
 
     cpdef list choose(self, Py_ssize_t count)

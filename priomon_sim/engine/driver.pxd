@@ -18,8 +18,8 @@ cdef long long NEVER
 cdef int MAX_WAKES_AT_ONCE
 
 cdef class Envelope:
-    cdef Message message
-    cdef int origin
+    cdef readonly Message message
+    cdef readonly int origin
     cdef object destination
 
 cdef class ReplicaNode(Node):
@@ -41,10 +41,10 @@ cdef class ReplicaNode(Node):
     cdef Row _mark_origins(self, Push push, int mark)
     @cython.locals(due=cython.longlong)
     cpdef receive(self, int source, object content, long long now)
-    @cython.locals(outbox=list, message=Message, is_stream=cython.bint)
+    @cython.locals(outbox=list, message=Message, is_stream=cython.bint, may_relay=cython.bint)
     cpdef flush(self)
     cdef _report_send(self, Message message)
-    cdef _send_behind_nat(self, object peer, Message message)
+    cdef _route(self, object peer, Message message)
     cdef _send_envelope(self, object peer, Envelope envelope, Message on_wire)
     cdef _open_envelope(self, Envelope envelope, Packet packet, long long now)
     cdef _trace_and_accept(self, int origin, Message message, Packet packet, long long now)

@@ -118,6 +118,7 @@ def test_stalled_node_says_so_and_doubts_its_own_health():
 @pytest.mark.parametrize(("accusers", "state"), [(0, State.SUSPECT), (1, State.DEAD)])
 def test_closed_port_means_death_only_if_another_node_agrees(accusers, state):
     node = Prober()
+    node.receive(0)
     node.receive(1, claims=(Claim(node.keys[0], State.SUSPECT, 0, node.keys[1]),) * accusers)
     for _ in range(2):
         node.detection.on_port_unreachable(node.address(0), node.now)

@@ -1,0 +1,207 @@
+"""Sends the tests from which reach.py learns, and watches the peers behind a firewall.
+
+Every test is a ping request, which never takes a relay and accuses nobody. Its recipient acks it,
+and so proves to be open. The request names a closed peer, so an indirect ack also proves that the
+recipient can relay.
+
+The rotation skips blocked peers, so a node probes one now and then through a relay. That also shows
+the way to the peer, and tells the relay that it is a hub.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from itertools import islice
+from random import Random
+
+from priomon_core.config import NEVER, SECOND
+from priomon_core.congestion import Congestion
+from priomon_core.failure.liveness import Membership
+from priomon_core.failure.reach import Reach
+from priomon_core.relays import RELAYS_PER_NODE
+from priomon_core.state.peers import Directory, Peer
+
+STEP_NS = SECOND // 2
+TESTS_PER_STEP = 4
+TESTED_DOUBTS = 2  # at a time; one proven firewall settles all doubts
+MAX_DOUBT_TESTS = 10  # a doubt that these do not settle is dropped
+MISSES_TO_CLOSE = 2
+ROUTINE_PERIODS = 20  # between two tests of closed peers, and between two probes of them
+FIRST_PROBES = 6  # by a node that has found a firewall, so that the other side learns of it too
+PROBES_PER_FAILURE = 2  # the nodes behind a firewall often fail together
+MAX_UNJUDGED_NS = 600 * SECOND  # see `may_accuse`
+
+
+class Scout:
+    """Tests one node's paths with `ask(helper, target)` and `probe(key, now)`. Times are in ns."""
+
+    def __init__(
+        self,
+        reach: Reach,
+        membership: Membership,
+        directory: Directory,
+        congestion: Congestion,
+        random: Random,
+        period: int,
+        ask: Callable[[int, int], None],
+        probe: Callable[[int, int], None],
+    ) -> None:
+        self._reach = reach
+        self._membership = membership
+        self._replica = membership.replica
+        self._directory = directory
+        self._congestion = congestion
+        self._random = random
+        self._period = period
+        self._ask = ask
+        self._probe = probe
+        self._misses: dict[Peer, int] = {}  # of the untested peers, in the order of their turns
+        self._surveyed: object = None  # see `_describe_peers`
+        self._owed_probes = 0
+        self._step_at = self._routine_at = 0
+
+    def next_deadline(self) -> int:
+        """Return the time of the next step, while `Reach.is_active`. It may be in the past."""
+        reach = self._reach
+        has_work = reach.doubts or reach.owed_retests or self._misses or self._owed_probes
+        if has_work or self._surveyed != self._describe_peers():
+            return self._step_at
+        return max(self._step_at, self._routine_at)
+
+    def wake(self, now: int) -> None:
+        """Send the tests and probes that are due."""
+        reach = self._reach
+        reach.caller = None
+        if now < self.next_deadline():
+            return
+        self._step_at = now + STEP_NS
+        self._test_doubts(now)
+        pace = self._replica.pace(self._replica.key)
+        if now >= self._routine_at:
+            self._routine_at = now + ROUTINE_PERIODS * max(self._period, pace)
+            reach.forget_unknown()
+            reach.owed_retests += 1
+            self._owed_probes += 1
+        if reach.closed:
+            self._survey(now)
+            self._retest(now)
+            self._watch(now)
+        else:
+            self._misses.clear()
+            self._owed_probes = 0 if pace else FIRST_PROBES
+
+    # Tests
+
+    def _test_doubts(self, now: int) -> None:
+        """Try both ways to some doubted peers at once, so that an outage fails both."""
+        for peer, doubt in list(islice(self._reach.doubts.items(), TESTED_DOUBTS)):
+            doubt.tests += 1
+            if doubt.tests > MAX_DOUBT_TESTS or self._is_behind_other_nat(peer):
+                self._reach.drop_doubt(peer)
+            elif self._test(peer, doubt.helper, now):
+                doubt.is_awaited = self._test(doubt.helper, peer, now)
+
+    def _survey(self, now: int) -> None:
+        """Test the next untested peers, and close those that have missed their tests."""
+        reach = self._reach
+        if self._surveyed != self._describe_peers():
+            self._find_untested()
+        for peer in list(islice(self._misses, TESTS_PER_STEP)):
+            misses = self._misses.pop(peer)
+            if peer in reach.open or not reach.is_present(peer):
+                continue
+            if misses == MISSES_TO_CLOSE:
+                reach.closed[peer] = None
+            else:
+                self._misses[peer] = misses + self._test(peer, self._choose_closed(), now)
+        self._surveyed = self._describe_peers()
+
+    def _describe_peers(self) -> object:
+        """Return a value that changes whenever a peer may have become untested."""
+        return self._replica.roster, len(self._reach.open), len(self._reach.closed)
+
+    def _find_untested(self) -> None:
+        """Plan to test the new peers, except those with a data budget or behind NAT."""
+        reach, replica = self._reach, self._replica
+        keys = [key for key in replica.values.keys if key != replica.key]
+        peers = [self._directory.peer_of(key) for key in keys if not replica.is_spared(key)]
+        self._random.shuffle(peers)
+        for peer in peers:
+            is_sorted = peer is None or peer in reach.open or peer in reach.closed
+            if not is_sorted and reach.is_present(peer) and not self._is_behind_other_nat(peer):
+                self._misses.setdefault(peer, 0)
+
+    def _retest(self, now: int) -> None:
+        """Test the closed peers whose turn it is, because their firewall may have opened."""
+        reach = self._reach
+        if not reach.owed_retests:
+            return
+        present = list(filter(reach.is_present, reach.closed))
+        due = present[: min(reach.owed_retests, TESTS_PER_STEP)]
+        reach.owed_retests = min(reach.owed_retests, len(present)) - len(due)
+        for peer in due:
+            reach.closed[peer] = reach.closed.pop(peer)
+            self._test(peer, self._choose_closed(), now)
+
+    def _seek_second_relay(self, now: int) -> None:
+        """Test a random open peer, unless the node could do without one of its relays."""
+        reach = self._reach
+        relays = reach.list_relays()
+        if len(relays) < RELAYS_PER_NODE:
+            others = [peer for peer in reach.open if peer not in relays and reach.can_relay(peer)]
+            if others := list(filter(reach.is_alive, others)):
+                self._test(self._random.choice(others), self._choose_closed(), now)
+
+    def _choose_closed(self) -> Peer:
+        return self._random.choice(list(self._reach.closed))
+
+    def _test(self, peer: Peer, target: Peer, now: int) -> bool:
+        """Ask a peer to ping `target`, and return whether the line had room for that."""
+        key, target_key = self._directory.key_at(peer), self._directory.key_at(target)
+        if key is None or target_key is None or not self._congestion.has_room_to_probe(key, now):
+            return False
+        self._ask(key, target_key)
+        return True
+
+    def _is_behind_other_nat(self, peer: Peer) -> bool:
+        key, home = self._directory.key_at(peer), self._directory.home
+        return key is not None and home(key) not in (None, home(self._replica.key))
+
+    # Probes
+
+    def _watch(self, now: int) -> None:
+        """Probe a random blocked peer, if that is due."""
+        if not self._owed_probes:
+            return
+        self._owed_probes -= 1
+        peers = list(filter(self._reach.is_alive, [*self._reach.closed, *self._misses]))
+        key = self._directory.key_at(self._random.choice(peers)) if peers else None
+        if key is None or self._replica.pace(key) or self._replica.pace(self._replica.key):
+            return
+        if self._congestion.has_room_for_extra_ping(key, now):
+            self._probe(key, now)
+            self._seek_second_relay(now)
+
+    def note_failure(self, key: int) -> None:
+        """Record that this node has accused another one."""
+        if self._directory.peer_of(key) in self._reach.closed:
+            self._owed_probes = min(self._owed_probes + PROBES_PER_FAILURE, FIRST_PROBES)
+
+    def may_accuse(self, key: int, now: int) -> bool:
+        """Return whether a failed probe of a node means anything.
+
+        A blocked peer that no relay has ever reached may be further away, where its neighbours
+        watch it. They may have died too, so it must have shown a sign of life since the last death.
+        """
+        reach, replica, membership = self._reach, self._replica, self._membership
+        peer, slot = self._directory.peer_of(key), replica.known(key)
+        if slot is None or peer in reach.routes or not reach.is_blocked(peer):
+            return True
+        if not reach.is_alive(peer):
+            return True
+        states = membership.peer_states
+        alive_at = now - replica.values.age(slot, replica.versions[slot], now)
+        if key in states:
+            alive_at = max(alive_at, states[key].refuted_at)
+        died_at = max((states[other].since for other in membership.departed), default=-NEVER)
+        return alive_at < max(died_at, now - MAX_UNJUDGED_NS)
