@@ -19,6 +19,7 @@ from priomon_core.congestion import Congestion
 from priomon_core.failure.liveness import Membership
 from priomon_core.failure.reach import Reach
 from priomon_core.relays import RELAYS_PER_NODE
+from priomon_core.state.messages import State
 from priomon_core.state.peers import Directory, Peer
 
 STEP_NS = SECOND // 2
@@ -29,6 +30,7 @@ MISSES_TO_CLOSE = 2
 ROUTINE_PERIODS = 20  # between two tests of closed peers, and between two probes of them
 FIRST_PROBES = 6  # by a node that has found a firewall, so that the other side learns of it too
 PROBES_PER_FAILURE = 2  # the nodes behind a firewall often fail together
+CONFIRMATIONS_PER_ROUND = 2  # by all nodes together, of each blocked suspect
 MAX_UNJUDGED_NS = 600 * SECOND  # see `may_accuse`
 
 
@@ -176,11 +178,29 @@ class Scout:
         self._owed_probes -= 1
         peers = list(filter(self._reach.is_alive, [*self._reach.closed, *self._misses]))
         key = self._directory.key_at(self._random.choice(peers)) if peers else None
-        if key is None or self._replica.pace(key) or self._replica.pace(self._replica.key):
-            return
-        if self._congestion.has_room_for_extra_ping(key, now):
+        if key is not None and self._may_probe(key, now):
             self._probe(key, now)
             self._seek_second_relay(now)
+
+    def confirm_suspects(self, now: int) -> None:
+        """Probe blocked suspects that lack accusers, as the rotation would. Call once per round."""
+        membership = self._membership
+        if self._random.random() * membership.live_count >= CONFIRMATIONS_PER_ROUND:
+            return
+        for key, state in membership.peer_states.items():
+            if state.state != State.SUSPECT or state.suspicion is None:
+                continue
+            is_blocked = self._reach.is_blocked(self._directory.peer_of(key))
+            if (
+                is_blocked
+                and state.suspicion.needs(self._replica.key)
+                and self._may_probe(key, now)
+            ):
+                self._probe(key, now)
+
+    def _may_probe(self, key: int, now: int) -> bool:
+        is_metered = self._replica.pace(key) or self._replica.pace(self._replica.key)
+        return not is_metered and self._congestion.has_room_for_extra_ping(key, now)
 
     def note_failure(self, key: int) -> None:
         """Record that this node has accused another one."""
