@@ -78,9 +78,10 @@ class MachineQueries:
             raise PriomonError("its agent is not running")
         url = self._client.url_of(identity)
         if url is None:
+            reason = self._client.explain_missing_url(identity)
             raise PriomonError(
-                f"{machine} cannot be queried, because it is behind NAT or has a public address "
-                f"without HTTPS; open the web page on {machine} instead"
+                f"{machine} cannot be queried, because {reason}; "
+                f"open the web page on {machine} instead"
             )
         async with self._request_slots:
             response = await Worker().call(partial(self._client.get, url, query.path, query.field))

@@ -29,6 +29,7 @@ from priomon_core.cluster.votes import Outcome, Vote
 
 REQUIRED_FAILURES = 2  # consecutive failed probes before a machine votes that the target is down
 REQUIRED_FAILURES_ALONE = 3
+MAX_LISTED_DEPUTIES = 32
 
 
 class Status(StrEnum):
@@ -128,17 +129,32 @@ class Verdict(NamedTuple):
 
 
 def collect_ballots(
-    candidates: Sequence[Candidate], votes: int, vote_of: Callable[[str], Vote | None]
+    candidates: Sequence[Candidate],
+    votes: int,
+    vote_of: Callable[[str], Vote | None],
+    find_candidate: Callable[[str], Candidate | None] = lambda name: None,
 ) -> list[Ballot]:
     """Assign a check to machines from its `shortlist`, and return their ballots.
 
     `vote_of` returns the current vote of a machine. It must return None for a dead one.
+    `find_candidate` returns the machine of a name, if it may run the check.
+
+    Behind firewalls, no machine on the shortlist may reach the target. So the deputies that a vote
+    names come right after its machine, and may name deputies of their own.
     """
-    ballots = {
-        each.name: Ballot(each.name, each.location, vote_of(each.name)) for each in candidates
-    }
+    ballots: dict[str, Ballot] = {}
+    listed = []
+    waiting = list(candidates)
+    while waiting and len(listed) < len(candidates) + MAX_LISTED_DEPUTIES:
+        each = waiting.pop(0)
+        if each.name not in ballots:
+            vote = vote_of(each.name)
+            ballots[each.name] = Ballot(each.name, each.location, vote)
+            listed.append(each)
+            if vote is not None:
+                waiting[:0] = filter(None, map(find_candidate, vote.deputies))
     abstaining = {name for name, ballot in ballots.items() if not ballot.is_voter}
-    return [ballots[each.name] for each in assign(candidates, votes, abstaining)]
+    return [ballots[each.name] for each in assign(listed, votes, abstaining)]
 
 
 def decide(ballots: Sequence[Ballot]) -> Status:

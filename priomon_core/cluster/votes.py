@@ -27,6 +27,7 @@ from priomon_core.shared.status import (
 
 OPT_OUT_TOPIC = "no_probes"
 MAX_REASON_BYTES = 200
+MAX_DEPUTIES = 4  # so that a vote fits in an entry even with the longest names
 # A published response time is correct within this factor or this difference. The bound is wide,
 # because response times are noisy and every change goes to all machines.
 ERROR_BOUND_FACTOR = 1.5
@@ -72,6 +73,8 @@ class Vote(NamedTuple):
     """The share of recent probes that failed, if the target fails intermittently, or else 0."""
     member: str = ""
     """The member to whose address the target's host name resolves, if any."""
+    deputies: tuple[str, ...] = ()
+    """The machines to probe in place of this one, which a firewall keeps from the target."""
 
     @property
     def latest_seconds(self) -> float | None:
@@ -135,6 +138,8 @@ def _encode(stamp: str, vote: Vote) -> str:
     optional: dict[str, object] = {key: round(value, 4) for key, value in amounts.items() if value}
     if vote.member:
         optional["member"] = vote.member
+    if vote.deputies:
+        optional["deputies"] = vote.deputies
     if optional:
         fields.append(optional)
     text = encode_json(fields)
@@ -165,6 +170,7 @@ def _decode(text: str) -> tuple[str, Vote] | None:
             outlier_seconds=decode_amount(optional.get("outlier")),
             failure_rate=min(decode_amount(optional.get("failures")) or 0.0, 1.0),
             member=decode_text(optional.get("member", "")),
+            deputies=tuple(map(decode_text, optional.get("deputies", ())[:MAX_DEPUTIES])),
         )
     except DECODE_ERRORS:
         return None

@@ -88,6 +88,11 @@ class Shortlists:
             self.by_check[name] = shortlist(name, candidates, check.probes)
         self._checks = checks
 
+    def find_candidate(self, check: CheckDefinition, name: str) -> Candidate | None:
+        """Return the machine of this name if it may probe a check, even off its shortlist."""
+        members = [self._members[name]] if name in self._members else []
+        return next(_candidates_for(check, members), None)
+
     def _update_members(self, machines: Mapping[str, Machine], sees_majority: bool) -> set[str]:
         """Update the machines that can be assigned checks, and return the names that changed."""
         now = self._agent.now_ns()

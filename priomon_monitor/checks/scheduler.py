@@ -16,6 +16,7 @@ from priomon_core.cluster.votes import Outcome, Vote
 from priomon_core.config import SECOND
 from priomon_monitor.checks.connectivity import ConnectivityTester, Probe, is_unanswered, needs_test
 from priomon_monitor.checks.definitions import CheckDefinition
+from priomon_monitor.checks.firewalls import FirewallExcuse
 from priomon_monitor.checks.hosts import MemberHosts
 from priomon_monitor.checks.voter import Voter
 from priomon_node.agent import Agent
@@ -35,8 +36,11 @@ MAX_CONCURRENT_PROBES = 32  # leaves room for many probes that wait for their ti
 class _Job:
     """One check on this machine. Times are in ns."""
 
-    def __init__(self, check: CheckDefinition, verdict: Verdict, now: int) -> None:
+    def __init__(
+        self, check: CheckDefinition, verdict: Verdict, now: int, excuse: FirewallExcuse
+    ) -> None:
         self.check = check
+        self.excuse = excuse
         self.verdict = verdict
         self.voter = Voter(check)
         self.due = now
@@ -91,7 +95,7 @@ class Scheduler:
                 continue
             job = self._jobs.get(name)
             if job is None or job.check.revision != checks[name].revision:
-                job = _Job(checks[name], verdict, now)
+                job = _Job(checks[name], verdict, now, FirewallExcuse(self._agent))
             job.verdict = verdict
             if verdict.status == Status.DOWN:
                 job.voter.note_outage()
@@ -174,7 +178,8 @@ class Scheduler:
             return  # it was removed while it waited in the queue
         voter = job.voter
         connectivity = None
-        if voter.last_result is not None and needs_test(voter.last_result):
+        has_deputies = voter.vote is not None and voter.vote.deputies
+        if voter.last_result is not None and needs_test(voter.last_result) and not has_deputies:
             # Test between two probes. A test after the second could succeed only because the
             # connection has just come back.
             is_settled = voter.outcome in (Outcome.FAILING, Outcome.OFFLINE)
@@ -186,7 +191,8 @@ class Scheduler:
         result = await self._probe(job.check)
         job.finished = self._agent.now_ns()
         self._connectivity.observe(job.check, result, job.started)
-        voter.record(result, connectivity, job.verdict.required_failures, self._agent.unix_time())
+        required, excuse = job.verdict.required_failures, job.excuse.judge(result)
+        voter.record(result, connectivity, required, self._agent.unix_time(), excuse)
         job.measured_at = job.started
         job.due = self._next_turn(job)
         if voter.is_in_doubt:

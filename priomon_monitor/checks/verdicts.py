@@ -73,7 +73,8 @@ class VerdictTable:
         for name, candidates in shortlists.items():
             check = checks[name]
             vote_of = partial(_current_vote, self._status, check, generations, unsynchronized)
-            ballots = collect_ballots(candidates, check.probes, vote_of)
+            find_candidate = partial(self._shortlists.find_candidate, check)
+            ballots = collect_ballots(candidates, check.probes, vote_of, find_candidate)
             counted = [each for each in ballots if sees_majority or each.machine in generations]
             verdicts[name] = Verdict(decide(counted), tuple(ballots))
         if verdicts != self.verdicts:

@@ -70,8 +70,12 @@ class Voter:
         connectivity: Connectivity | None,
         required_failures: int,
         unix_seconds: float,
+        excuse: Vote | None = None,
     ) -> None:
-        """Update the vote. `connectivity` was tested right before the probe, or is None."""
+        """Update the vote. `connectivity` was tested right before the probe, or is None.
+
+        `excuse` is the abstention to cast if a firewall explains the failure.
+        """
         is_first_doubt = self.outcome == Outcome.PASSING and not self.is_in_doubt
         self.last_result = result
         if result.cause in (Cause.RESOLVER, Cause.NO_ROUTE) and is_first_doubt:
@@ -84,7 +88,7 @@ class Voter:
             self._failures = 0
             self._recent.add(has_failed=False)
             vote = self._passing_vote(result, unix_seconds)
-        elif abstention := self._abstention(result, result.cause, connectivity):
+        elif abstention := excuse or self._abstention(result, result.cause, connectivity):
             self._failures = 0
             self._recent.discard_current_failures()  # they had the same cause
             vote = abstention

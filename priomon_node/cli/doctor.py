@@ -116,7 +116,9 @@ def run_checks(agent: Client) -> Iterator[Finding]:
         yield from _check_members(others, alive, is_cut_off, status["uptime_seconds"])
     if alive:
         yield from _check_paths(status, alive)
-        yield from _check_reachability(status, alive, agent)
+        yield from _check_firewalls(status)
+        unblocked = [node for node in alive if node["name"] not in status.get("blocked", ())]
+        yield from _check_reachability(status, unblocked, agent)
 
 
 def is_on_this_machine(url: str) -> bool:
@@ -256,17 +258,38 @@ def _check_paths(status: Json, alive: Sequence[Json]) -> Iterator[Finding]:
             yield Finding(True, f"{node['name']} is reached at {used}, because {reason}")
 
 
+def _check_firewalls(status: Json) -> Iterator[Finding]:
+    """Yield findings about the machines that this one cannot reach directly."""
+    blocked, relays = status.get("blocked"), status.get("relays")  # new in 0.11.0
+    if not (blocked and relays):
+        return
+    text = (
+        f"A firewall keeps this machine from {format_names(blocked)}; "
+        f"gossip goes through {format_names(relays)}"
+    )
+    port = status["address"].rpartition(":")[2]
+    yield Finding(None, text, f"if that is not intended, allow UDP port {port} between them")
+    if len(relays) == 1:
+        yield _describe_single_hub(relays[0])
+
+
+def _describe_single_hub(name: str) -> Finding:
+    text = f"The cluster depends on a single hub: if {name} fails, firewalls split the rest"
+    return Finding(None, text, "run an agent on a second machine that all others can reach")
+
+
 def _check_reachability(status: Json, alive: Sequence[Json], agent: Client) -> Iterator[Finding]:
     """Ask a few other machines whether they reach this one, and compare clocks and periods."""
     responders = []
-    has_problems = False
+    reported: list[Finding] = []
     for peer in sample(alive, min(len(alive), PEERS_TO_ASK)):
         problems = _ask_peer(peer, status, agent)
         if problems is not None:
             responders.append(peer["name"])
-            has_problems |= any(problem.fine is False for problem in problems)
-            yield from problems
+            yield from (problem for problem in problems if problem not in reported)
+            reported += problems
 
+    has_problems = any(problem.fine is False for problem in reported)
     if not responders:
         text = "Could not ask any other machine over HTTP whether it reaches this one"
         yield Finding(None, text, _advice_without_responders(alive))
@@ -326,6 +349,8 @@ def _ask_peer(peer: Json, status: Json, agent: Client) -> list[Finding] | None:
         return None
     if is_reached is False and not status.get("behind"):
         problems.append(_firewall_finding(peer["name"], status["address"]))
+    if answer.get("relays") == [status["name"]]:
+        problems.append(_describe_single_hub(status["name"]))
     return [*problems, *_compare_periods(status, peer["name"], answer)]
 
 

@@ -23,6 +23,7 @@ from priomon_node.cluster.metric_settings import (
 )
 from priomon_node.cluster.readings import Reading, describe_reading
 from priomon_node.measure.system import MemoryUsage
+from priomon_node.network.firewalls import name_blocked, name_relays
 from priomon_node.runtime.types import Json
 
 if TYPE_CHECKING:
@@ -119,6 +120,7 @@ def describe_agent(agent: Agent) -> Json:
     """Return the part of /v1/status that describes gossip.
 
     - `behind`: the NAT router or firewall that blocks incoming traffic, or None.
+    - `blocked`, `relays`: the machines behind a firewall, and those that relay to them.
     - `namesake`: the address of another node with the same name, or None.
     - `keys`: the cluster keys, of which the first is used for encryption. `opened_seconds` is the
       time since a key last decrypted a datagram, or None if it never has.
@@ -130,6 +132,8 @@ def describe_agent(agent: Agent) -> Json:
         "generation": agent.identity.generation,
         "address": str(local_address_of(agent.identity.address)),
         "behind": describe_router(agent.identity.address),
+        "blocked": name_blocked(agent),
+        "relays": name_relays(agent),
         "namesake": None if conflict is None else str(conflict.address),
         "cluster": agent.cluster,
         "version": __version__,

@@ -18,7 +18,7 @@ import socket
 import sys
 from collections.abc import Callable
 from contextlib import suppress
-from errno import EBADF, ENOTSOCK
+from errno import EBADF, ECONNREFUSED, EHOSTUNREACH, ENOTSOCK
 from typing import Any, cast
 
 from priomon_core.config import UDP_IPV4_HEADERS
@@ -108,6 +108,20 @@ def from_sockaddr(host: str, port: int, _flow_info: int = 0, interface: int = 0)
         host = host.partition("%")[0]
         _link_local_interfaces[host] = interface
     return Address(host.removeprefix(IPV4_MAPPED_PREFIX), port)
+
+
+def parse_icmp_error(data: bytes, target: Address) -> OSError:
+    """Return the error in a struct sock_extended_err, which its sender's address follows (ip(7)).
+
+    Only the target itself knows that its port is closed. A router that says so is a firewall.
+    """
+    number = int.from_bytes(data[:4], sys.byteorder)
+    family = int.from_bytes(data[16:18], sys.byteorder)
+    if number == ECONNREFUSED and family in (socket.AF_INET, socket.AF_INET6):
+        packed = data[20:24] if family == socket.AF_INET else data[24:40]
+        if from_sockaddr(socket.inet_ntop(family, packed), target.port) != target:
+            number = EHOSTUNREACH
+    return OSError(number, os.strerror(number), target)
 
 
 def bind(address: Address) -> socket.socket:
@@ -258,10 +272,7 @@ class UdpTransport(asyncio.DatagramTransport):
                 for level, kind, data in messages:
                     if (level, kind) not in RECVERR_OPTIONS.values():
                         continue  # packet information, which accompanies errors too
-                    # The errno is the first field of struct sock_extended_err; see ip(7).
-                    number = int.from_bytes(data[:4], sys.byteorder)
-                    error = OSError(number, os.strerror(number), from_sockaddr(*target))
-                    self._protocol.error_received(error)
+                    self._protocol.error_received(parse_icmp_error(data, from_sockaddr(*target)))
         return had_errors
 
     def _close_if_fatal(self, error: OSError) -> None:

@@ -16,6 +16,7 @@ from priomon_core.reads import parse_level
 from priomon_core.state.nat_addresses import nat_group_of
 from priomon_node.cluster import machines
 from priomon_node.cluster.views import describe_nodes, describe_query, explain_state, iterate_nodes
+from priomon_node.network.firewalls import name_relays
 from priomon_node.network.nat import answers_ping
 from priomon_node.runtime.types import Json
 from priomon_node.web.chunked import ChunkedResponse
@@ -96,8 +97,12 @@ class MachinesApi:
         address = self._agent.routes.reached_at(target.address)
         is_behind_nat = nat_group_of(target.address.host) is not None
         is_reached = not is_behind_nat and await answers_ping(self._agent, address)
-        period = self._agent.period / SECOND
-        return {"reached": is_reached, "address": str(address), "period_seconds": period}
+        return {
+            "reached": is_reached,
+            "address": str(address),
+            "period_seconds": self._agent.period / SECOND,
+            "relays": name_relays(self._agent),
+        }
 
     @endpoint("GET /v1/events")
     def stream_events(self, request: Request) -> Response:

@@ -403,3 +403,18 @@ def test_different_period_is_only_a_note(run_doctor, period, count):
     notes = [(fine, "is 1 s here, but 60 s on" in text) for fine, text in findings if not fine]
     assert notes == [(None, True)] * count
     assert "clocks agree" in findings[-1][1]
+
+
+def test_blocked_machine_is_named_but_not_asked(run_doctor):
+    findings = run_doctor({"/v1/status": HEALTHY | {"blocked": ["b"], "relays": ["a"]}})
+    assert findings[-3:] == [
+        (None, "A firewall keeps this machine from b; gossip goes through a"),
+        (None, "The cluster depends on a single hub: if a fails, firewalls split the rest"),
+        (True, "Reachable from a; clocks agree"),
+    ]
+
+
+@pytest.mark.parametrize(("relays", "count"), [(["me"], 1), (["me", "c"], 0), ([], 0)])
+def test_only_hub_learns_that_from_its_spokes(run_doctor, relays, count):
+    findings = run_doctor({}, {"/v1/reach/me": {"reached": True, "relays": relays}})
+    assert sum("single hub: if me fails" in text for _, text in findings) == count

@@ -188,6 +188,8 @@ def test_describe_agent_reports_status_and_agent_is_ready_after_its_first_sample
         "version": __version__,
         "uptime_seconds": 12.0,
         "period_seconds": 1.0,
+        "blocked": [],
+        "relays": [],
         "nodes": 1,
         "peers": 2,
         "unresolved_seeds": [],
