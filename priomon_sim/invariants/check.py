@@ -15,7 +15,8 @@ from priomon_core.state.messages import Detour
 from priomon_core.wire import Codec
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.generations import Generations
-from priomon_sim.faults.actions import DegradeLinks, RestoreLinks, StartNode, StopNode
+from priomon_sim.faults.actions import CutLinks, DegradeLinks, RestoreLinks, StartNode, StopNode
+from priomon_sim.invariants.firewalls import find_blocked_pairs, has_only_firewalls
 from priomon_sim.invariants.history import (
     UNKNOWN,
     Checker,
@@ -27,6 +28,7 @@ from priomon_sim.invariants.history import (
     member_states,
 )
 from priomon_sim.invariants.rules import (
+    BlockedIsNotDead,
     BytesCounted,
     Converges,
     DatagramsFit,
@@ -51,6 +53,7 @@ CHECKERS = (
     NoResurrection,
     DeathsRefuted,
     SlowIsNotDead,
+    BlockedIsNotDead,
     NobodyBuriedAlive,
     BytesCounted,
     DatagramsFit,
@@ -114,6 +117,7 @@ class InvariantMonitor:
     """
 
     def __init__(self, cluster: ClusterInfo, kinds: Sequence[type[Checker]] = CHECKERS) -> None:
+        self.cluster = cluster
         self.violation: Violation | None = None
         self.messages = 0
         self._converges = Converges(cluster)
@@ -163,6 +167,7 @@ def cluster_info(
     is_loss_harmless = not loss or (has_defaults and round(loss, 9) <= MAX_HARMLESS_LOSS)
     is_only_slow = is_loss_harmless and detection.detector == "swim" and _has_only_slow_lines(plan)
     all_watch = not plan.legacy_nodes and not any(plan.budgets)
+    is_only_firewalled = has_defaults and all_watch and has_only_firewalls(plan, loss)
     return ClusterInfo(
         generations,
         plan.peers,
@@ -172,12 +177,16 @@ def cluster_info(
         plan.overhead,
         is_only_slow,
         all_watch,
+        find_blocked_pairs(plan, with_partitions=is_only_firewalled),
+        is_only_firewalled,
     )
 
 
 def _has_only_slow_lines(plan: ClusterPlan) -> bool:
     """Return whether the run has bandwidth limits and no other faults except crashes."""
     if plan.gossip.strategy not in ADAPTIVE_STRATEGIES or any(plan.nat_groups or ()):
+        return False
+    if plan.network.firewalls:
         return False
     models = (plan.link, *plan.lines.values(), *plan.links.values())
     is_limited = any(model.bandwidth is not None for model in models)
@@ -265,7 +274,11 @@ def _run(simulation: Simulation, monitor: InvariantMonitor) -> None:
         monitor.check_message(SentMessage(now, index, message.size, encoded))
 
     driver.on_send = on_send
-    faults = FaultState(plan.timeline.actions, driver.generations, plan.nat_groups, plan.hops)
+    actions = list(plan.timeline.actions)
+    last_cut_at = max((at for at, action in actions if isinstance(action, CutLinks)), default=0)
+    if monitor.cluster.is_only_firewalled:  # its partitions excuse nothing
+        actions = [(at, action) for at, action in actions if not isinstance(action, CutLinks)]
+    faults = FaultState(actions, driver.generations, plan.nat_groups, plan.hops)
     watch_time = PERIODS_AFTER_CONVERGENCE * plan.gossip.period
     while (
         not driver.clock.is_stopped and driver.now < scenario.duration and monitor.violation is None
@@ -274,7 +287,9 @@ def _run(simulation: Simulation, monitor: InvariantMonitor) -> None:
         faults.advance_to(driver.now)
         monitor.check_snapshot(_take_snapshot(driver, faults))
         converged_at = monitor.converged_at
-        if faults.finished and converged_at is not None and driver.now >= converged_at + watch_time:
+        if not faults.finished or converged_at is None:
+            continue
+        if driver.now >= max(converged_at, last_cut_at) + watch_time:
             return
 
 

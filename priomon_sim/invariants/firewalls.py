@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from itertools import combinations
+from itertools import combinations, product
 from typing import TYPE_CHECKING
+
+from priomon_sim.faults.actions import CutLinks, StopNode
+from priomon_sim.network.sparse import is_sparse
+from priomon_sim.runner.build import ClusterPlan
 
 if TYPE_CHECKING:
     import networkx as nx
 
+MAX_LOSS = 0.05  # up to this, firewalls must not get a running node declared dead
 ZONES = 4  # of a chain; its ends are too far apart for a relay
 
 # Whether the nodes a < b of `size` nodes reach each other.
@@ -25,3 +30,36 @@ def build_paths(shape: str, size: int) -> nx.Graph[int]:
     import networkx as nx
 
     return nx.Graph((a, b) for a, b in combinations(range(size), 2) if SHAPES[shape](a, b, size))
+
+
+def find_blocked_pairs(plan: ClusterPlan, with_partitions: bool) -> frozenset[tuple[int, int]]:
+    """Return the (source, target) pairs that `reaches` separates, or a partition at any time."""
+    cuts = plan.network.list_firewall_cuts()
+    if with_partitions:
+        cuts += [action for _, action in plan.timeline.actions if isinstance(action, CutLinks)]
+    return frozenset((a, b) for cut in cuts for a, b in product(cut.sources, cut.targets) if a != b)
+
+
+def has_only_firewalls(plan: ClusterPlan, loss: float) -> bool:
+    """Return whether a run's only troubles are firewalls and crashes that leave it connected.
+
+    A partition counts as a firewall if it never heals, and blocks both directions.
+    """
+    import networkx as nx
+
+    actions = [action for _, action in plan.timeline.actions]
+    if loss > MAX_LOSS or any(plan.nat_groups or ()) or is_sparse(plan.peers):
+        return False
+    if not all(isinstance(action, CutLinks | StopNode) for action in actions):
+        return False
+    blocked = find_blocked_pairs(plan, with_partitions=True)
+    if not blocked or any((b, a) not in blocked for a, b in blocked):
+        return False
+    paths: nx.Graph[int] = nx.complete_graph(len(plan.peers))
+    paths.remove_edges_from(blocked)
+    for action in actions:
+        if isinstance(action, StopNode):
+            if not nx.is_connected(paths):
+                return False
+            paths.remove_node(action.node)
+    return len(paths) > 0 and nx.is_connected(paths)

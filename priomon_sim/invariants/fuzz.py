@@ -4,7 +4,8 @@ A scenario has a random topology, network, settings and faults within what the p
 survive, followed by a fault-free phase. The settings are drawn from compatible ranges: a probe has
 time to be answered, and detectors without indirect probes get a network with little loss. A tenth
 of the seeds instead combine the default settings with low-bandwidth links, and another tenth with a
-wide-area network: shared or asymmetric lines, long round trips, long queues and packet loss.
+wide-area network: shared or asymmetric lines, long round trips, long queues and packet loss. A third
+tenth has firewalls.
 
 Shrinking removes faults, nodes, time and settings for as long as the same checker reports a
 violation.
@@ -22,6 +23,7 @@ from pydantic import ValidationError
 
 from priomon_core.errors import PriomonError
 from priomon_sim.invariants.check import CheckResult, Violation, baseline_loss, check_scenario
+from priomon_sim.invariants.firewalls import SHAPES, build_paths
 from priomon_sim.invariants.rules import convergence_time
 from priomon_sim.runner.build import plan_cluster
 from priomon_sim.runner.pools import compute_all
@@ -34,6 +36,7 @@ UNPLUGGED_SECONDS = 90.0  # the length of the partition in scenarios that have n
 MARGIN_SECONDS = 10.0  # how long a run continues after the convergence deadline
 SLOW_LINE_SHARE = 0.1  # the fraction of seeds that test low-bandwidth links
 WIDE_AREA_SHARE = 0.1
+FIREWALL_SHARE = 0.1
 SLOW_LINE_SECONDS = 60.0
 FAULT_KINDS = (
     "crash",
@@ -163,6 +166,8 @@ def random_scenario(seed: int) -> ScenarioData:
         return _slow_line_scenario(seed)
     if kind < SLOW_LINE_SHARE + WIDE_AREA_SHARE:
         return wide_area_scenario(seed)
+    if kind < SLOW_LINE_SHARE + WIDE_AREA_SHARE + FIREWALL_SHARE:
+        return firewall_scenario(seed)
     random = Random(f"{seed} fuzz")
     nodes = random.choice([*range(3, 13), *range(8, 25), 32])
     period = random.choice([0.2, 0.5, 1.0, 1.0, 2.0])
@@ -307,6 +312,32 @@ def wide_area_scenario(seed: int) -> ScenarioData:
         network={"latency": "1 ms", "queue": f"{random.choice([4, 16, 64, 256])} kB"},
         faults=faults,
     )
+
+
+def firewall_scenario(seed: int) -> ScenarioData:
+    """Return a scenario with default protocol settings, firewalls and one crash.
+
+    The firewalls are there from the start, or close during the run. The survivors stay connected.
+    """
+    random = Random(f"{seed} firewalls")
+    nodes, shape = random.choice([8, 9, 12, 16, 24, 32]), random.choice(list(SHAPES))
+    paths = build_paths(shape, nodes)
+    names = [f"node{number:0{len(str(nodes - 1))}}" for number in range(nodes)]
+    random.shuffle(names)
+    closes_at = _duration(random.choice([0, WARMUP_SECONDS, 30]))
+    faults = []
+    for node, name in enumerate(names):
+        blocked = [names[peer] for peer in range(node + 1, nodes) if peer not in paths[node]]
+        if blocked:
+            peers = ", ".join(blocked)
+            faults.append({"kind": "partition", "at": closes_at, "nodes": name, "peers": peers})
+    victim = random.choice(names[1:])  # the first may be the only hub
+    faults.append({"kind": "crash", "at": _duration(random.uniform(60, 110)), "nodes": victim})
+    network = {
+        "latency": random.choice(["2 ms", "20 ms", "50 ms"]),
+        "loss": random.choice(["0%", "3%"]),
+    }
+    return _with_default_protocol(seed, random, nodes=nodes, network=network, faults=faults)
 
 
 def _with_default_protocol(seed: int, random: Random, **settings: Any) -> ScenarioData:

@@ -44,7 +44,9 @@ class ClusterInfo:
     `overhead` is the header bytes that a datagram adds to its message. `is_only_slow` means that
     a slow network, moderate packet loss and crashes are the only problems, and that the strategy
     has congestion control. `all_watch` means that no node is of an older release or has a data
-    budget, so that each takes part in the watch of priomon_core/failure/watch.py.
+    budget, so that each takes part in the watch of priomon_core/failure/watch.py. `blocked` has the
+    pairs of nodes that a firewall separates, and `is_only_firewalled` means that nothing else
+    excuses a false death; see firewalls.py.
     """
 
     generations: Generations
@@ -55,6 +57,8 @@ class ClusterInfo:
     overhead: int
     is_only_slow: bool = False
     all_watch: bool = True
+    blocked: frozenset[tuple[int, int]] = frozenset()
+    is_only_firewalled: bool = False
 
     @property
     def nodes(self) -> int:

@@ -144,6 +144,7 @@ class DeathsRefuted(Checker):
             cluster.nodes, cluster.gossip, cluster.detection, cluster.loss
         )
         slots = len(cluster.generations.origins)
+        self._adjacent = _adjacency(cluster)
         self._falsely_dead: NDArray[np.bool_] = np.zeros((slots, slots), np.bool_)
         self._since: NDArray[np.int64] = np.zeros((slots, slots), np.int64)
 
@@ -154,6 +155,10 @@ class DeathsRefuted(Checker):
         for observer, origin in np.argwhere(both_run & (snapshot.states == State.LEFT)).tolist():
             yield f"{name(observer)} thinks that {name(origin)} has left, but it has not"
         falsely_dead = both_run & (snapshot.states == State.DEAD)
+        if self.cluster.blocked and falsely_dead.any():  # their only hub may have failed
+            healthy = snapshot.healthy_since < snapshot.now
+            component = _components(self._adjacent & healthy, healthy.diagonal())[node]
+            falsely_dead &= component[:, None] == component
         self._since[falsely_dead & ~self._falsely_dead] = snapshot.now
         self._falsely_dead = falsely_dead
         if not falsely_dead.any():
@@ -230,14 +235,22 @@ class SlowIsNotDead(Checker):
     """
 
     def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
-        if not self.cluster.is_only_slow:
-            return
-        name = self.cluster.name
-        both_running = snapshot.running[:, None] & snapshot.running
-        for observer, origin in np.argwhere(
-            both_running & (snapshot.states == State.DEAD)
-        ).tolist():
-            yield f"{name(observer)} declared {name(origin)} dead, although its line is only slow"
+        if self.cluster.is_only_slow:
+            yield from _describe_false_deaths(self.cluster, snapshot, "its line is only slow")
+
+
+class BlockedIsNotDead(Checker):
+    """Checks that no running node is declared dead because of firewalls, on either side of them."""
+
+    def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
+        if self.cluster.is_only_firewalled:
+            yield from _describe_false_deaths(self.cluster, snapshot, "other nodes connect them")
+
+
+def _describe_false_deaths(cluster: ClusterInfo, snapshot: Snapshot, fact: str) -> Iterator[str]:
+    both_running = snapshot.running[:, None] & snapshot.running
+    for observer, origin in np.argwhere(both_running & (snapshot.states == State.DEAD)).tolist():
+        yield f"{cluster.name(observer)} declared {cluster.name(origin)} dead, although {fact}"
 
 
 class Converges(Checker):
@@ -342,6 +355,8 @@ def _adjacency(cluster: ClusterInfo) -> NDArray[np.bool_]:
     adjacent = np.zeros((cluster.nodes, cluster.nodes), np.bool_)
     for node, peers in enumerate(cluster.peers):
         adjacent[node, list(peers)] = True
+    for pair in cluster.blocked:
+        adjacent[pair] = False
     return adjacent
 
 

@@ -7,7 +7,7 @@ import argparse
 import sys
 from collections import defaultdict
 
-from tests.combinations.cases import cover_triples
+from tests.combinations.cases import cover_firewalls, cover_triples
 from tests.combinations.limits import find_limit
 from tests.combinations.story import Story
 
@@ -23,7 +23,7 @@ def main():
 
     results = defaultdict(list)
     unexpected = []
-    for case in cover_triples(options.seed):
+    for case in cover_triples(options.seed) + cover_firewalls(options.seed):
         features = set(str(case).split("-"))
         if not features.issuperset(options.wanted) or features.intersection(options.without):
             continue

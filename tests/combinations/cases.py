@@ -4,8 +4,10 @@ from itertools import combinations, product
 from random import Random
 from typing import NamedTuple
 
+from priomon_sim.invariants.firewalls import SHAPES
 from priomon_sim.invariants.fuzz import FAULT_KINDS
 
+OVERLAYS = ("complete", "ring", "star")
 CANDIDATES = 40  # for each case; the one with the most new triples is taken
 
 
@@ -27,10 +29,10 @@ class Case(NamedTuple):
         return "-".join([self.fault, self.victim, self.graph, f"{self.period}s", *features])
 
 
-def list_all_cases():
+def list_all_cases(graphs=OVERLAYS):
     """Return every combination in which each feature can take effect."""
     faults = [kind for kind in FAULT_KINDS if kind != "one-way"] + ["deaf", "mute"]
-    choices = [faults, ["server", "device"], ["complete", "ring", "star"], [1, 10, 60]]
+    choices = [faults, ["server", "device"], graphs, [1, 10, 60]]
     cases = map(Case._make, product(*choices, *[[False, True]] * 5))
     return [case for case in cases if not (case.unit and case.period == 1)]
 
@@ -40,19 +42,32 @@ def list_triples(case):
     return combinations(enumerate(case), 3)
 
 
+def list_pairs(case):
+    """Return each set of two (feature, value) pairs that a case contains."""
+    return combinations(enumerate(case), 2)
+
+
 def cover_triples(seed):
-    """Return cases that contain every triple. Each seed gives other cases."""
-    random = Random(f"{seed} cases")
+    """Return cases on overlays that contain every triple. Each seed gives other cases."""
+    return _cover(list_all_cases(), list_triples, Random(f"{seed} cases"))
+
+
+def cover_firewalls(seed):
+    """Return cases behind firewalls that contain every pair."""
+    return _cover(list_all_cases(SHAPES), list_pairs, Random(f"{seed} firewalls"))
+
+
+def _cover(cases, list_parts, random):
     cases_with = {}
-    for case in list_all_cases():
-        for triple in list_triples(case):
-            cases_with.setdefault(triple, []).append(case)
+    for case in cases:
+        for part in list_parts(case):
+            cases_with.setdefault(part, []).append(case)
     missing = set(cases_with)
     chosen = []
-    for triple in sorted(cases_with, key=lambda triple: len(cases_with[triple])):  # rarest first
-        if triple in missing:
-            candidates = random.choices(cases_with[triple], k=CANDIDATES)
-            best = max(candidates, key=lambda case: len(missing.intersection(list_triples(case))))
-            missing.difference_update(list_triples(best))
+    for part in sorted(cases_with, key=lambda part: len(cases_with[part])):  # rarest first
+        if part in missing:
+            candidates = random.choices(cases_with[part], k=CANDIDATES)
+            best = max(candidates, key=lambda case: len(missing.intersection(list_parts(case))))
+            missing.difference_update(list_parts(best))
             chosen.append(best)
     return chosen

@@ -8,7 +8,8 @@ and slow lines. Every case tells the same story:
 3. A *bystander* crashes, and the healthy nodes must declare it dead.
 4. The victim raises an alarm, and the fault ends. All views must become right again.
 
-No healthy node may ever declare another one dead. All times are in seconds.
+Firewalls are there from the start, or close before the fault. No healthy node may ever declare
+another one dead, as long as healthy nodes connect the two. All times are in seconds.
 """
 
 from math import inf
@@ -21,6 +22,8 @@ from priomon_core.config import SECOND
 from priomon_core.data_budget import MONTH, send_interval
 from priomon_core.events import Died
 from priomon_core.state.messages import State
+from priomon_sim.invariants.firewalls import SHAPES, build_paths
+from tests.support.firewalls import close_firewalls
 from tests.support.long_periods import AlarmCluster
 
 SERVERS = range(4)
@@ -67,8 +70,15 @@ def describe_fault(kind, lasts):
 
 
 def build_graph(shape, devices):
-    """Return the overlay. In a ring of servers, each device has three of them as neighbours."""
+    """Return the overlay, or the paths that firewalls leave open.
+
+    In a ring of servers, each device has three of them as neighbours. A chain has its devices at
+    the ends, because they may be unable to forward.
+    """
     size = len(SERVERS) + len(devices)
+    if shape in SHAPES:
+        order = [*devices[:-1], *SERVERS, devices[-1]] if shape == "chain" else range(size)
+        return nx.relabel_nodes(build_paths(shape, size), dict(enumerate(order)))
     if shape != "ring":
         return nx.star_graph(size - 1) if shape == "star" else nx.complete_graph(size)
     graph = nx.cycle_graph(SERVERS)
@@ -100,6 +110,9 @@ class Story:
         self.turn = max(case.period, self.interval)  # between the routine datagrams of a device
 
         self.fault_at = round(max(40, 12 * case.period) + random.uniform(2, 3) * self.turn)
+        self.start_ends_at = self.fault_at
+        if case.graph in SHAPES:
+            self.fault_at *= 3  # the nodes learn of the firewalls first
         self.settled_at = self.fault_at + round(60 + 3 * self.turn)
         self.crash_at = self.settled_at + round(SPENDING_INTERVALS * self.turn * case.budgets)
         self.return_at = self.crash_at + round(self._limit_verdict())
@@ -114,14 +127,18 @@ class Story:
         """Return whether the other healthy servers stay connected if this node crashes."""
         if self.case.graph == "star":
             return node != HUB
+        if self.case.graph in SHAPES:
+            graphs = self.graph, self.graph.subgraph(self.healthy)
+            return not any(node in nx.articulation_points(graph) for graph in graphs)
         return nx.is_connected(self.graph.subgraph(set(SERVERS) - {node, self.victim}))
 
     def _build_cluster(self):
         case, devices = self.case, name_nodes(self.devices)
         fault = describe_fault(case.fault, self.return_at - self.fault_at)
+        overlay = nx.complete_graph(len(self.graph)) if case.graph in SHAPES else self.graph
         settings = {
             "duration": 10 * self.return_at,
-            "topology": nx.relabel_nodes(self.graph, lambda node: name_nodes([node])),
+            "topology": nx.relabel_nodes(overlay, lambda node: name_nodes([node])),
             "network": {"latency": "20 ms"},
             "faults": [fault | {"at": self.fault_at, "nodes": name_nodes([self.victim])}],
         }
@@ -143,6 +160,9 @@ class Story:
 
     def run(self):
         """Return the outcomes."""
+        if self.case.graph in SHAPES:
+            self._run_to(self.random.choice([0, self.start_ends_at]))
+            close_firewalls(self.driver, self.graph)
         self._run_to(self.fault_at + 2)
         self._raise_alarm(self.random.choice([i for i in self.healthy if i in SERVERS]))
         self._run_to(self.fault_at + 40)

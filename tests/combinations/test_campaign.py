@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.combinations.cases import cover_triples, list_all_cases, list_triples
+from tests.combinations.cases import cover_firewalls, cover_triples, list_all_cases, list_triples
 from tests.combinations.limits import find_limit
 from tests.combinations.story import Story
 
@@ -17,7 +17,7 @@ def test_cases_contain_every_triple():
     assert all(covered.issuperset(list_triples(case)) for case in list_all_cases())
 
 
-@pytest.mark.parametrize("case", CASES, ids=str)
+@pytest.mark.parametrize("case", CASES + cover_firewalls(SEED), ids=str)
 def test_promises_hold(case):
     broken = [outcome for outcome in Story(case, SEED).run() if outcome.is_broken]
     assert [str(each) for each in broken if not find_limit(case, each.promise)] == []
