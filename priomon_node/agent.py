@@ -188,7 +188,7 @@ class Agent(asyncio.DatagramProtocol):
         self._handlers = {
             nat.FORMAT: self.nat_probes.receive,
             other_releases.FORMAT: self.other_releases.receive,
-            TO_RELAY: self.routes.relay,
+            TO_RELAY: self._relay,
         }
         self.set_cluster(cluster)
         self._received_interface_bytes = 0
@@ -436,7 +436,7 @@ class Agent(asyncio.DatagramProtocol):
         if exc.errno != ECONNREFUSED:
             return
         peer = self.routes.paths.peer_at(exc.filename)
-        if peer is None:
+        if peer is None or (self.detection is not None and self.detection.reach.is_in_doubt(peer)):
             return
         self._sender.closed_ports.add(peer)
         # If only one side is on loopback, the error may come from a machine other than the peer.
@@ -489,7 +489,11 @@ class Agent(asyncio.DatagramProtocol):
         if peer is None:
             return  # an unknown sender cannot be answered over a relay
         forward_due = self.node.forward_due
-        self.node.receive(message, peer, now)
+        if is_direct:
+            self.node.receive(message, peer, now)
+        else:
+            relay = self.routes.paths.peer_at(source) or source
+            self.node.receive_relayed(message, peer, relay, now)
         if self._timer is not None and self.node.forward_due < min(forward_due, self._due):
             self.schedule()
         # A sender that is not at its announced address may have moved, or may be behind NAT.
@@ -528,6 +532,13 @@ class Agent(asyncio.DatagramProtocol):
         for recipient, reply in handler(payload, source):
             self.send(reply, recipient)
         return True
+
+    def _relay(self, datagram: bytes, source: Address) -> list[tuple[Address, bytes]]:
+        forwarded = self.routes.relay(datagram, source)
+        if self.detection is not None:
+            for recipient, _ in forwarded:
+                self.detection.note_forwarded(recipient, self.now_ns())
+        return forwarded
 
     def _record_source(
         self, message: Message, announced: Address | None, source: Address, now: int
@@ -717,7 +728,7 @@ class Agent(asyncio.DatagramProtocol):
         if _is_ping(message):
             self.routes.paths.record_ping(peer, bool(message.claims))
         payload = self._codec.encode(message, self.replica, now)
-        relay = None if self.detection is None else self.detection.relays.choose_relay(peer)
+        relay = None if self.detection is None else self.detection.choose_relay(peer, message)
         if relay is None:
             size = self.send(payload, peer)
         else:

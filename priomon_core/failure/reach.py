@@ -65,6 +65,7 @@ class Reach(Activity):
         doubts: The doubted peers.
         routes: The relay through which each peer was last heard.
         owed_retests: The number of closed peers to test again soon.
+        found_at: When a firewall last showed.
         caller: The sender of the message that is being answered, if it came directly.
     """
 
@@ -75,6 +76,7 @@ class Reach(Activity):
         self.doubts: dict[Peer, Doubt] = {}
         self.routes: dict[Peer, Peer] = {}
         self.owed_retests = 0
+        self.found_at = 0
         self.caller: Peer | None = None
         self._membership = membership
         self._replica = membership.replica
@@ -133,6 +135,7 @@ class Reach(Activity):
         self.open = {other: at for other, at in self.open.items() if at > doubt.since}
         self._relays = {relay: None for relay in self._relays if relay in self.open}
         self.closed[peer] = None
+        self.found_at = now
         self.doubts.clear()
         self._add_route(peer, doubt.helper, now)
 

@@ -18,6 +18,7 @@ from priomon_core.config import NEVER, SECOND
 from priomon_core.congestion import Congestion
 from priomon_core.failure.liveness import Membership
 from priomon_core.failure.reach import Reach
+from priomon_core.failure.suspicion import Suspicion
 from priomon_core.relays import RELAYS_PER_NODE
 from priomon_core.state.messages import State
 from priomon_core.state.peers import Directory, Peer
@@ -31,6 +32,8 @@ ROUTINE_PERIODS = 20  # between two tests of closed peers, and between two probe
 FIRST_PROBES = 6  # by a node that has found a firewall, so that the other side learns of it too
 PROBES_PER_FAILURE = 2  # the nodes behind a firewall often fail together
 CONFIRMATIONS_PER_ROUND = 2  # by all nodes together, of each blocked suspect
+LEARNING_PERIODS = 15  # by then, all nodes usually know of a firewall
+MAX_DELAY_PERIODS = 40  # see `delay_verdicts`
 MAX_UNJUDGED_NS = 600 * SECOND  # see `may_accuse`
 
 
@@ -187,16 +190,17 @@ class Scout:
         membership = self._membership
         if self._random.random() * membership.live_count >= CONFIRMATIONS_PER_ROUND:
             return
-        for key, state in membership.peer_states.items():
-            if state.state != State.SUSPECT or state.suspicion is None:
-                continue
+        for key, suspicion in self._list_suspicions():
             is_blocked = self._reach.is_blocked(self._directory.peer_of(key))
-            if (
-                is_blocked
-                and state.suspicion.needs(self._replica.key)
-                and self._may_probe(key, now)
-            ):
+            if is_blocked and suspicion.needs(self._replica.key) and self._may_probe(key, now):
                 self._probe(key, now)
+
+    def _list_suspicions(self) -> list[tuple[int, Suspicion]]:
+        return [
+            (key, peer.suspicion)
+            for key, peer in self._membership.peer_states.items()
+            if peer.state == State.SUSPECT and peer.suspicion is not None
+        ]
 
     def _may_probe(self, key: int, now: int) -> bool:
         is_metered = self._replica.pace(key) or self._replica.pace(self._replica.key)
@@ -206,6 +210,8 @@ class Scout:
         """Record that this node has accused another one."""
         if self._directory.peer_of(key) in self._reach.closed:
             self._owed_probes = min(self._owed_probes + PROBES_PER_FAILURE, FIRST_PROBES)
+
+    # Peers that are too far away for a relay
 
     def may_accuse(self, key: int, now: int) -> bool:
         """Return whether a failed probe of a node means anything.
@@ -217,11 +223,26 @@ class Scout:
         peer, slot = self._directory.peer_of(key), replica.known(key)
         if slot is None or peer in reach.routes or not reach.is_blocked(peer):
             return True
-        if not reach.is_alive(peer):
-            return True
+        if not reach.is_alive(peer):  # a confirmation, unless the accusers have yet to learn too
+            return now - reach.found_at > LEARNING_PERIODS * membership.period
         states = membership.peer_states
         alive_at = now - replica.values.age(slot, replica.versions[slot], now)
         if key in states:
             alive_at = max(alive_at, states[key].refuted_at)
         died_at = max((states[other].since for other in membership.departed), default=-NEVER)
         return alive_at < max(died_at, now - MAX_UNJUDGED_NS)
+
+    def delay_verdicts(self, now: int) -> None:
+        """Give the suspects more time that this node's accusations may not have reached.
+
+        Such a suspect hears of them only by gossip. If it has crashed, the verdict of its
+        neighbours ends the wait.
+        """
+        reach, period = self._reach, self._membership.period
+        for key, suspicion in self._list_suspicions():
+            if suspicion.deadline > now or suspicion.wait >= MAX_DELAY_PERIODS * period:
+                continue
+            peer = self._directory.peer_of(key)
+            if peer not in reach.routes and (reach.doubts or reach.is_blocked(peer)):
+                suspicion.wait_for(suspicion.wait + period)
+                suspicion.deadline = max(suspicion.deadline, now + period)

@@ -11,6 +11,7 @@ from tests.support.firewalls import FirewalledCluster, close_firewalls
 from tests.support.long_periods import AlarmCluster
 
 SIZE = 12
+WITH_READS = {"queries": {"level": "majority", "after": 600}}  # the tests start their own
 
 
 def settle(shape, size=SIZE, **settings):
@@ -56,7 +57,7 @@ def test_nodes_learn_the_firewalls_and_keep_their_promises(shape, rounds, period
 
 
 def test_majority_read_from_a_spoke_succeeds_until_the_spoke_is_cut_off():
-    cluster = settle("hubs")
+    cluster = settle("hubs", **WITH_READS)
     assert read_majority(cluster, 5)
     cluster.cut_off([5])
     assert not read_majority(cluster, 5)
@@ -64,7 +65,7 @@ def test_majority_read_from_a_spoke_succeeds_until_the_spoke_is_cut_off():
 
 @pytest.mark.parametrize("hub", [0, 1])
 def test_other_hub_takes_over(hub):
-    cluster = settle("hubs")
+    cluster = settle("hubs", **WITH_READS)
     assert cluster.time_crash(hub) <= 15
     cluster.run(5)
     assert cluster.time_alarm(5) <= 1
