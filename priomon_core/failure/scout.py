@@ -33,6 +33,7 @@ FIRST_PROBES = 6  # by a node that has found a firewall, so that the other side 
 PROBES_PER_FAILURE = 2  # the nodes behind a firewall often fail together
 CONFIRMATIONS_PER_ROUND = 2  # by all nodes together, of each blocked suspect
 LEARNING_PERIODS = 15  # by then, all nodes usually know of a firewall
+MAX_REPORTED = 8
 MAX_DELAY_PERIODS = 40  # see `delay_verdicts`
 MAX_UNJUDGED_NS = 600 * SECOND  # see `may_accuse`
 
@@ -62,6 +63,7 @@ class Scout:
         self._probe = probe
         self._misses: dict[Peer, int] = {}  # of the untested peers, in the order of their turns
         self._surveyed: object = None  # see `_describe_peers`
+        self._reported: list[int] = []  # see `note_report`
         self._owed_probes = 0
         self._step_at = self._routine_at = 0
 
@@ -105,6 +107,16 @@ class Scout:
                 self._reach.drop_doubt(peer)
             elif self._test(peer, doubt.helper, now):
                 doubt.is_awaited = self._test(doubt.helper, peer, now)
+
+    def seek_departed(self, key: int, partner: Peer, now: int) -> None:
+        """Ask a partner to ping a node that others consider alive, long after its death here.
+
+        The node can refute only if it hears of the verdict, which a firewall may have prevented.
+        """
+        membership = self._membership
+        is_old = now - membership.peer_states[key].since > LEARNING_PERIODS * membership.period
+        if is_old and not self._reach.is_wary() and not self._replica.pace(key):
+            self._test(partner, self._directory.peer_of(key), now)
 
     def _survey(self, now: int) -> None:
         """Test the next untested peers, and close those that have missed their tests."""
@@ -213,6 +225,11 @@ class Scout:
 
     # Peers that are too far away for a relay
 
+    def note_report(self, key: int) -> None:
+        """Record that a peer considers a node dead, but cannot vouch for that."""
+        if self._reach.is_active and key not in self._reported:
+            self._reported = [*self._reported, key][-MAX_REPORTED:]
+
     def may_accuse(self, key: int, now: int) -> bool:
         """Return whether a failed probe of a node means anything.
 
@@ -225,6 +242,9 @@ class Scout:
             return True
         if not reach.is_alive(peer):  # a confirmation, unless the accusers have yet to learn too
             return now - reach.found_at > LEARNING_PERIODS * membership.period
+        if key in self._reported:
+            self._reported.remove(key)
+            return True
         states = membership.peer_states
         alive_at = now - replica.values.age(slot, replica.versions[slot], now)
         if key in states:

@@ -13,6 +13,7 @@ Each line below imports only from the lines under it:
     neighbours         the state that these parts have in common
     intervals          the send intervals of metered links
     links              push numbers, the state of one link, and the timing of pulses
+    guests             the peers that have no other parent than a full node
     outsiders          the peers that find no free link
     pacing             lets a flood of urgent updates share datagrams
     redundancy         decides whether copies of pushes are worth their bytes

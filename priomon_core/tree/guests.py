@@ -1,8 +1,8 @@
 """Recognizes the peers that have no other parent than this node, however full it is.
 
 A node without a parent asks all of its peers in turn, and the leaves of a tree always have room. So
-a peer that keeps coming back reaches no such leaf. It becomes a *guest*, whose link does not count
-toward the degree. Being a hub therefore needs no setting, and works with peers of any release.
+a peer that keeps coming back reaches no such leaf. It becomes a *guest*, which gets a link and
+keeps it. Being a hub therefore needs no setting, and works with peers of any release.
 """
 
 from __future__ import annotations

@@ -30,6 +30,7 @@ cdef class Shape:
     cdef int _next_link_index
     cdef bint _is_slow_minority, _is_repair_due
     cdef dict _full_peers
+    cdef object _guests
 
     # The root
     @cython.locals(was_root=bint)
@@ -55,7 +56,9 @@ cdef class Shape:
     @cython.locals(replica=Replica)
     cdef _send_offers(self, object peers, bint forced, long long now)
     @cython.locals(own=Pulse)
-    cdef Pulse _offered_pulse(self, long long peer_root)
+    cdef Pulse _offered_pulse(self, bint is_welcome)
+    @cython.locals(own=Pulse)
+    cdef bint _is_stranded(self, Pulse offered) except -1
     @cython.locals(offered=Pulse, link=Link, round_trip=cython.longlong, is_better=bint)
     cdef receive_offer(self, Summary message, object peer, long long now)
     @cython.locals(neighbours=Neighbours, link=Link)

@@ -27,6 +27,7 @@ from priomon_core.data_budget import RateLimit
 from priomon_core.state.messages import Pulse, Push, Summary
 from priomon_core.state.table import varint_size
 from priomon_core.strategy import Peer, Strategy
+from priomon_core.tree.guests import Guests
 from priomon_core.tree.links import NO_FREE_LINK_HOPS, RUNNING_PULSES, Link
 from priomon_core.tree.neighbours import Neighbours
 from priomon_core.tree.senders.dispatch import Senders
@@ -57,6 +58,7 @@ class Shape:
         self._intervals = neighbours.intervals
         self._senders = senders
         self._sites = Sites(neighbours)
+        self._guests = Guests(neighbours.period)
         self._early_sends = early_sends
         self._next_link_index = 1
         self._exploring_since = 0
@@ -172,7 +174,7 @@ class Shape:
 
     def request_extra_pulse(self, peer: Peer, now: int) -> None:
         """Ask a peer's root for an extra pulse, with an offer that is forced but has no hash."""
-        pulse = self._offered_pulse(self._pulses.pulse.root)
+        pulse = self._offered_pulse(False)
         request = Summary(self._neighbours.replica.key, None, pulse, asks=True, forced=True)
         self._strategy.outbox.append((peer, request))
         self._sites.note_offer(peer, now)
@@ -213,7 +215,7 @@ class Shape:
         replica = self._neighbours.replica
         for peer in peers:
             checksum = replica.checksum() if forced else None
-            pulse = self._offered_pulse(self._pulses.pulse.root)
+            pulse = self._offered_pulse(False)
             if self._is_lone():
                 pulse = Pulse(pulse.root, 0, pulse.hops)
             summary = Summary(replica.key, checksum, pulse, asks=True, forced=forced)
@@ -240,16 +242,38 @@ class Shape:
         elif neighbours.parent is not None:
             neighbours.repair.compare(neighbours.parent.peer, forced=True)
 
-    def _offered_pulse(self, peer_root: int) -> Pulse:
-        """Return the heartbeat (pulse) to advertise to a non-neighbour whose root is `peer_root`.
+    def _offered_pulse(self, is_welcome: bool) -> Pulse:
+        """Return the heartbeat (pulse) to advertise to a non-neighbour.
 
-        A node without a free link reports `NO_FREE_LINK_HOPS`. A NAT relay always accepts a node
-        from another tree, because that tree may have no other route to the rest of the cluster.
+        A node without a free link reports `NO_FREE_LINK_HOPS`, unless the peer `is_welcome`.
         """
         own = self._pulses.pulse
-        if self.count_free_links() > 0 or (self._strategy.guests and peer_root != own.root):
+        if is_welcome or self.count_free_links() > 0:
             return own
         return Pulse(own.root, own.number, NO_FREE_LINK_HOPS, own.busy)
+
+    def _is_stranded(self, offered: Pulse) -> bool:
+        """Return whether a peer's pulse shows that this node's tree does not supply that peer."""
+        own = self._pulses.pulse
+        return offered.root != own.root or offered.number + 1 < own.number
+
+    def _is_guest(self, peer: Peer, key: int) -> bool:
+        """Return whether a peer gets a link even if none is free, because it may find no other.
+
+        A relay assumes that of any peer. A metered leaf cannot afford to ask again and again.
+        """
+        if self._strategy.guests:
+            return True
+        if self._intervals.own:
+            return False
+        is_metered_leaf = self._neighbours.replica.is_spared(key)
+        return peer in self._guests or (is_metered_leaf and not self._is_slow_minority)
+
+    def _note_request(self, peer: Peer, now: int) -> None:
+        """Count a stranded peer's request, unless a start or a queue explains why it repeats."""
+        is_settled = self._neighbours.repair.is_stable() and not self._congestion.is_backing_off()
+        if is_settled and self.count_free_links() <= 0:
+            self._guests.note_refusal(peer, now)
 
     def receive_offer(self, message: Summary, peer: Peer, now: int) -> None:
         """Handle a pulse (a tree root's heartbeat) that a peer advertises, or sends as an answer.
@@ -294,6 +318,8 @@ class Shape:
             elif not self.needs_parent(now):
                 self._full_peers[peer] = offered.root
         elif message.asks:
+            if link is None and self._is_stranded(offered):
+                self._note_request(peer, now)
             self._answer_offer(message, peer)
 
     def _may_graft(self, offered: Pulse, key: int, round_trip: int) -> bool:
@@ -340,7 +366,8 @@ class Shape:
         if outbox and outbox[-1][0] == peer and isinstance(outbox[-1][1], Summary):
             checksum = replica.checksum()  # one datagram also confirms that the hashes match
             outbox.pop()
-        pulse = self._offered_pulse(offered.root)
+        is_welcome = self._is_stranded(offered) and self._is_guest(peer, offer.sender)
+        pulse = self._offered_pulse(is_welcome)
         if self._is_lone() and self._is_running(offered):
             pulse = Pulse(pulse.root, 0, pulse.hops)
         outbox.append((peer, Summary(replica.key, checksum, pulse)))
@@ -432,19 +459,20 @@ class Shape:
     def _prune_surplus(self) -> None:
         """Prune one child if there are too many, as happens when two trees merge at this node."""
         neighbours = self._neighbours
-        if (
-            self.count_free_links() >= 0
-            or not neighbours.repair.is_stable()
-            or self._strategy.guests
-        ):
+        if self._strategy.guests:
+            self._guests.clear()  # they can find other parents when the relaying ends
+            return
+        if self.count_free_links() >= 0 or not neighbours.repair.is_stable():
             return
         children = []
         for link in neighbours.links.values():
             if link is not neighbours.parent and self._counts_toward_degree(link):
                 if not link.is_open():
                     return  # this peer may be about to become the parent
-                children.append(link)
-        self._prune(children[-1])
+                if not self._is_guest(link.peer, link.key):
+                    children.append(link)
+        if children:
+            self._prune(children[-1])
 
     def _counts_toward_degree(self, link: Link) -> bool:
         """Return whether a link counts toward the node's maximum number of links.
@@ -497,7 +525,8 @@ class Shape:
 
     def accept_graft(self, push: Push, peer: Peer, old: Link | None, now: int) -> Link | None:
         """Accept a link request if a link is free. Otherwise send a prune and return None."""
-        has_room = old is not None or self._strategy.guests or self.count_free_links() > 0
+        has_room = old is not None or self.count_free_links() > 0
+        has_room = has_room or self._is_guest(peer, push.sender)
         if not (push.grafts() and has_room):
             self._send_prune(peer, 0)
             return None

@@ -4,8 +4,8 @@ A scenario has a random topology, network, settings and faults within what the p
 survive, followed by a fault-free phase. The settings are drawn from compatible ranges: a probe has
 time to be answered, and detectors without indirect probes get a network with little loss. A tenth
 of the seeds instead combine the default settings with low-bandwidth links, and another tenth with a
-wide-area network: shared or asymmetric lines, long round trips, long queues and packet loss. A third
-tenth has firewalls.
+wide-area network: shared or asymmetric lines, long round trips, long queues and packet loss. One
+more tenth has firewalls.
 
 Shrinking removes faults, nodes, time and settings for as long as the same checker reports a
 violation.

@@ -28,6 +28,7 @@ class Machine:
         agent = SimpleNamespace(
             now_ns=lambda: round(loop.time() * SECOND),
             identity=SimpleNamespace(name="me"),
+            node=SimpleNamespace(detection=None),
             unix_time=time.time,
         )
         self.scheduler = Scheduler(agent, self._probe, Mock())

@@ -407,7 +407,7 @@ def test_different_period_is_only_a_note(run_doctor, period, count):
 
 def test_blocked_machine_is_named_but_not_asked(run_doctor):
     findings = run_doctor({"/v1/status": HEALTHY | {"blocked": ["b"], "relays": ["a"]}})
-    assert findings[-3:] == [
+    assert [(fine, text.split(" → ")[0]) for fine, text in findings[-3:]] == [
         (None, "A firewall keeps this machine from b; gossip goes through a"),
         (None, "The cluster depends on a single hub: if a fails, firewalls split the rest"),
         (True, "Reachable from a; clocks agree"),
