@@ -166,4 +166,7 @@ class BudgetRules:
             return []
         self._calls += 1
         keys = unmetered or list(accused)
+        if has_lost_unmetered:  # a hub that has left may be the only one that a firewall allows
+            left = [key for key in membership.departed if membership.state(key) == State.LEFT]
+            keys += [key for key in left if not replica.pace(key)][-len(keys) :]
         return [keys[self._calls % len(keys)]]
