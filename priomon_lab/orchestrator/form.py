@@ -39,6 +39,12 @@ def describe_form(
         "chosen": runnable[chosen],
         "groups": [*scenario.groups],
         "metrics": scenario.enabled_metrics(),
+        "own_priorities": [
+            f"{metric} is {own.priority} in the group {name}"
+            for name, group in scenario.groups.items()
+            for metric, own in group.metrics.items()
+            if own.priority
+        ],
         "priorities": [priority.name.lower() for priority in Priority],
         "values": {"seed": "", "set": "", **values, **(entered if chosen == name else {})},
     }

@@ -17,7 +17,6 @@ from priomon_results.measure.entry import (
     look_up,
 )
 from priomon_results.measure.families import quality_entries
-from priomon_results.measure.readers import percent_reader
 
 GROUP_TRAFFIC = Tolerance(0.15)
 HEADLINE_POSITION = 100  # after those of the whole fleet
@@ -45,13 +44,13 @@ def _table_entries(group: str) -> list[CatalogEntry]:
         ),
     )
 
-    def declare(key: str, name: str, unit: str, **options: Any) -> CatalogEntry:
+    def declare(key: str, name: str, unit: str, scale: float = 1, **options: Any) -> CatalogEntry:
         path = f"{root}.{key}"
         return CatalogEntry(
-            path,
+            lambda run: (value := look_up(run, path)) and value * scale,
             f"{group}: {name}",
             unit,
-            count_key=lambda run: look_up(run, path) is not None,  # a member has run
+            count_key=lambda run: look_up(run, path) is not None,
             **options,
         )
 
@@ -61,17 +60,17 @@ def _table_entries(group: str) -> list[CatalogEntry]:
         any_protocol(
             "sent_per_second", "traffic", "B/s", headline=headline, strict_tolerance=GROUP_TRAFFIC
         ),
-        any_protocol("monthly_bytes.mean", "monthly data", "B"),
-        any_protocol("monthly_bytes.max", "monthly data max", "B", headline=headline),
+        any_protocol("monthly_bytes.mean", "monthly data", "GB", 1e-9),
+        any_protocol("monthly_bytes.max", "monthly data max", "GB", 1e-9, headline=headline),
         any_protocol("budget_used", "data budget used max", "%", applies=has_budget),
         declare("lag_seconds.observer", "lag as observer", "s", headline=headline),
         declare("lag_seconds.origin", "lag as origin", "s"),
         declare("alarms.count", "alarms", "", applies=TRUE_THRESHOLDS),
-        CatalogEntry(
-            percent_reader(f"{root}.alarms.in_time"),
-            f"{group}: alarm accuracy",
+        declare(
+            "alarms.in_time",
+            "alarm accuracy",
             "%",
-            count_key=f"{root}.alarms.count",
+            100,
             applies=TRUE_THRESHOLDS,
             higher_is_better=True,
             defined_by=r"measure\.alarm_within",

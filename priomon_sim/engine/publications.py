@@ -38,7 +38,8 @@ class PublicationLog(Values):
     """Every version published by the origins in `identities`, which must be sorted by key.
 
     `younger` links the generations of a node, as in `Values`. If `clock` is given, it supplies
-    all timestamps, because a node's own clock may be skewed.
+    all timestamps, because a node's own clock may be skewed. `metrics_by_slot` has the `metrics`
+    with each origin's own priorities.
 
     - `newest`: int64 [origins], the latest version.
     - `times`: int64 [origins, depth], the time of each sample in ns.
@@ -53,11 +54,14 @@ class PublicationLog(Values):
         metrics: Sequence[Metric],
         younger: Sequence[int] | None = None,
         clock: Clock | None = None,
+        metrics_by_slot: Sequence[Sequence[Metric]] = (),
     ) -> None:
         super().__init__(len(metrics), depth=0, step=1)
         count = len(identities)
-        self.priority = row_of([int(metric.priority) for metric in metrics] * count)
-        self.has_critical = any(metric.priority == Priority.CRITICAL for metric in metrics)
+        by_slot = metrics_by_slot or [metrics] * count
+        priorities = [int(metric.priority) for own in by_slot for metric in own]
+        self.priority = row_of(priorities)
+        self.has_critical = Priority.CRITICAL in priorities
         self.identities = tuple(identities)
         self.declared = tuple(metrics)
         self.on_alarm: Callable[[int, int], None] | None = None

@@ -234,6 +234,7 @@ def build_simulation(
         legacy_nodes=plan.legacy_nodes,
         budgets=plan.budgets,
         names=plan.names,
+        metrics_by_node=[*map(plan.fleet.metrics_of, range(scenario.nodes))],
         absent=plan.timeline.joins,
         find_strangers=plan.find_strangers,
         alarm_every=plan.alarm_every,

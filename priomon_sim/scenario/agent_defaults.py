@@ -36,11 +36,12 @@ def add_agent_defaults(given: dict[str, Any]) -> dict[str, Any]:
 
 def find_undelayed_metrics(given: dict[str, Any]) -> list[str]:
     """Return the metrics that are given a low priority, and get the filter that never delays."""
+    owners = [given, *(given.get("groups") or {}).values()]
     return [
         name
         for name, defaults in _choose_metric_defaults(given).items()
         if "filter" in defaults
-        and _look_up(given, "metrics", name, "priority") == "low"
+        and any(_look_up(owner, "metrics", name, "priority") == "low" for owner in owners)
         and _look_up(given, "metrics", name, "filter") is None
     ]
 

@@ -17,7 +17,13 @@ def expand_bare_words(settings: dict[str, Any]) -> None:
         kind = settings.get(section)
         if isinstance(kind, str) and kind.lower() != "none":
             settings[section] = {"kind": kind}
-    if isinstance(metrics := settings.get("metrics"), dict):
+    groups = settings.get("groups")
+    for owner in (settings, *(groups.values() if isinstance(groups, dict) else ())):
+        _expand_priorities(owner)
+
+
+def _expand_priorities(owner: Any) -> None:
+    if isinstance(owner, dict) and isinstance(metrics := owner.get("metrics"), dict):
         for name, priority in metrics.items():
             if isinstance(priority, str):
                 metrics[name] = {"priority": priority}
@@ -35,5 +41,5 @@ def allow_bare_words(schema: dict[str, Any]) -> None:
         ]
         union["oneOf"].append({"enum": kinds})
     priorities = {"enum": models["MetricSettings"]["properties"]["priority"]["enum"]}
-    metrics = sections["metrics"]
-    metrics["additionalProperties"] = {"anyOf": [metrics["additionalProperties"], priorities]}
+    for metrics in (sections["metrics"], models["NodeGroup"]["properties"]["metrics"]):
+        metrics["additionalProperties"] = {"anyOf": [metrics["additionalProperties"], priorities]}

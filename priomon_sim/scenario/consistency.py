@@ -322,6 +322,24 @@ def _check_metrics(scenario: Scenario) -> Iterator[Conflict]:
 
 
 @check("groups", "metrics")
+def _check_group_metrics(scenario: Scenario) -> Iterator[Conflict]:
+    if any(_check_metrics(scenario)):
+        return
+    for group, own in scenario.groups.items():
+        for name, changes in own.metrics.items():
+            path = "groups", group, "metrics", name
+            if name not in scenario.metrics:
+                yield path, unknown_name_message("metric", name, [*scenario.metrics])
+            elif not scenario.metrics[name].enabled:
+                yield path, f"{name} is disabled; enable it under the top-level metrics"
+            else:
+                try:
+                    changes.override(scenario.metrics[name]).metric(name)
+                except SettingError as error:
+                    yield path, str(error)
+
+
+@check("groups", "metrics")
 def _check_workloads(scenario: Scenario) -> Iterator[Conflict]:
     for path, workload in scenario.list_workloads().items():
         yield from _check_workload_covers_metrics(scenario, path, workload)

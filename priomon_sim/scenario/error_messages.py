@@ -18,8 +18,8 @@ from priomon_sim.scenario.errors import (
     unknown_name_message,
 )
 from priomon_sim.scenario.examples import TAG_KEYS, correct_kind
-from priomon_sim.scenario.gossip import BUILT_IN_METRICS
-from priomon_sim.scenario.groups import REFUSED_KEYS
+from priomon_sim.scenario.gossip import BUILT_IN_METRICS, MetricSettings
+from priomon_sim.scenario.groups import REFUSED_KEYS, SHARED_METRIC_KEY
 from priomon_sim.scenario.repairs import (
     complete_metric,
     find_errors,
@@ -120,6 +120,9 @@ def _explain_error(
     if detail["type"] == "extra_forbidden":
         if path[:-2] == ("groups",) and path[-1] in REFUSED_KEYS:
             return REFUSED_KEYS[str(path[-1])], ""
+        match path:
+            case ("groups", _, "metrics", _, key) if key in MetricSettings.model_fields:
+                return SHARED_METRIC_KEY, ""
         return _explain_unknown_key(path, source, _properties_at(schema, source.data, path[:-1]))
     message = _format_error(detail, path, source, schema)
     is_custom_metric = detail["type"] == "missing" and path[0] == "metrics"

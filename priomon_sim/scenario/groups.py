@@ -15,8 +15,16 @@ from pydantic import AfterValidator, BeforeValidator, Field
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import MemberNames
 from priomon_sim.network.links import MAX_NODES
-from priomon_sim.scenario.fields import Keyword, OrAuto, OrNone, Settings, yaml_default
-from priomon_sim.scenario.units import Budget, Duration, Rate, Share
+from priomon_sim.scenario.fields import (
+    Keyword,
+    OrAuto,
+    OrNone,
+    Settings,
+    omit_if_empty,
+    yaml_default,
+)
+from priomon_sim.scenario.gossip import MetricSettings
+from priomon_sim.scenario.units import Budget, Duration, PositiveDuration, Rate, Share
 from priomon_sim.scenario.workload import Workload
 
 NAME = re.compile(r"[a-z][a-z0-9_]*")  # no hyphens, so that web-* cannot match web-eu-0
@@ -31,9 +39,12 @@ REFUSED_KEYS = {
         "to lower a group's traffic, give it a budget, such as data: 500 MB/month",
     ),
     **dict.fromkeys(
-        ("metrics", "filter", "detection", "sample_every"),
+        ("filter", "detection", "sample_every"),
         "all groups share this setting, so move it to the top level; "
         "a group can have its own values, with the key workload",
+    ),
+    **dict.fromkeys(
+        ("priority", "silence"), "set it for a metric, as in metrics: {cpu: {priority: low}}"
     ),
     "faults": "list faults at the top level, with the group's name under nodes",
     "network": "write latency, loss and bandwidth directly in the group",
@@ -41,6 +52,11 @@ REFUSED_KEYS = {
     "jitter": "a group's latency is a constant; give network.latency a distribution",
     "groups": "groups cannot be nested; list each kind of machine once",
 }
+SHARED_METRIC_KEY = (
+    "a group can change only a metric's priority and silence. Values are stored in units of the "
+    "bound, so all nodes share the other keys; set this one under the top-level metrics"
+)
+BY_PRIORITY = 0  # the value of `silence: priority`
 
 Bandwidth = Annotated[Rate | None, Keyword("auto", (("none", UNLIMITED),))]
 
@@ -56,6 +72,30 @@ def _refuse_model(value: Any) -> Any:
             "or for a pair of groups under network.links"
         )
     return value
+
+
+class GroupMetric(Settings):
+    """The settings of a metric in which a group differs from the scenario."""
+
+    priority: OrAuto[Literal["critical", "high", "medium", "low"]] = yaml_default("auto")
+    """The priority of the members' values. auto: the scenario's. Default: auto."""
+    silence: Annotated[PositiveDuration | None, Keyword("auto", (("priority", BY_PRIORITY),))] = (
+        yaml_default("auto")
+    )
+    """The maximum time between two publications of an unchanged value. priority: the usual one for
+    the group's priority; auto: the scenario's setting.
+
+    Default: auto.
+    """
+
+    _omit_unused = omit_if_empty(priority="auto", silence="auto")
+
+    def override(self, shared: MetricSettings) -> MetricSettings:
+        """Return the scenario's settings of the metric, with the group's changes."""
+        changes = {key: value for key, value in self if value is not None}
+        if self.silence == BY_PRIORITY:
+            changes["silence"] = None
+        return shared.model_copy(update=changes)
 
 
 class NodeGroup(Settings):
@@ -109,6 +149,13 @@ class NodeGroup(Settings):
     """
     workload: OrAuto[Workload] = yaml_default("auto")
     """The source of the members' metric values. auto: the scenario's workload. Default: auto."""
+    metrics: dict[str, GroupMetric] = yaml_default({})
+    """The members' own priority and silence, by metric. One word sets the priority: {cpu: low}.
+
+    Default: those of the scenario.
+    """
+
+    _omit_unused = omit_if_empty("metrics")
 
     def admits(self, name: str) -> bool:
         """Return whether this group's firewall is open to the group `name`."""

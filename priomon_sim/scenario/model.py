@@ -330,10 +330,16 @@ class Scenario(Settings):
             return self.alarm_every
         return 0 if self.sample_every else DEFAULT_ALARM_EVERY_NS
 
-    def enabled_metrics(self) -> tuple[Metric, ...]:
-        """Return the enabled metrics in column order: built-in ones first, then custom ones."""
+    def enabled_metrics(self, group: str = "") -> tuple[Metric, ...]:
+        """Return the enabled metrics in column order: built-in ones first, then custom ones.
+
+        With a `group`, they have its priorities and silences.
+        """
+        own = self.groups[group].metrics if group else {}
         return tuple(
-            settings.metric(name) for name, settings in self.metrics.items() if settings.enabled
+            (own[name].override(settings) if name in own else settings).metric(name)
+            for name, settings in self.metrics.items()
+            if settings.enabled
         )
 
     def create_fleet(self) -> Fleet:
@@ -341,7 +347,7 @@ class Scenario(Settings):
         if not self.groups:
             return Fleet.without_groups(self.nodes, self.enabled_metrics())
         members = self.group_members()
-        return Fleet([Group(name, members[name], self.enabled_metrics()) for name in members])
+        return Fleet([Group(name, members[name], self.enabled_metrics(name)) for name in members])
 
     def group_members(self) -> dict[str, list[int]]:
         """Return the node indexes of each group's members, which depend on the seed."""

@@ -33,6 +33,7 @@ QUANTITIES: dict[str, tuple[Quantity, int]] = {
     "s": (DURATION, SECOND),
     "B/s": (RATE, 1),
     "B": (SIZE, 1),
+    "GB": (SIZE, 10**9),
 }
 
 

@@ -87,8 +87,8 @@ def test_each_cell_has_one_value_in_the_view_and_in_sweeps_comparisons_and_goals
     for column, name in MEASURES.items():
         goal = known[f"shops {name}".replace(" ", "_")]
         values = [swept[goal.name], compared[goal.name].a.median, goal.read(run.summary)]
-        assert values == pytest.approx([row[column]] * 3)
-    assert parse_goals(["shops_monthly_data_max <= 2 GB"], known)[0].limit == 2e9
+        assert values == pytest.approx([row[column] / (1e9 if goal.unit == "GB" else 1)] * 3)
+    assert parse_goals(["shops_monthly_data_max <= 500 MB"], known)[0].limit == 0.5
     assert "office_data_budget_used_max" not in known
     assert swept["storage: accuracy"] == 100 * run.truth["metrics"]["storage"]["accuracy"]
 

@@ -52,6 +52,12 @@ def random_scenario(seed):
 def run_with_reference(settings, looks_per_second=100):
     """Return the key `truth` of a run's summary, and the `Reference` that watched the run."""
     reference = Reference()
+    processes = [watch_with(reference, looks_per_second)]
+    return sim.run(**settings, processes=processes, quiet=True).truth, reference
+
+
+def watch_with(reference, looks_per_second=100):
+    """Return a SimPy process that lets a `Reference` look at a run."""
 
     def watch(env, cluster):
         random = Random(0)
@@ -59,7 +65,7 @@ def run_with_reference(settings, looks_per_second=100):
             yield env.timeout((period + random.random()) / looks_per_second - env.now)
             reference.look(env.now, cluster)
 
-    return sim.run(**settings, processes=[watch], quiet=True).truth, reference
+    return watch
 
 
 def distance(metric, a, b):
@@ -70,9 +76,10 @@ def distance(metric, a, b):
 
 
 class Reference:
-    """The attributes are by the name of the metric."""
+    """Follows the values of `origins`, or of all nodes. The results are by the metric's name."""
 
-    def __init__(self):
+    def __init__(self, origins=None):
+        self.origins = origins
         self.verdicts = defaultdict(Counter)  # "within", or the cause
         self.errors = defaultdict(list)
         self.changes, self.missed, self.alarms = Counter(), Counter(), Counter()
@@ -86,7 +93,10 @@ class Reference:
         metrics, true = driver.publications.declared, driver.workload.at(driver.now).tolist()
         awake = [node for node in range(len(names)) if driver.is_awake(node)]
         published = [cluster.view(name, name) for name in names]
+        origins = self.origins or range(len(names))
         for observer, node in permutations(awake if now >= WARM_UP else [], 2):
+            if node not in origins:
+                continue
             view = cluster.view(names[observer], names[node])
             sample = cluster.measured(names[node]) if published[node] else {}
             stages = {"within": view, "network": published[node], "filter": sample}
@@ -102,7 +112,7 @@ class Reference:
         receivers = {driver.slots[node] for node in awake}
         self._now, self._receivers = now, receivers
         for node, slot in enumerate(driver.slots):
-            if driver.running[node] and published[node]:
+            if node in origins and driver.running[node] and published[node]:
                 update = slot, int(driver.versions[slot, slot]), receivers - {slot}
                 for metric, value in zip(metrics, true[node], strict=True):
                     self._follow(now, metric, value, published[node][metric.name], *update)

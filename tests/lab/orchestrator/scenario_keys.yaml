@@ -155,6 +155,8 @@ examples:
       groups.shops.data: 10 MB/month
       groups.shops.workload: {kind: synthetic, every: 250 ms, cpu: {model: constant, value: 5}}
       groups.shops.count: 5
+      groups.shops.metrics.cpu.priority: low
+      groups.shops.metrics.cpu.silence: 3 s
       groups.shops.reaches: [hubs]
     refused:
       groups.shops.nat: each

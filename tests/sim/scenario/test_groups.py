@@ -50,7 +50,11 @@ def test_a_name_selects_the_members(file: Path, selector: str, expected: str) ->
     [
         ("nodes", "9", "change a count, such as groups.shops.count"),
         ("groups.shops.period", "10 s", "give it a budget, such as data:"),
-        ("groups.shops.metrics", "{cpu: low}", "move it to the top level"),
+        ("groups.shops.filter", "none", "move it to the top level"),
+        ("groups.shops.priority", "low", "set it for a metric"),
+        ("groups.shops.metrics.cpu.bound", "1", "only a metric's priority and silence"),
+        ("groups.shops.metrics.cpu.alarm", "90", "only a metric's priority and silence"),
+        ("groups.shops.metrics.cpus", "low", "did you mean"),
         ("groups.shops.delay", "5 ms", "did you mean 'latency'"),
         ("groups.shops.count", "-1", "at least 0"),
         ("groups.shops.count", "70000", "expected 2 to 65,536 nodes"),
