@@ -501,7 +501,11 @@ MIGRATIONS += (
         "DROP VIEW point_table",
         MIGRATIONS[10][5]
         .replace("coalesce(unit, '')", "coalesce(own_unit, unit, '')")
-        .replace("FROM weighed", "FROM weighed LEFT JOIN sweep_unit USING (sweep, measure)"),
+        .replace(  # the subqueries hide the columns that a user may add
+            "LEFT JOIN measure ON",
+            "LEFT JOIN (SELECT sweep, measure, own_unit FROM sweep_unit) USING (sweep, measure)"
+            " LEFT JOIN (SELECT name, unit FROM measure) ON",
+        ),
         """CREATE VIEW node_groups AS
             SELECT r.id AS run, g.key AS group_name, json_extract(g.value, '$.nodes') AS nodes,
                 json_extract(g.value, '$.sent_per_second') AS bytes_sent_per_second,

@@ -18,7 +18,7 @@ MAX_COLUMNS = 3
 PANEL_HEIGHT_PX = 175
 SINGLE_PANEL_HEIGHT_PX = 320
 THINNED_NOTE = "some values were not stored, but the lowest and highest of every interval were"
-GAPS_NOTE = "lines are interrupted there; a shorter run, or fewer followed nodes, stores more"
+GAPS_NOTE = "the band and the lines are interrupted where values are missing"
 REFRESH_NOTE = "alarms and periodic refreshes are published even within the bound"
 CROWDED_NOTE = "choose a shorter time range to see single samples"
 

@@ -61,7 +61,8 @@ def describe_slowdown(store: Store, sweep: int) -> str:
 def read_missing_words(store: Store, sweep: int) -> dict[tuple[int, str], str]:
     """Return the word for the missing values of a built-in measure, by point and measure."""
     rows = store.query(
-        "SELECT DISTINCT number, measure FROM point JOIN point_value ON point = id"
+        "SELECT DISTINCT number, measure FROM (SELECT id, sweep, number FROM point)"
+        " JOIN (SELECT point, measure, value FROM point_value) ON point = id"
         " WHERE sweep = ? AND number IS NOT NULL AND value IS NULL"
         " AND (point, measure) NOT IN (SELECT point, measure FROM point_unchanged)"
         " AND (sweep, measure) NOT IN (SELECT sweep, measure FROM sweep_measure) ORDER BY number",

@@ -13,7 +13,7 @@ from priomon_results.schema import APPLICATION_ID, MIGRATIONS
 from priomon_results.store import Store
 from priomon_sim.cli.main import main
 
-LABELS = {"label": "baseline", "my order": None, "status": "read"}
+LABELS = {"label": "baseline", "my order": None, "status": "read", "name": "x", "value": None}
 
 
 @pytest.fixture
