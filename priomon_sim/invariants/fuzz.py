@@ -37,6 +37,7 @@ MARGIN_SECONDS = 10.0  # how long a run continues after the convergence deadline
 SLOW_LINE_SHARE = 0.1  # the fraction of seeds that test low-bandwidth links
 WIDE_AREA_SHARE = 0.1
 FIREWALL_SHARE = 0.1
+JOIN_SHARE = 0.2  # of the other seeds that have a complete topology
 SLOW_LINE_SECONDS = 60.0
 FAULT_KINDS = (
     "crash",
@@ -213,6 +214,10 @@ def random_scenario(seed: int) -> ScenarioData:
     older_random = Random(f"{seed} older")
     if older_random.random() < 0.3:
         data["older"] = older_random.choice(["1", "30%", "50%"])
+    join_random = Random(f"{seed} join")
+    if data["topology"] == {"kind": "complete"} and join_random.random() < JOIN_SHARE:
+        at = _duration(WARMUP_SECONDS + join_random.uniform(0, fault_seconds))
+        data["faults"].append({"kind": "join", "at": at, "nodes": join_random.choice(["1", "30%"])})
     cable_random = Random(f"{seed} cable")
     if is_swim_mesh and cable_random.random() < 0.15:
         # With no other fault, no node has a reason to declare another dead after the partition.

@@ -66,7 +66,7 @@ def test_all_faults_detectors_and_strategies_are_generated(
         if "kind" in kind.model_fields
     }  # type: ignore[union-attr]
     kinds.remove("spike")  # to the protocol, it is only another workload
-    assert len(kinds) == 9
+    assert len(kinds) == 10
     assert {fault["kind"] for data in scenarios.values() for fault in data["faults"]} == kinds
     assert {data["detection"]["detector"] for data in scenarios.values()} == {
         "swim",
