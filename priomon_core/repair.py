@@ -428,6 +428,10 @@ class Repair(Scuttlebutt):
         summary = Summary(self.replica.key, self.replica.checksum(), pulse, asks, forced)
         self.outbox.append((peer, summary))
 
+    def send_greeting(self, peer: Peer) -> None:
+        """Send an explicit digest, which any peer can answer. The node must know few origins."""
+        self.outbox.append((peer, self._build_digest(0, self.replica.versions.length, False)))
+
     def exchange(self, peer: Peer) -> None:
         """Send a full digest, skipping the hashes, to a peer with a different set of nodes."""
         positional = self.replica.roster_size < self._transfer.portion

@@ -153,7 +153,9 @@ class BudgetRules:
         accused = {
             key: peer.since
             for key, peer in membership.peer_states.items()
-            if peer.state in ACCUSATIONS and not self._relays.needs_relay(key)
+            if peer.state in ACCUSATIONS
+            and key not in membership.removed
+            and not self._relays.needs_relay(key)
         }
         was_cut_off = self._is_cut_off
         unmetered = [key for key in accused if not replica.pace(key)]

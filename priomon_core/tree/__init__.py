@@ -10,6 +10,8 @@ Each line below imports only from the lines under it:
     mending            looks for signs of trouble on ticks, and starts the repairs
     shape, sync        parent and children; anti-entropy over new links
     senders/, sites    sends pushes over each kind of link; tells near peers from far ones
+    greetings          answers a newcomer with a few addresses
+    complaints         tells a root that the others have a shorter period
     neighbours         the state that these parts have in common
     intervals          the send intervals of metered links
     links              push numbers, the state of one link, and the timing of pulses
@@ -45,7 +47,9 @@ These modes change what a node or a link does:
     throttled   `Link.throttle`                scheduler.py decides; ticks expect no acks
     slow        `Tree._is_near_slow_line`      fewer repairs, and longer timeouts
     blocked     `Neighbours.is_blocked`        no resends, copies or searches
-    declining   `PulseTracker.declines`        a slow node is neither a root nor a parent
+    declining   `Shape._is_too_slow`           a slow node is neither a root nor a parent
+    outpaced    `Complaints.is_outpaced`       a node with a longer period is not the root
+    forming     `Shape._is_forming`            four searches per round
     ticking     `PulseTracker.has_ticks`       alarms are acknowledged; see mending.py
     silent      `AckTimer.is_silent`           the tree grows around the neighbour
 """

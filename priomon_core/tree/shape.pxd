@@ -28,7 +28,8 @@ cdef class Shape:
     cdef RateLimit _early_sends
     cdef long long _exploring_since, _search_at, _search_pause
     cdef int _next_link_index
-    cdef bint _is_slow_minority, _is_repair_due
+    cdef bint _is_slow_minority, _is_too_slow, _is_repair_due
+    cdef object _complaints, _seeds
     cdef dict _full_peers
     cdef object _guests
 
@@ -37,6 +38,8 @@ cdef class Shape:
     cdef bint check_root(self, long long now, bint is_cut_off) except -1
     @cython.locals(parent=Link, interval=cython.longlong)
     cdef _set_pulse_period(self)
+    @cython.locals(parent=Link)
+    cdef _check_pace(self, long long now)
     @cython.locals(link=Link)
     cdef bint _is_lone(self) except -1
     cdef bint _is_running(self, Pulse pulse) except -1
@@ -49,6 +52,7 @@ cdef class Shape:
     cdef search_if_due(self, long long now)
     @cython.locals(is_soon=bint)
     cdef long long schedule_search(self, long long now) except -1
+    cdef bint _is_forming(self, long long now) except -1
     cdef bint _may_search(self, long long now) except -1
     cdef bint _try_search_early(self, long long now) except -1
     @cython.locals(forced=bint)

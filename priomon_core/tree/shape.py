@@ -15,11 +15,12 @@ failed (`Neighbours.unreachable`), without waiting for its death. A node that gi
 takes its subtree with it.
 
 If most nodes have no rate limit, a slow node steps down: it prunes its children and declines to be
-the root.
+the root. A root with a longer period than the others declines too; see complaints.py.
 """
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Container, Sequence
 
 from priomon_core.config import NEVER
@@ -27,15 +28,21 @@ from priomon_core.data_budget import RateLimit
 from priomon_core.state.messages import Pulse, Push, Summary
 from priomon_core.state.table import varint_size
 from priomon_core.strategy import Peer, Strategy
+from priomon_core.tree.complaints import Complaints
+from priomon_core.tree.greetings import NEWCOMER_ROSTER
 from priomon_core.tree.guests import Guests
-from priomon_core.tree.links import NO_FREE_LINK_HOPS, RUNNING_PULSES, Link
+from priomon_core.tree.links import NO_FREE_LINK_HOPS, NO_ROOT, RUNNING_PULSES, Link
 from priomon_core.tree.neighbours import Neighbours
 from priomon_core.tree.senders.dispatch import Senders
+from priomon_core.tree.senders.shared import KEEPALIVE_PERIODS
 from priomon_core.tree.sites import Sites
 
 EXPLORE_PERIODS = 6  # after a parent change, look for a better parent each round for this long
 MEASURE_PERIODS = 30  # limits the offers that only measure; releases before 0.4.0 do not answer
 FIRST_SEARCH_DIVISOR = 16  # a parentless node retries after 1/16 of a period, then backs off
+FORMING_PERIODS = 2  # in a new tree, a node keeps searching for this long after a parent change,
+FORMING_SEARCHES = 4  # this many times per period
+MAX_SEEDS = 16  # a newcomer with more addresses has no need to greet
 PRUNE_COPIES = 3  # on metered links, where noticing a lost prune takes minutes
 MIN_LINKS = 3  # a node accepts this many links even in the smallest cluster
 MIN_LINK_RATE = 400  # the minimum rate that each tree link should get, in bytes per second
@@ -65,6 +72,9 @@ class Shape:
         self._search_at = 0  # the next search for a parent, if it is due before the next round
         self._search_pause = neighbours.period // FIRST_SEARCH_DIVISOR
         self._is_slow_minority = False  # this node has a rate limit, and most others have none
+        self._is_too_slow = False  # that limit would delay the updates of other nodes
+        self._complaints = Complaints()
+        self._seeds: deque[Peer] = deque(maxlen=MAX_SEEDS)  # the peers that it asked as a newcomer
         self._is_repair_due = False  # the next answer to an offer decides with whom
         self._full_peers: dict[Peer, int] = {}  # with their roots; see `_bridge_trees`
 
@@ -86,6 +96,39 @@ class Shape:
         parent = self._neighbours.parent
         interval = self._intervals.own if parent is None else parent.interval
         self._pulses.period = max(self._neighbours.period, interval)
+
+    def _check_pace(self, now: int) -> None:
+        """Decline if this node is outpaced, and complain to a slower root. Call once per round."""
+        self._complaints.note_round(self._pulses.pulse.root != NO_ROOT)
+        self._decline_if_unfit()
+        parent = self._neighbours.parent
+        if parent is None or parent.key != self._pulses.pulse.root or parent.group is not None:
+            return
+        # Two pulses are missing, or one of an idle tree is overdue.
+        is_late = self._pulses.pulse.busy and self._pulses.lateness(now) > self._neighbours.period
+        if (is_late or self._pulses.is_overdue(now)) and not self._congestion.is_backing_off():
+            # Offers to random peers may never reach a root behind NAT or a firewall.
+            self._send_offers((parent.peer,), True, now)
+
+    def _note_complaint(self, sender: int, offered: Pulse, now: int) -> None:
+        """As the root, count a request for a repair if the sender has the latest pulse."""
+        neighbours, own = self._neighbours, self._pulses.pulse
+        if offered.root != own.root or offered.number != own.number or not neighbours.links:
+            return
+        if self._intervals.own or neighbours.replica.pace(sender):
+            return  # data budgets set the pace
+        if neighbours.repair.is_stable() and self._pulses.lateness(now) < 0:
+            children = sum([not link.interval for link in neighbours.links.values()])
+            self._complaints.add(sender, own.number, children)
+            self._decline_if_unfit()
+
+    def _keep_pace(self, pulse: Pulse, parent: Link) -> None:
+        """Send keepalives as often as a quicker parent expects them, or it would keep probing."""
+        if parent.group is None and not (pulse.busy and pulse.number % KEEPALIVE_PERIODS):
+            self._senders.shared.send_ack(parent, False)
+
+    def _decline_if_unfit(self) -> None:
+        self._pulses.decline(self._is_too_slow or self._complaints.is_outpaced)
 
     def _avoided(self) -> Container[int]:
         """Return the keys of the nodes that cannot be the root. A driver may name no suspects."""
@@ -121,7 +164,10 @@ class Shape:
     def search(self, partners: Sequence[Peer], now: int) -> None:
         """Look for a better parent among the round's partners, and among more peers if urgent."""
         self._sites.forget_unanswered(now)
-        self.offer_to(partners, now)
+        if self._neighbours.replica.roster_size == 1 and self._is_newcomer():
+            self._greet(partners, now)
+        else:
+            self.offer_to(partners, now)
         if self._full_peers and self._is_running(self._pulses.pulse):
             self._bridge_trees(now)
         nearby = self._sites.peers_to_ask(now)
@@ -157,8 +203,36 @@ class Shape:
 
     def search_if_due(self, now: int) -> None:
         """Look for a parent between rounds, if the time from `schedule_search` has come."""
-        if now >= self._search_at and self._may_search(now):
-            self.offer_to(self._strategy.choose(), now)
+        if now < self._search_at or not self._may_search(now):
+            return
+        if self._is_newcomer():
+            self._greet(self._strategy.choose(), now)
+        else:
+            self.offer_to(self._choose_peers(now), now)
+
+    def _is_newcomer(self) -> bool:
+        """Return whether the node has neither a link nor a budget, and knows at most its seed."""
+        if self._neighbours.links or self._intervals.own or self._strategy.departed:
+            return False
+        return self._neighbours.replica.roster_size <= NEWCOMER_ROSTER
+
+    def _greet(self, peers: Sequence[Peer], now: int) -> None:
+        """Ask peers for more addresses (greetings.py), or for a link while untried ones remain."""
+        for peer in peers:
+            is_untried = peer not in self._seeds
+            if is_untried:
+                self._seeds.append(peer)
+            if is_untried and peer not in self._strategy.choose():  # else it is the only one
+                self.offer_to((peer,), now)
+            else:
+                self._neighbours.repair.send_greeting(peer)
+
+    def _choose_peers(self, now: int) -> Sequence[Peer]:
+        """Return the peers for a search between rounds. Spare the seeds, which all nodes know."""
+        peers = self._strategy.choose()
+        if peers and self._is_forming(now) and peers[0] in self._seeds:
+            return self._strategy.choose()
+        return peers
 
     def search_on_tick(self, peers: Sequence[Peer], forced: bool, now: int) -> None:
         """Offer the pulse to these peers if the line has room, and if `forced`, repair too."""
@@ -182,10 +256,21 @@ class Shape:
     def schedule_search(self, now: int) -> int:
         """Return the time of the next search between rounds, or `NEVER`. The pauses double."""
         if now >= self._search_at:
+            self._exploring_since = self._exploring_since or now
+            if self._is_forming(now):  # the last few nodes decide when the cluster has converged
+                longest = self._neighbours.period // FORMING_SEARCHES
+                self._search_pause = min(self._search_pause, longest)
             is_soon = self._search_pause < self._neighbours.period
             self._search_at = now + self._search_pause if is_soon else NEVER
             self._search_pause *= 2
         return self._search_at
+
+    def _is_forming(self, now: int) -> bool:
+        """Return whether the tree is new and still changing here, and the network has room."""
+        if now - self._exploring_since >= FORMING_PERIODS * self._neighbours.period:
+            return False
+        is_limited = self._intervals.own > 0 or self._congestion.is_backing_off()
+        return self._pulses.pulse.number < RUNNING_PULSES and not is_limited
 
     def _may_search(self, now: int) -> bool:
         """Return whether the node's line and data budget allow it to contact another peer.
@@ -289,9 +374,13 @@ class Shape:
         if round_trip:
             self._congestion.note_reply(message.sender, round_trip, now)
         if round_trip and link is not None:
+            if not link.is_timed and round_trip > link.ack_timeout:
+                self._neighbours.redundancy.reset()  # the resent pushes were still in flight
             link.round_trip = round_trip
             link.is_timed = True
             link.ack_timeout = max(self._neighbours.ack_timeout, round_trip * 3 // 2)
+        if message.forced and message.checksum is not None and self._pulses.is_root():
+            self._note_complaint(message.sender, offered, now)
         if self._is_repair_due and not message.asks:
             self._repair_if_different(message, peer)
         is_better = self._is_better(offered, message.sender, now)
@@ -313,7 +402,7 @@ class Shape:
                 self._answer_offer(message, peer)  # so that the peer knows its outsiders
             if self._try_search_early(now) and self._may_search(now):
                 # The peer has no free link, so asking it again at once would not help.
-                others = [other for other in self._strategy.choose() if other != peer]
+                others = [other for other in self._choose_peers(now) if other != peer]
                 self.offer_to(others, now)
             elif not self.needs_parent(now):
                 self._full_peers[peer] = offered.root
@@ -380,6 +469,8 @@ class Shape:
         if is_parent and is_same_root:
             if pulse.number > own.number:
                 self._pulses.follow(pulse, link.round_trip, now)
+                if self._complaints.is_outpaced:
+                    self._keep_pace(pulse, link)
         elif self._is_better(pulse, link.key, now):
             if not is_parent:
                 self._set_parent(link, not is_same_root, now)
@@ -441,6 +532,7 @@ class Shape:
             elif self._needs_timing(link, now):
                 self.offer_to((link.peer,), now, compares=False)
         self._prune_surplus()
+        self._check_pace(now)
 
     def drop_unreachable(self, now: int) -> None:
         """Give up on the neighbours and the root that failure detection has reported."""
@@ -502,14 +594,15 @@ class Shape:
         """Become a leaf if this node's network link is slow and faster nodes can do its work."""
         congestion = self._congestion
         # Taking children again would reshape the tree, so wait until the rate limit ends.
-        is_minority = self._pulses.declines and congestion.rate > 0
+        is_minority = self._is_too_slow and congestion.rate > 0
         is_minority = is_minority or congestion.is_slower_than_peers(now)
         self._is_slow_minority = is_minority and not self._strategy.guests
         if not self._is_slow_minority:
-            self._pulses.decline(False)
+            self._is_too_slow = False
         elif self._is_too_slow_to_forward(now):
-            self._pulses.decline(True)
-        if self._pulses.declines:
+            self._is_too_slow = True
+        self._decline_if_unfit()
+        if self._is_too_slow:
             for link in list(self._neighbours.links.values()):
                 # A link that is not open yet is this node's own graft to a future parent.
                 if link is not self._neighbours.parent and link.is_open():
@@ -542,7 +635,7 @@ class Shape:
         """Drop a link at the peer's request, and look for a new parent if necessary."""
         self.drop(link)
         if self._try_search_early(now):
-            self.offer_to(self._strategy.choose(), now)
+            self.offer_to(self._choose_peers(now), now)
 
     def drop_failed(self, link: Link) -> None:
         """Remove the link to a neighbour that has failed, left or restarted."""

@@ -16,6 +16,7 @@ from __future__ import annotations
 from priomon_core.state.messages import Delta, Digest, Message, Selection, Summary
 from priomon_core.state.table import REQUEST_FLAG, Values
 from priomon_core.strategy import Outbox, Peer
+from priomon_core.tree.greetings import is_greeting, narrow_greeting
 from priomon_core.tree.links import Link
 from priomon_core.tree.neighbours import Neighbours
 
@@ -48,6 +49,8 @@ def receive_comparison(
     """Answer an anti-entropy message from any peer. `link` is the link to that peer, if any."""
     if isinstance(message, Summary) and message.pulse is not None and not (message.forced or link):
         return  # `Shape` decides what follows from the hash in the answer to an offer
+    if link is None and isinstance(message, Digest) and is_greeting(message, neighbours.replica):
+        message = narrow_greeting(message, neighbours.replica)
     repair = neighbours.repair
     nearest = link or neighbours.parent
     start = len(repair.outbox)

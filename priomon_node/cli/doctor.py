@@ -359,8 +359,10 @@ def _compare_periods(status: Json, peer_name: str, answer: Json) -> Iterator[Fin
     if own and other and own != other:
         text = f"The gossip period is {own:g} s here, but {other:g} s on {peer_name}"
         advice = (
-            "different periods work together, but a shorter one causes traffic on all machines; "
-            "unless you intend that, set the same `period` everywhere"
+            "updates travel at one period, usually that of most machines. A slower machine saves "
+            "little, and before release 0.11.0 can multiply everybody's traffic. One with a "
+            "shorter period adds traffic. To spare a line, use `data`; "
+            "otherwise set the same `period` everywhere"
         )
         yield Finding(None, text, advice)
 

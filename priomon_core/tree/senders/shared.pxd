@@ -10,7 +10,7 @@ from priomon_core.tree.senders.base cimport Sender
 from priomon_core.state.update_log cimport Entries, PeerGroup, has_alarm, has_critical_update
 from priomon_core.state.table cimport Values
 
-cdef int KEEPALIVE_PERIODS, SUBTREE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS, SLACK_DIVISOR, _HIGH
+cdef int SUBTREE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS, SLACK_DIVISOR, _HIGH
 cdef int LARGE_SUBTREE_UPDATES, LARGE_SUBTREE_PERIODS
 cdef long long NEVER, NO_LIMIT
 

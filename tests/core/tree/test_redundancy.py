@@ -53,6 +53,7 @@ def test_high_priority_update_goes_up_twice_under_heavy_loss_without_a_queue(
 ):
     network, _ = pair(2, [Metric("cpu", "%", 5.0, priority=priority), *BUILT_IN[1:]])
     root, member = sorted(network.living(), key=lambda each: each.identity.key)
+    network.random.seed(1)  # so that the start does not decide which datagrams are lost
     for network.loss in [loss] * 80 + [0] * 5:
         network.publish(member, [0])
         network.run(1)
@@ -163,8 +164,9 @@ def test_incident_is_repeated_in_a_small_cluster_with_packet_loss(loss, copies):
     assert len(node.outbox) == copies
 
 
-def test_pushes_in_flight_over_a_long_link_are_not_resent():
-    network = LossyNetwork(6, Tree, GossipSettings(repair=1000))
+@pytest.mark.parametrize("seed", [1, 3, 4])
+def test_pushes_in_flight_over_a_long_link_are_not_resent(seed):
+    network = LossyNetwork(6, Tree, GossipSettings(repair=1000), seed)
     network.delay = lambda source, target: 4 * SECOND // 10
 
     def count_duplicates(rounds):

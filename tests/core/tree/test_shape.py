@@ -112,10 +112,16 @@ def test_push_from_a_stranger_or_a_restarted_neighbour_is_answered_with_a_prune(
     assert list(node.tree.links) == [PARENT]
 
 
-def test_node_that_is_pruned_by_its_parent_searches_at_once_and_then_backs_off(node):
+@pytest.mark.parametrize(
+    ("pulses", "later"),
+    [(7, [1.04, 1.1, 2.1]), (1, [0.79, 1.04, 1.1, 1.29, 1.79, 2.1])],
+    ids=["running tree", "forming tree"],
+)
+def test_node_that_is_pruned_by_its_parent_searches_at_once_and_then_backs_off(node, pulses, later):
+    node.push(PARENT, pulse=Pulse(ROOT, pulses, 3, busy=True))
     node.run(0.9)
     assert node.push(PARENT, prune=True) == [(PARTNER, "offer")]
-    assert node.times_of(PARTNER, "offer", 3) == [0.1, 0.16, 0.29, 0.54, 1.04, 1.1, 2.1]
+    assert node.times_of(PARTNER, "offer", 3) == [0.1, 0.16, 0.29, 0.54, *later]
 
 
 def test_answer_to_an_offer_is_not_a_probe(node):
