@@ -33,6 +33,7 @@ from ipaddress import ip_address
 from math import inf
 from typing import NamedTuple
 
+from priomon_core.cluster.former_members import Departure, FormerMembers
 from priomon_core.cluster.namesakes import Namesakes, find_wanted_name
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
@@ -105,7 +106,8 @@ class Member(NamedTuple):
 class MemberRegistry:
     """The list of the cluster's machines, including absent ones, as `node` knows it.
 
-    The attribute `members` maps each machine's name to its `Member`.
+    The attribute `members` maps each machine's name to its `Member`, and `former` has the addresses
+    of the machines that were members.
 
     In all methods, `now` is the node's time (ns) and `clock` the Unix time (s).
     """
@@ -114,6 +116,7 @@ class MemberRegistry:
         self.members = {member.name: member for member in members}
         self.reported_down_age: Callable[[str, int], int | None] = lambda name, now: None
         """Returns how long ago (ns) a member was reported as down, or None. `Outages` sets it."""
+        self.former = FormerMembers()
         self.namesakes = Namesakes(node.stores.members)
         self._node = node
         self._states: dict[str, State] = {}  # each known node's state, by name
@@ -232,7 +235,7 @@ class MemberRegistry:
             if member is None or self.is_present(name) or self.is_held_by_copy(name):
                 continue
             if member.generation <= generation:
-                del self.members[name]
+                self._drop(member, Departure.REMOVED)
 
         for entry in store.find(MISSING, now):
             name = entry.key.removeprefix(MISSING)
@@ -261,10 +264,16 @@ class MemberRegistry:
                 continue
             has_timed_out = clock - member.heard >= GUEST_TIMEOUT_SECONDS
             if GUEST_TAG in member.tags and (member.away or has_timed_out):
-                del self.members[name]
+                self._drop(member, Departure.LAPSED)
                 del self._share_at[name]
             elif now >= due and may_share:
                 self._share(member, now, clock)
+
+    def _drop(self, member: Member, departure: Departure) -> None:
+        """End a membership. If a guest has said goodbye, that takes the place of `departure`."""
+        del self.members[member.name]
+        has_left = member.away and GUEST_TAG in member.tags
+        self.former.add(member.address, Departure.LEFT if has_left else departure)
 
     def _share(self, member: Member, now: int, clock: int) -> None:
         """Record a missing member in the shared store, unless another node has already done so."""
@@ -304,7 +313,7 @@ class MemberRegistry:
         seconds = GUEST_TIMEOUT_SECONDS if GUEST_TAG in member.tags else MAX_LIFE_SECONDS
         removal = Change(REMOVED + name, str(member.generation), seconds)
         store.write([removal, *store.tombstones([MISSING + name], now)], now)
-        del self.members[name]
+        self._drop(member, Departure.REMOVED)
 
     def leave(self, now: int) -> None:
         """Call this before the local node leaves. If it is a guest, this records its removal."""

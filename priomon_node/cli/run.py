@@ -8,7 +8,7 @@ import sys
 import traceback
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import fields
+from dataclasses import fields, replace
 from functools import cache
 from ipaddress import ip_address
 from pathlib import Path
@@ -157,6 +157,10 @@ def load_up_settings(
     for name in saved:
         if origins[name] == "default":
             origins[name] = str(options_file(paths))
+    if settings.seeds and origins["seeds"] == "default":
+        from priomon_node.network.peers import SavedSeed
+
+        settings = replace(settings, seeds=tuple(SavedSeed(*seed) for seed in settings.seeds))
     return settings, origins
 
 

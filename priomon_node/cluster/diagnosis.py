@@ -12,7 +12,7 @@ from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import format_names
 from priomon_node.agent import Agent
-from priomon_node.network.errors import BOUNCED, UNREADABLE, Problem
+from priomon_node.network.errors import BOUNCED, FROM_FORMER_MEMBER, UNREADABLE, Problem
 from priomon_node.network.other_releases import TOO_OLD, upgrade_advice
 from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.runtime.logs import Log
@@ -59,7 +59,7 @@ async def raise_when_broken(get_agent: Callable[[], Agent]) -> None:
 def find_problems(agent: Agent) -> list[Problem]:
     """Return the problems that currently prevent the agent from talking to its peers."""
     now = agent.now_ns()
-    errors = agent.datagram_errors.recent(now)
+    errors = [each for each in agent.datagram_errors.recent(now) if each.what != FROM_FORMER_MEMBER]
     # An ICMP error on its own means that a peer died, not that this agent has a problem.
     problems = [error for error in errors if error.what != BOUNCED]
     legacy_addresses = agent.other_releases.legacy_addresses()
@@ -104,7 +104,10 @@ async def report_problems(get_agent: Callable[[], Agent], log: Log) -> None:
     reported: set[tuple[str, str]] = set()
     while True:
         await sleep_until_tick(CHECK_INTERVAL_SECONDS)
-        current = {(problem.what, problem.cause): problem for problem in find_problems(get_agent())}
+        agent = get_agent()
+        errors = agent.datagram_errors.recent(agent.now_ns())
+        harmless = [error for error in errors if error.what == FROM_FORMER_MEMBER]
+        current = {(each.what, each.cause): each for each in find_problems(agent) + harmless}
         for key in current.keys() - reported:
             fields = {name: text for name, text in current[key]._asdict().items() if text}
             log.report(fields.pop("what"), **fields)

@@ -105,6 +105,7 @@ def leave_cluster(agent: Agent, state: StateDirectory, data_keys: DataKeys) -> s
             store.clear()
     for name in agent.registry.members.keys() - {agent.identity.name}:
         del agent.registry.members[name]
+    agent.registry.former.clear()
     data_keys.clear()
     return message
 

@@ -9,6 +9,7 @@ from priomon_core.alerting.outages import Outages
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
 from priomon_node.agent import Agent
+from priomon_node.cluster.removals import Removals
 
 STARTUP_GREETINGS = 8
 
@@ -63,6 +64,8 @@ class MemberUpdater:
         self._get_agent = get_agent
         self._sees_majority = sees_majority
         self._search = PeerSearch(get_agent())
+        self._removals = Removals(get_agent())
+        self._removals.poll()
         self._name = get_agent().identity.name  # changes during a name conflict
 
     def poll(self) -> None:
@@ -73,6 +76,7 @@ class MemberUpdater:
         agent.registry.update(agent.now_ns(), int(agent.store_time()), self._sees_majority())
         remove_previous_name(agent, self._name)
         self._name = agent.identity.name
+        self._removals.poll()
         self._search.poll()
         agent.node.stores.replicator.tick(agent.now_ns())
         if agent.node.outbox:

@@ -58,10 +58,18 @@ def agent_files(agent: Agent) -> list[SavedFile]:
     registry = agent.registry
 
     def members_content() -> dict[str, object]:
-        return {"name": agent.identity.name, "members": registry.snapshot(int(agent.store_time()))}
+        return {
+            "name": agent.identity.name,
+            "members": registry.snapshot(int(agent.store_time())),
+            "former": list(registry.former.by_address.items()),
+        }
 
     def members_marker() -> object:
-        return dict(registry.members), time.time() // MEMBERS_REFRESH_SECONDS
+        return (
+            dict(registry.members),
+            registry.former.changes,
+            time.time() // MEMBERS_REFRESH_SECONDS,
+        )
 
     return [
         SavedFile(GENERATION, lambda: agent.identity.generation),
@@ -166,5 +174,7 @@ def restore_members(agent: Agent, saved: SavedMembers | None) -> None:
     """Load the saved members. If this machine has been renamed since, remove its old name."""
     if saved is not None:
         agent.registry.members |= {member.name: member for member in saved.members}
+        for address, departure in saved.former:
+            agent.registry.former.add(address, departure)
         agent.registry.update(agent.now_ns(), int(agent.store_time()))
         remove_previous_name(agent, saved.name)

@@ -16,11 +16,13 @@ MAX_PEERS_PER_ERROR = 64
 SEND_FAILED = "datagrams cannot be sent"
 BOUNCED = "datagrams come back"
 UNREADABLE = "datagrams cannot be read"
+FROM_FORMER_MEMBER = "a former member still sends"
 
 REJOIN_ADVICE = (
     "restore the key file, or run `priomon invite` on another machine, "
     "and here the `priomon join` command that it prints, with --replace"
 )
+FORMER_MEMBER_ADVICE = "it was removed, and its datagrams are dropped; stop its agent if you can"
 LIKELY_CAUSES = {
     # Why datagrams could not be sent or caused an ICMP error, by errno.
     "EPERM": "a firewall on this machine blocks UDP",
@@ -79,10 +81,19 @@ class DatagramErrors:
 
     def __init__(self) -> None:
         self.active: dict[tuple[str, str], _ErrorRecord] = {}
+        self._former_members: set[str] = set()
+
+    def set_former_members(self, peers: set[str]) -> None:
+        """Count the unreadable datagrams of these peers as `FROM_FORMER_MEMBER` from now on."""
+        for peer in peers - self._former_members:
+            self.clear(UNREADABLE, peer)
+        self._former_members = peers
 
     def record(self, kind: str, cause: str, peer: str, now: int) -> None:
         """Count an error with a datagram to or from `peer`."""
         self._expire(now)
+        if kind == UNREADABLE and peer in self._former_members:
+            kind = FROM_FORMER_MEMBER
         record = self.active.get((kind, cause))
         if record is None:
             record = _ErrorRecord(0, now, BoundedDict(MAX_PEERS_PER_ERROR))
@@ -105,7 +116,9 @@ class DatagramErrors:
         for (kind, cause), record in self.active.items():
             if cause in LIKELY_CAUSES and record.occurrences > MAX_TOLERATED_ERRORS:
                 latest_peer = next(reversed(record.peers))
-                problems.append(Problem(kind, cause, latest_peer, LIKELY_CAUSES[cause]))
+                is_former = kind == FROM_FORMER_MEMBER
+                likely = FORMER_MEMBER_ADVICE if is_former else LIKELY_CAUSES[cause]
+                problems.append(Problem(kind, cause, latest_peer, likely))
         return problems
 
     def _expire(self, now: int) -> None:

@@ -7,6 +7,9 @@ heals even if it lasts longer than dead nodes stay known.
 A seed is a host name or address with a port. A name may resolve to several addresses, as the name
 of a Compose service does. Seeds are resolved repeatedly, so a name that does not resolve yet is not
 an error.
+
+The address of a machine that was removed from the cluster is left out, unless the user has named it
+as a seed. A seed that `priomon join` saved is then tried only while no other member answers.
 """
 
 from __future__ import annotations
@@ -28,6 +31,14 @@ MAX_REMEMBERED_ADDRESSES = 256
 LOOKUP_INTERVAL_SECONDS = 60.0
 LOOKUP_INTERVAL_ALONE_SECONDS = 5.0  # while no other live node is known
 
+Addresses = list[Address]  # within `Peers`, `list` is an attribute
+
+
+class SavedSeed(Address):
+    """A seed that `priomon join` has saved, unlike one that the user wrote."""
+
+    __slots__ = ()
+
 
 class Peers:
     """The addresses that an agent may contact, excluding its `own` addresses.
@@ -46,6 +57,8 @@ class Peers:
         self.seeds_changed = asyncio.Event()
         self._seed_addresses: dict[Address, Sequence[Address]] = {}
         self._remembered = list(remembered)
+        self._removed: set[str] = set()
+        self._has_members = False
         self.known: list[Address] = []
         self._retrying: Address | None = None  # the remembered address that is in `list`
         self.unresolved: list[Address] = []
@@ -63,6 +76,25 @@ class Peers:
         self.seeds_changed.set()
         self._rebuild_list()
 
+    def set_removed(self, addresses: set[str], has_members: bool) -> None:
+        """Name the addresses of removed machines, and say whether any other member answers."""
+        self._removed = addresses
+        self._has_members = has_members
+        self._remembered = self._without_removed(self._remembered)
+        self._rebuild_list()
+
+    def list_seed_addresses(self) -> Sequence[Address]:
+        """Return the resolved addresses of the seeds that are still called."""
+        addresses: list[Address] = []
+        for seed in self._seeds:
+            resolved = self._seed_addresses.get(seed, ())
+            is_optional = isinstance(seed, SavedSeed) and self._has_members
+            addresses += self._without_removed(resolved) if is_optional else resolved
+        return addresses
+
+    def _without_removed(self, addresses: Iterable[Address]) -> Addresses:
+        return [each for each in addresses if not self._removed or str(each) not in self._removed]
+
     def set_own_addresses(self, previous: Address, *own: Address) -> None:
         """Update the addresses that are excluded from the peer list because they are this node's.
 
@@ -72,10 +104,10 @@ class Peers:
         self._rebuild_list()
 
     def set_known(self, addresses: Iterable[Address]) -> None:
-        """Replace the addresses of the known nodes, and remember those that were removed."""
+        """Replace the addresses of the known nodes, and remember those that are gone."""
         known = dict.fromkeys(address for address in addresses if address not in self.own)
-        removed = [address for address in self.known if address not in known]
-        remembered = dict.fromkeys(removed + self._remembered)
+        gone = self._without_removed(address for address in self.known if address not in known)
+        remembered = dict.fromkeys(gone + self._remembered)
         self._remembered = list(remembered)[:MAX_REMEMBERED_ADDRESSES]
         self.known = list(known)
         self._rebuild_list()
@@ -110,14 +142,13 @@ class Peers:
         self.unresolved = [seed for seed, ok in zip(seeds, results, strict=True) if not ok]
 
     def _rebuild_list(self) -> None:
-        addresses = list(self.known)
+        addresses = self._without_removed(self.known)
         # Seeds stay in the list even when nodes are known, because they help to heal partitions.
-        for seed in self._seeds:
-            addresses += self._seed_addresses.get(seed, ())
+        addresses += self.list_seed_addresses()
         if self.is_alone:
             addresses += self._remembered
         elif self._retrying is not None:
-            addresses.append(self._retrying)
+            addresses += self._without_removed([self._retrying])
         self.list = [address for address in dict.fromkeys(addresses) if address not in self.own]
 
 

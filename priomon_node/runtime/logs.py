@@ -154,6 +154,7 @@ EVENTS = {
     "alert is over": EventStyle(colour=GREEN, history_kind="alert"),
     "alert is over down": UP._replace(history_kind="returned"),
     "alert is over away": UP._replace(history_kind="returned"),
+    "a former member still sends": WARNING,
     "datagrams cannot be read": WARNING,
     "datagrams cannot be sent": EventStyle(logging.WARNING, covered_by_alert=True),
     "nobody answers": EventStyle(logging.WARNING, covered_by_alert=True),

@@ -3,7 +3,7 @@
     generation        the last generation, so that the next is higher even if the clock went back
     peers.json        addresses of known nodes, for finding the cluster without a seed
     invitations.json  the codes with which machines may join
-    members.json      the machines that belong to the cluster, whether they are running or not
+    members.json      the machines that belong to the cluster, running or not, and those that did
     store-NAME.json   a copy of each shared store, such as config, members or incidents
     data-keys.json    the keys that decrypt the secret entries of the configuration
     store-runs.json   the part of the ping store that lists past runs of jobs
@@ -34,6 +34,7 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
+from priomon_core.cluster.former_members import Departure
 from priomon_core.cluster.members import Member
 from priomon_core.formatting import format_names
 from priomon_core.shared.entry import Entry
@@ -410,6 +411,7 @@ class SavedMembers(NamedTuple):
 
     members: list[Member]
     name: str
+    former: Sequence[tuple[str, Departure]] = ()  # by address; releases before 0.11.0 saved none
 
     @property
     def address(self) -> Address | None:
@@ -470,7 +472,8 @@ def _parse_members(content: Any) -> SavedMembers:
         )
         if member.parsed_address:
             members.append(member)
-    return SavedMembers(members, str(content["name"]))
+    former = [(str(address), Departure(why)) for address, why in content.get("former", ())]
+    return SavedMembers(members, str(content["name"]), tuple(former))
 
 
 def _parse_disks(content: Any) -> dict[str, str]:
