@@ -1,7 +1,8 @@
 # yaml-language-server: $schema=schema.json
 # How soon does a cluster converge? All nodes start at once, and none has any other's values.
+# They have either all addresses, or like new agents only that of one seed.
 #   python -m priomon_sim sweep scenarios/convergence.yaml
-description: The convergence time of 10 to 1,000 nodes, with and without packet loss.
+description: The convergence time of 10 to 1,000 nodes, by packet loss and kind of start.
 nodes: 100
 duration: 15 s
 
@@ -21,12 +22,14 @@ sweep:
   grid:
     nodes: [10, 30, 100, 300, 1000]
   zip:
-    network.loss: [0%, 20%]
-    duration: [4 s, 15 s]   # long enough to converge
+    description: ["all addresses, no loss", "one seed, no loss", "all addresses, 20% loss", "one seed, 20% loss"]
+    start: [cold, seed, cold, seed]
+    network.loss: [0%, 0%, 20%, 20%]
+    duration: [4 s, 4 s, 10 s, 10 s]   # long enough to converge
 
 plots:
   convergence:
     x: nodes
     y: convergence time
-    by: network.loss
-    title: Time from a cold start until every node knows every other node
+    by: description
+    title: Time until every node knows every other node

@@ -18,7 +18,7 @@ def convergence(folder: Path) -> str:
     results = sweep("convergence", folder)
     publish_picture(results / "plots/sweep-convergence.svg", "convergence")
     table = read_sweep(results)
-    return _tabulate(table, "network.loss", lambda point: str(point["convergence time"]))
+    return _tabulate(table, "description", lambda point: str(point["convergence time"]))
 
 
 def query_success(folder: Path) -> None:

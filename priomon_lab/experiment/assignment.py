@@ -85,6 +85,7 @@ class Assignment:
         budget: The node's data budget in bytes per month, or 0 for none.
         reads: The quorum reads that the node starts.
         strangers: The `peers` that the node contacts only once it has heard of them.
+        guest_keys: The keys of the nodes that are removed when they leave.
     """
 
     run: str
@@ -122,6 +123,7 @@ class Assignment:
     slowdown: int = field(default=1, metadata={"optional": True})
     budget: int = field(default=0, metadata={"optional": True})
     reads: PlannedReads | None = field(default=None, metadata={"optional": True})
+    guest_keys: frozenset[int] = field(default=frozenset(), metadata={"optional": True})
     strangers: frozenset[int] = field(default=frozenset(), metadata={"optional": True})
 
     @property

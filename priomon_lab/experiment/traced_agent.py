@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from priomon_core.alarm_checks import Reading
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
 from priomon_core.errors import QueryError
-from priomon_core.events import Event
+from priomon_core.events import Event, Left, Restarted
 from priomon_core.reads import parse_level
 from priomon_core.state.identity import Address
 from priomon_core.tree.strategy import Tree
@@ -23,6 +23,7 @@ from priomon_node.cluster.data_usage import DataUsage, Month
 from priomon_node.network.peers import Peers
 from priomon_node.runtime.concurrency import now_ns
 from priomon_node.runtime.logs import event_type_name
+from priomon_sim.faults.removals import RemovedGuests
 from priomon_sim.faults.spikes import Spikes
 from priomon_sim.inputs.row_means import RowMeans
 from priomon_sim.network.links import Links
@@ -36,22 +37,24 @@ BUDGET_MONTH = "2001-01"
 
 
 class FixedPeers(Peers):
-    """The peer list given by an assignment, without the strangers that are still unknown."""
+    """The peer list given by an assignment, without unknown strangers and removed nodes."""
 
     def __init__(self, assignment: Assignment) -> None:
-        super().__init__([assignment.address], ())
         self._assignment = assignment
-        self.set_known(())
+        super().__init__([assignment.address], ())
 
     def set_known(self, addresses: Iterable[Address]) -> None:
         """Record the addresses of the known nodes. Only assigned peers enter the peer list."""
         self.known = list(addresses)
+        self._rebuild_list()
+
+    def _rebuild_list(self) -> None:
         nodes, known = self._assignment.nodes, set(self.known)
-        self.list = [
+        self.list = self._without_removed(
             nodes[peer]
             for peer in self._assignment.peers
             if peer not in self._assignment.strangers or nodes[peer] in known
-        ]
+        )
 
 
 class TracedAgent(Tracer):
@@ -125,6 +128,9 @@ class TracedAgent(Tracer):
         self.agent.replica.trusts = True
         if assignment.is_sparse and self.agent.detection is not None:
             self.agent.detection.watch_beyond_neighbours()
+        if assignment.guest_keys and self.agent.detection is not None:
+            membership = self.agent.detection.membership
+            membership.removed = RemovedGuests(assignment.guest_keys, membership)
 
     def limit_data(self, spent_bytes: int) -> DataUsage:
         """Keep the agent within its budget, of which earlier generations have spent a part."""
@@ -229,6 +235,16 @@ class TracedAgent(Tracer):
     def on_event(self, event: Event) -> None:
         """Append a membership event to the trace."""
         self._trace.append(["noticed", self._run_time(), event_type_name(event), to_json(event)])
+        if self._assignment.guest_keys and isinstance(event, Left | Restarted):
+            self._drop_removed_peers()
+
+    def _drop_removed_peers(self) -> None:
+        agent = self.agent
+        assert agent.detection is not None
+        removed, nodes = agent.detection.membership.removed, agent.replica.latest.identities()
+        addresses = {str(node.address) for node in nodes if node.key in removed}
+        agent.peers.set_removed(addresses, has_members=True)
+        agent.refresh_peers()
 
     def on_send(self, message: Any, size: int) -> None:
         """Count a sent message by its predicted size and its actual encoded size."""

@@ -59,6 +59,7 @@ def create_assignment(
         nodes=tuple(member.gossip for member in members),
         peers=tuple(plan.peers[node]),
         strangers=plan.find_strangers(node),
+        guest_keys=plan.guest_keys,
         metrics=tuple(plan.fleet.metrics_of(node)),
         gossip=plan.gossip,
         detection=scenario.detection.settings(),

@@ -154,12 +154,19 @@ class Script:
 
     def _node_faults(self) -> list[dict[str, Any]]:
         faults = []
+        generations: dict[int, int] = {}
         pauses = {}  # by node: the start and the settings of its latest pause
         for at, action in self.actions:
             match action:
                 case StopNode(node, announced):
                     faults.append(self._fault("leave" if announced else "crash", at, node))
+                    if (
+                        announced
+                        and (node, generations.get(node, 1)) in self._plan.timeline.removals
+                    ):
+                        faults[-1]["removed"] = True
                 case StartNode(node, generation):
+                    generations[node] = generation
                     faults.append(self._fault("join" if generation == 1 else "restart", at, node))
                 case SkewClock(node, rate):
                     faults.append(self._fault("skew", at, node) | {"rate": rate})

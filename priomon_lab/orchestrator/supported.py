@@ -44,9 +44,9 @@ def check_live_scenario(scenario: Scenario, kernel: bool = False, real: bool = F
             "gossip.parameters: real agents use the defaults of the class; "
             "set the values in a subclass instead"
         )
-    if scenario.start != "cold":
+    if scenario.start == "known":
         raise SettingError(
-            f"start: found {scenario.start}, but real agents start with no state; set it to cold"
+            "start: found known, but real agents start with no state; set it to cold or seed"
         )
     if scenario.together:
         raise SettingError(
@@ -102,10 +102,16 @@ def _check_groups(scenario: Scenario, real: bool) -> None:
 def check_releases(plan: ClusterPlan, members: Sequence[Member]) -> None:
     """Raise `SettingError` if some agents are too old to follow the plan at all."""
     older = [member.name for member in members if not member.has_release(*JOINS_SINCE)]
-    if older and plan.timeline.joins:
-        raise SettingError(
-            f"faults: a join needs agents of release 0.11.0 or later; upgrade {format_names(older)}"
-        )
+    is_used = {
+        "faults: a join": bool(plan.timeline.joins),
+        "faults: `removed`": bool(plan.timeline.removals),
+        "start: seed": plan.seed_node is not None,
+    }
+    for setting in is_used:
+        if older and is_used[setting]:
+            raise SettingError(
+                f"{setting} needs agents of release 0.11.0 or later; upgrade {format_names(older)}"
+            )
 
 
 def note_unapplied(scenario: Scenario, plan: ClusterPlan, members: Sequence[Member]) -> list[str]:

@@ -70,7 +70,7 @@ cdef class Driver(EventDriver):
     cdef readonly list nodes, slots, samples, delivery_logs
     cdef readonly dict sample_logs, on_reading
     cdef object nat_groups, legacy_nodes, _is_sparse
-    cdef object _metrics, _strategy, _reads, _peers, _find_strangers, _seed, _past_sample_counts
+    cdef object _metrics, _strategy, _reads, _peers, _find_strangers, _guest_keys, _seed, _past_sample_counts
     cdef list indexes, _latest_samples, _membership_events
     cdef Row marks
     cdef dict _spikes

@@ -8,7 +8,7 @@ are the same.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
@@ -105,6 +105,18 @@ class Addresses:
                 key: int = self._keys.cells[slot]
                 return key
         return None
+
+    def select(
+        self, peers: Sequence[int], strangers: Container[int], removed: Container[int]
+    ) -> list[int]:
+        """Return the peers, without unknown `strangers` and the nodes whose keys are `removed`."""
+        selected = []
+        for peer in peers:
+            key = self.key_at(peer)
+            is_left_out = peer in strangers if key is None else key in removed
+            if not is_left_out:
+                selected.append(peer)
+        return selected
 
     def peer_of(self, key: int) -> int | None:
         """Return the index of the node with this key, or None if the key is unknown."""

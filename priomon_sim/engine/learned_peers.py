@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Container, Iterator, Sequence, Set
 from typing import Any
 
 from priomon_core.state.replica import Replica
@@ -12,27 +12,30 @@ from priomon_sim.engine.generations import Addresses
 class LearnedPeers(Sequence[int]):
     """A node's `neighbours`, without those of the `strangers` that its replica does not have.
 
-    An agent likewise learns an address from the identity that a node publishes.
+    An agent likewise learns an address from the identity that a node publishes. The nodes whose
+    keys are in `removed` are left out too.
     """
 
     def __init__(
-        self, neighbours: Sequence[int], strangers: Set[int], replica: Replica, book: Addresses
+        self,
+        neighbours: Sequence[int],
+        strangers: Set[int],
+        replica: Replica,
+        book: Addresses,
+        removed: Container[int],
     ) -> None:
         self._neighbours = neighbours
         self._strangers = strangers
         self._replica = replica
         self._book = book
+        self._removed = removed
         self._roster: int | None = None  # the checksum for which `_peers` is valid
         self._peers: list[int] = []
 
     def _list_peers(self) -> list[int]:
         if self._roster != self._replica.roster_checksum:
             self._roster = self._replica.roster_checksum
-            self._peers = [
-                peer
-                for peer in self._neighbours
-                if peer not in self._strangers or self._book.key_at(peer) is not None
-            ]
+            self._peers = self._book.select(self._neighbours, self._strangers, self._removed)
         return self._peers
 
     def __len__(self) -> int:

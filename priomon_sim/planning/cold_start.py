@@ -14,7 +14,7 @@ def describe_cold_start(scenario: Scenario) -> list[str]:
     # Under packet loss, that costs as much as about 17 rounds of 1,000 nodes, or 28 of 3,000.
     cost_in_rounds = math.sqrt(scenario.nodes) / 2
     rounds = scenario.duration / scenario.gossip.period
-    if scenario.start != "cold" or scenario.nodes < MIN_NODES or rounds > cost_in_rounds:
+    if scenario.start == "known" or scenario.nodes < MIN_NODES or rounds > cost_in_rounds:
         return []
     return [
         f"introducing {scenario.nodes:,} nodes to each other can take most of this run's processor "

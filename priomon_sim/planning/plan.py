@@ -48,11 +48,6 @@ class Plan:
         """The gossip peers in the form that arrays can index."""
         return _to_adjacency(self.peers)
 
-    def find_strangers(self, node: int) -> frozenset[int]:
-        """Return the nodes whose addresses a node has to learn: those that join after it."""
-        joins = self.timeline.joins
-        return frozenset(other for other, at in joins.items() if at > joins.get(node, 0))
-
     def create_links(self) -> Links:
         """Create the network model, which knows the changes that the faults will make to it."""
         links = self.network.create_links()

@@ -98,7 +98,8 @@ class Timeline:
     `generations` has the number of times that each node starts. `first_actions` has the first
     action of each fault that has any, by the fault's index. Spikes change samples and need no
     action, so `spikes` lists each with a node and its end (ns). `joins` has the time at which each
-    node starts that is absent at first.
+    node starts that is absent at first. `removals` has the time at which a node leaves with
+    `removed: true`, by node and generation.
 
     With `streams_churn`, `actions` leaves out churn, which comes from `stream_churn` instead. With
     a `step` (ns) as well, it comes in batches.
@@ -129,6 +130,7 @@ class Timeline:
         expansion = self._expand()
         self.generations = expansion.generations
         self.spikes = expansion.spikes
+        self.removals = expansion.removals
         self.departures = Departures(expansion.churn_starts)
         # Streamed churn matters here for as long as other faults depend on which nodes are running.
         for now, index, action in expansion.run():
@@ -174,6 +176,7 @@ class _Expansion:
         step: int | None,
     ) -> None:
         self.generations = [1] * len(names)
+        self.removals: dict[tuple[int, int], int] = {}
         self.spikes: list[tuple[Spike, int, int]] = []
         self.findings: dict[int, str] = {}
         self.churn_starts: dict[int, ChurnStart] = {}
@@ -263,6 +266,8 @@ class _Expansion:
         match fault:
             case Crash() | Leave():
                 for node in nodes:
+                    if isinstance(fault, Leave) and fault.removed and self._running[node]:
+                        self.removals[node, self.generations[node]] = now
                     self._stop(node, isinstance(fault, Leave), now)
                     if fault.back_after is not None:
                         self._schedule(now + fault.back_after, partial(self._start, node))

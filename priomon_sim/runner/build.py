@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 from itertools import groupby
 from math import isqrt
 from operator import itemgetter
@@ -17,6 +17,7 @@ from priomon_core.config import UDP_IPV4_HEADERS, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.filter import reload_filters
 from priomon_core.metrics import Metric
+from priomon_core.state.identity import origin_key
 from priomon_core.strategy import create_strategy
 from priomon_results.measure.fleet import Fleet
 from priomon_sim.engine.array_driver import ArrayDriver
@@ -34,9 +35,11 @@ from priomon_sim.faults.actions import (
 from priomon_sim.faults.spikes import Spike
 from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.network import links
+from priomon_sim.network.identities import node_identities
 from priomon_sim.planning.default_notes import note_undelayed_metrics
 from priomon_sim.planning.plan import Plan, create_plan
 from priomon_sim.planning.sampling import note_instant_samples, plan_averaging
+from priomon_sim.planning.seed_node import choose_seed_node
 from priomon_sim.planning.spikes import expand_spikes, note_inexact_spikes
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
@@ -84,7 +87,34 @@ class ClusterPlan(Plan):
     nat_groups: list[int] | None  # see `Links`
     legacy_nodes: frozenset[int]  # see `Driver`
     budgets: list[int]  # by node: its data budget in bytes per month, or 0
+    seed_node: int | None = None  # with `start: seed`
     history_bytes: int = 0  # the memory that grows with the duration of the run
+
+    def find_strangers(self, node: int) -> frozenset[int]:
+        """Return the nodes whose addresses a node has to learn.
+
+        Those are all but the seed, or without one, the nodes that are no members when it joins.
+        """
+        if self.seed_node is not None:
+            return self._all_but_seed
+        joins, removals = self.timeline.joins, self.timeline.removals
+        start = joins.get(node, 0)
+        later = [other for other, at in joins.items() if at > start]
+        return frozenset(later + [other for (other, _), at in removals.items() if at < start])
+
+    @cached_property
+    def _all_but_seed(self) -> frozenset[int]:
+        return frozenset(range(len(self.peers))) - {self.seed_node}
+
+    @cached_property
+    def guest_keys(self) -> frozenset[int]:
+        """The keys of the nodes that are not called after they have left. A seed always is."""
+        identities = node_identities(len(self.peers)) if self.timeline.removals else []
+        return frozenset(
+            origin_key(identities[node].name, generation)
+            for node, generation in self.timeline.removals
+            if node != self.seed_node
+        )
 
     def create_workload(self) -> TrueValues | None:
         """Return the true values for a new run, or None if agents measure their machines."""
@@ -169,6 +199,15 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
 
     gossip = scenario.gossip.settings()
     seal = plan.overhead - UDP_IPV4_HEADERS
+    budgets = scenario.assign_budgets(names)
+    seed_node = None
+    if scenario.start == "seed":
+        seed_node = choose_seed_node(plan, budgets)
+        plan.notes.append(f"the nodes find each other through the seed {names[seed_node]}")
+    if plan.timeline.removals and scenario.detection.detector == "none":
+        plan.notes.append(
+            "`removed` has no effect without failure detection; set detection.detector to swim"
+        )
 
     return ClusterPlan(
         **vars(plan),
@@ -189,8 +228,9 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
         hops=network.hops,
         nat_groups=network.nat_groups,
         legacy_nodes=frozenset(scenario.older_nodes(names, network.nat_groups)),
+        seed_node=seed_node,
         history_bytes=_history_bytes(scenario),
-        budgets=scenario.assign_budgets(names),
+        budgets=budgets,
     )
 
 
@@ -237,6 +277,7 @@ def build_simulation(
         metrics_by_node=[*map(plan.fleet.metrics_of, range(scenario.nodes))],
         absent=plan.timeline.joins,
         find_strangers=plan.find_strangers,
+        guest_keys=plan.guest_keys,
         alarm_every=plan.alarm_every,
     )
     schedule_faults(driver, plan.timeline)

@@ -70,6 +70,14 @@ class Leave(Fault):
     kind: Literal["leave"]
     back_after: OrNone[PositiveDuration] = yaml_default("none")
     """The time until they restart as a new generation; none: never. Default: none."""
+    removed: bool = False
+    """Whether they also stop being members, as guests do. The others then no longer call them,
+    unless one is the seed.
+
+    Default: false.
+    """
+
+    _omit_unused = omit_if_empty("removed")
 
 
 class Join(Fault):

@@ -57,6 +57,9 @@ def find_unsupported(scenario: Scenario) -> Iterator[YamlPath]:
         for number, fault in enumerate(scenario.faults):
             if fault.kind in ("join", "spike"):
                 yield "faults", number, "kind"
+    for number, fault in enumerate(scenario.faults):
+        if fault.kind == "leave" and fault.removed:
+            yield "faults", number, "removed"
 
 
 def _unsupported_with_arrays(scenario: Scenario) -> Iterator[YamlPath]:

@@ -196,9 +196,10 @@ class Scenario(Settings):
 
     Otherwise, each node has its own phase. Default: false.
     """
-    start: Literal["cold", "known"] = "cold"
-    """The initial state. cold: nodes have no data about each other; known: every node already has
-    every other node's first values, as in a long-running cluster.
+    start: Literal["cold", "seed", "known"] = "cold"
+    """The initial state. cold: nodes have their peers' addresses, but no data about each other;
+    seed: like new agents, they have only one node's address, also if they join or restart later;
+    known: every node already has every other node's first values, as in a long-running cluster.
 
     Default: cold.
     """

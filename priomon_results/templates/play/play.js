@@ -20,7 +20,7 @@ function mixColours(first, second, share) {
 
 // Return whether a scene shows the first update of a node that the others do not know yet.
 function isJoin(recording, scene) {
-  return scene.version === 1 && recording.start === "cold";
+  return scene.version === 1 && recording.start !== "known";
 }
 
 // Describe what happens to the scene's node in a word or two, such as "down" or "cpu 71%".

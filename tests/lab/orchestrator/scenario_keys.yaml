@@ -85,6 +85,7 @@ examples:
       faults.0.nodes: 3
       faults.0.back_after: 1 s
       faults.0.kind: leave
+      start: seed
     noted:
       network.tcp: true
       shared_state: isolated
@@ -123,6 +124,8 @@ examples:
 
   - given: {faults: [{at: 1 s, kind: crash, nodes: node1}, {at: 2 s, kind: restart, nodes: node1}]}
     applied: {faults.1.at: 3 s}
+  - given: {faults.0.kind: leave}
+    applied: {faults.0.removed: true}
   - given: {faults.0.kind: join}
     applied: {faults.0.at: 3 s}
   - given: {faults.0.kind: pause}
