@@ -272,6 +272,7 @@ class TracedAgent(Tracer):
             "truth": _to_json_values(self._sample),
             "bytes_sent": counters["bytes_sent"] + headers * counters["datagrams_sent"],
             "datagrams_sent": counters["datagrams_sent"],
+            "datagrams_received": counters["datagrams_received"],
             "bytes_received": counters["bytes_received"] + headers * counters["datagrams_received"],
             "sendings": [[*sizes, count] for sizes, count in self._sent_sizes.items()],
             "delivered": agent.replica.delivered,

@@ -271,7 +271,11 @@ class LiveRun:
         summary = summarise(
             self.observer,
             collect_run_facts(
-                self._scenario, now=self.now, traffic=self.traces.traffic(), **details
+                self._scenario,
+                now=self.now,
+                traffic=self.traces.traffic(),
+                budgets=self._plan.budgets,
+                **details,
             ),
         )
         actions = self._measurement.dispatcher.applied

@@ -379,6 +379,7 @@ class TraceMerger:
             sum(lost.values()),
             lost.get("queue", 0),
             node_samples=node_samples,
+            frames=np.add(datagrams, self._by_node("datagrams_received")).tolist(),
         )
 
     def timers(self, node: int | None = None) -> dict[str, float]:
@@ -422,9 +423,11 @@ class TraceMerger:
         return self.kernel.counters_at(self._ended_at if has_ended else self._counted_at)
 
     def _by_node(self, name: str) -> list[int]:
-        """Sum a counter for each node, over all of its restarts."""
+        """Sum a counter for each node, over all of its restarts. Older agents lack some."""
         latest = self._latest_snapshots()
-        return [sum(latest[slot][name] for slot in slots) for slots in self._generations.slots]
+        return [
+            sum(latest[slot].get(name, 0) for slot in slots) for slots in self._generations.slots
+        ]
 
     def samples(self) -> list[list[SampleCounts]]:
         """Return the counts of published and filtered samples, by node and metric."""

@@ -274,7 +274,7 @@ class DetectionTracker:
 
     def uptime(self, node: int, since: int, now: int) -> int:
         """Return the time (ns) for which a node has been running or paused since `since`."""
-        outages = [*self._outages.get(node, ()), (self._down_since.get(node, now), now)]
+        outages = [*self._outages.get(node, []), (self._down_since.get(node, now), now)]
         return now - since - sum(max(0, end - max(start, since)) for start, end in outages)
 
     def joined_at(self, node: int) -> int:

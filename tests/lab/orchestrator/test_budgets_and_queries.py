@@ -49,3 +49,5 @@ def test_a_metered_agent_sends_as_little_as_in_its_simulation(tmp_path):
     assert live[metered] == pytest.approx(twin[metered], rel=0.1)
     assert live[metered] < 0.6 * sorted(live)[1]
     assert runs[0].summary["examination"]["finding"] is None
+    used, predicted = (run.summary["budget_used"]["max"] for run in runs)
+    assert used == pytest.approx(predicted, rel=0.04)
