@@ -3,6 +3,19 @@
 # agents, simulations: patterns for the paths that compare.py prints, by program
 # changelog: words from the release's entry in CHANGELOG.md
 
+0.11.0:
+  - simulations: [network churn.busiest_node_bytes_per_second]
+    reason: The busiest node of this run was down for a while.
+    changelog: rate counts its own uptime
+
+  - simulations: [alarms*.in_time, alarms*.reaction_seconds.count]
+    reason: In these runs, two alarms were over before a node saw them.
+    changelog: got only the all-clear
+
+  - simulations: [own strategy at a long period.*]
+    reason: This run has a crash in its first eight rounds, and now leaves out its warm-up.
+    changelog: An early fault no longer cancels the warm-up
+
 0.10.0:
   - simulations:
       - "*.start_up.bytes_per_node"

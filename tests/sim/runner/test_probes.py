@@ -302,7 +302,9 @@ def test_update_tracking_goes_on_when_the_origin_restarts(
 
 
 def test_paused_node_is_not_counted_as_live(run_with: Callable[..., ProbedRun]) -> None:
-    run = run_with(*FAULTY, "faults=[{kind: pause, at: 5500 ms, lasts: 3 s, nodes: 2}]")
+    run = run_with(
+        *FAULTY, "measure.after=0 s", "faults=[{kind: pause, at: 5500 ms, lasts: 3 s, nodes: 2}]"
+    )
     assert run.rows("sample")["live"][4:10].tolist() == [8, 6, 6, 6, 8, 8]
     assert run.summary["bytes_per_node_per_second"] == pytest.approx(
         sum(run.simulation.driver.traffic.bytes_sent) / 8 / 60
