@@ -25,11 +25,15 @@ def find_own_layout(migrations: tuple[tuple[str, ...], ...]) -> Layout:
 
 def _read_layout(connection: sqlite3.Connection) -> Layout:
     """Return a database's layout, in lower case, because SQLite ignores the case of names."""
-    objects = "SELECT lower(name), type FROM sqlite_master WHERE sql NOT NULL AND type != 'trigger'"
+    # A virtual table has no root page, and listing its columns may need a user's extension.
+    objects = (
+        "SELECT lower(name), type = 'table' AND rootpage FROM sqlite_master"
+        " WHERE sql NOT NULL AND type != 'trigger'"
+    )
     columns = "SELECT lower(name), type FROM pragma_table_info(?)"
     return {
-        name: dict(connection.execute(columns, [name])) if kind == "table" else {}
-        for name, kind in connection.execute(objects).fetchall()
+        name: dict(connection.execute(columns, [name])) if is_plain_table else {}
+        for name, is_plain_table in connection.execute(objects).fetchall()
     }
 
 
@@ -71,6 +75,7 @@ def pass_on_additions(connection: sqlite3.Connection, old: int, new: int) -> Non
     """Give the run `new` what a user has attached to the run `old`, which it is about to replace.
 
     Those are the values in added columns, and the rows of added tables that have a foreign key.
+    A key with an action, such as ON DELETE CASCADE, does what its author asked for instead.
     """
     own = find_own_layout(MIGRATIONS)
     for table, columns in _read_layout(connection).items():
@@ -81,7 +86,8 @@ def pass_on_additions(connection: sqlite3.Connection, old: int, new: int) -> Non
 
 
 def _redirect_references(connection: sqlite3.Connection, table: str, old: int, new: int) -> None:
-    query = """SELECT "from" FROM pragma_foreign_key_list(?) WHERE 'run' IN ("table", "to")"""
+    query = """SELECT "from" FROM pragma_foreign_key_list(?)
+        WHERE 'run' IN (lower("table"), lower("to")) AND on_delete IN ('NO ACTION', 'RESTRICT')"""
     for (name,) in connection.execute(query, [table]).fetchall():
         update = f"UPDATE {quote(table)} SET {quote(name)} = ? WHERE {quote(name)} = ?"
         connection.execute(update, [new, old])

@@ -506,6 +506,8 @@ MIGRATIONS += (
             "LEFT JOIN (SELECT sweep, measure, own_unit FROM sweep_unit) USING (sweep, measure)"
             " LEFT JOIN (SELECT name, unit FROM measure) ON",
         ),
+        "DROP VIEW changed_settings",
+        MIGRATIONS[9][3].replace("FROM run,", "FROM (SELECT id, parameters FROM run) AS run,"),
         """CREATE VIEW node_groups AS
             SELECT r.id AS run, g.key AS group_name, json_extract(g.value, '$.nodes') AS nodes,
                 json_extract(g.value, '$.sent_per_second') AS bytes_sent_per_second,

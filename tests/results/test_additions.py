@@ -14,6 +14,7 @@ from priomon_results.store import Store
 from priomon_sim.cli.main import main
 
 LABELS = {"label": "baseline", "my order": None, "status": "read", "name": "x", "value": None}
+LABELS |= {"atom": None, "fullkey": None}  # also columns of SQLite's JSON functions
 
 
 @pytest.fixture
@@ -54,6 +55,33 @@ def test_labelled_run_can_be_read_and_keeps_its_labels_when_it_is_repeated(comma
         assert store.query('SELECT about FROM "my notes"') == [(2,)]
         for view in store.db.view_names():
             store.select(view)
+
+
+def test_foreign_key_keeps_its_own_action_when_a_run_is_repeated(command):
+    command("run s.yaml --quiet -o out")
+    with closing(sqlite3.connect("out/s.db")) as connection:
+        connection.executescript("""
+            CREATE TABLE derived (run REFERENCES run ON DELETE CASCADE);
+            CREATE TABLE log (cleared REFERENCES run ON DELETE SET NULL, kept REFERENCES Run);
+            INSERT INTO derived VALUES (1); INSERT INTO log VALUES (1, 1)""")
+    command("run s.yaml --quiet -o out")
+    with Store("out/s.db") as store:
+        assert store.query("SELECT * FROM derived") == []
+        assert store.query("SELECT * FROM log") == [(None, 2)]
+
+
+def test_table_of_a_missing_extension_survives_an_upgrade_and_a_repeated_run(command):
+    with closing(sqlite3.connect("s.db")) as connection:
+        connection.executescript(";".join(chain(*MIGRATIONS[:13])))
+        connection.executescript(f"""
+            PRAGMA user_version = 13; PRAGMA application_id = {APPLICATION_ID};
+            PRAGMA writable_schema = ON;
+            INSERT INTO sqlite_master
+            VALUES ('table', 'mine', 'mine', 0, 'CREATE VIRTUAL TABLE mine USING vec0(a)')""")
+    command("run s.yaml --quiet -o .")
+    command("run s.yaml --quiet -o .")
+    with Store("s.db") as store:
+        assert store.run().id == 2 and "mine" in store.db.table_names()
 
 
 def test_labelled_sweep_takes_more_runs(command):
