@@ -49,9 +49,23 @@ def leave_while_stopped(folder: Path, target: Path, own_name: str) -> str:
             with suppress(RepairedError):
                 archive.check()
             message = set_history_aside(archive, target, own_name)
-    except (ArchiveError, sqlite3.Error) as error:
-        raise OSError(f"{file}: {error}; free some space, or move that file away") from error
+    except (ArchiveError, sqlite3.Error, OSError) as error:
+        _move_whole_file(folder, target)
+        message = (
+            f"The history could not be copied ({error}), so all of it, including this machine's "
+            f"own, was moved to {target / FILE_NAME}."
+        )
     if message:
         with suppress(FileNotFoundError):  # it lists the gaps of the previous cluster's machines
             (folder / HISTORY_RUN_FILE).replace(target / HISTORY_RUN_FILE)
     return message
+
+
+def _move_whole_file(folder: Path, target: Path) -> None:
+    """Replace any unfinished copy with the original, which needs no space for its contents."""
+    target.mkdir(mode=0o700, exist_ok=True)
+    for unfinished in target.glob(f"{FILE_NAME}*"):
+        unfinished.unlink()
+    for name in (f"{FILE_NAME}-wal", FILE_NAME):
+        with suppress(FileNotFoundError):
+            (folder / name).replace(target / name)

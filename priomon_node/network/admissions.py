@@ -2,7 +2,8 @@
 
 An outdated file would reopen the invitation at the next start. If the file cannot be replaced, it
 is therefore deleted, which needs no free space. The invitations keep working from memory, and the
-regular save writes them again once it can.
+regular save writes them again once it can. If the file cannot be deleted either, the invitations
+in it are refused.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from priomon_core.state.identity import Address
-from priomon_node.network.invitations import FILE, Invitations
+from priomon_node.network.invitations import FILE, FindObstacle, Invitations
 from priomon_node.state.directory import StateDirectory
 
 MAX_WAITING_REQUESTS = 256
@@ -50,9 +51,19 @@ class Admissions:
         """Answer the queued requests, until cancelled."""
         while True:
             datagram, source, send = await self._waiting.get()
-            obstacle = None
-            if (failure := await self.save()) and not await self._state.delete(FILE):
-                obstacle = f"its machine cannot save its use ({failure}), so invite from another"
+            find_obstacle = await self._save_use()
             # Ask again, because the invitation may have been revoked in the meantime.
-            if response := self._invitations.answer_request(datagram, source, obstacle):
+            if response := self._invitations.answer_request(datagram, source, find_obstacle):
                 send(response, source)
+
+    async def _save_use(self) -> FindObstacle:
+        """Try to save, and return a function that refuses the invitations a restart may reopen."""
+        failure = await self.save()
+        if failure is None or await self._state.delete(FILE):
+            return lambda _: None
+        obstacle = f"its machine cannot save its use ({failure})"
+        outdated = await self._state.read(FILE)
+        if outdated is None:
+            return lambda _: f"{obstacle}, so invite from another"
+        secrets = {invitation.secret for invitation in outdated}
+        return lambda invitation: obstacle if invitation.secret in secrets else None

@@ -71,6 +71,9 @@ class Invitation:
         return "it has reached its limit of machines" if is_exhausted else None
 
 
+FindObstacle = Callable[[Invitation], str | None]
+
+
 def _parse_invitations(content: Any) -> list[Invitation]:
     keys = content.get("keys", {})
     return [
@@ -192,11 +195,11 @@ class Invitations:
         return sorted(key.name for key in keyring.keys) if keyring else []
 
     def answer_request(
-        self, datagram: bytes, source: Address, obstacle: str | None = None
+        self, datagram: bytes, source: Address, find_obstacle: FindObstacle = lambda _: None
     ) -> bytes | None:
         """Return the response to a join request, or None if the sender has no valid code.
 
-        An `obstacle` is a reason to refuse even a valid invitation.
+        `find_obstacle` can return a reason to refuse even a valid invitation.
         """
         if not self._invitations:
             return None
@@ -216,7 +219,7 @@ class Invitations:
             refusal = invitation.refusal_reason(public_key.hex(), now)
             if refusal is None and invitation.keys != self._key_names():
                 refusal = "the cluster's keys have changed since it was created"
-            if refusal := refusal or obstacle:
+            if refusal := refusal or find_obstacle(invitation):
                 return handshake.encrypt_response(public_key, secret, {"refused": refusal})
             invitation.joined.setdefault(public_key.hex(), (now, source.host))
             document = self._describe_cluster()

@@ -151,6 +151,17 @@ def test_key_is_withheld_if_the_outdated_file_cannot_even_be_deleted(host):
         assert "cannot save its use (Read-only file system)" in join(host, code)["refused"]
 
 
+def test_invitation_that_never_reached_a_read_only_disk_works_until_a_restart(host):
+    invite(host)
+    with failing_disk(EROFS):
+        code = invite(host)
+        assert "keys" in join(host, code)
+        assert "its limit" in join(host, code)["refused"]
+        host.crash()
+    host.start()
+    assert host.program.invitations.answer_request(Request(code).datagram, GUEST) is None
+
+
 def test_pings_logins_and_reloads_work_on_a_full_disk(host):
     host.expect("POST", "/v1/heartbeats", {"name": "backup", "every": "1d"})
     with failing_disk():

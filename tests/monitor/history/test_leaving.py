@@ -1,10 +1,11 @@
 """A machine that joins another cluster keeps the old history, but shows only its own part."""
 
+import sqlite3
 from contextlib import closing
 
 import pytest
 
-from priomon_monitor.history.archive import Archive
+from priomon_monitor.history.archive import FILE_MAGIC, Archive
 from priomon_node.cluster.joining import leave_cluster_while_stopped
 from tests.support.recorded_cluster import RecordedCluster
 
@@ -45,3 +46,15 @@ def test_history_stays_for_a_lone_machine_and_for_one_that_rejoins(peers):
         folder = cluster["laptop"].state_dir
         leave_cluster_while_stopped(folder, is_rejoining=bool(peers))
         assert [*folder.glob("**/history.db")] == [folder / "history.db"]
+
+
+def test_history_that_cannot_be_copied_is_moved_and_does_not_prevent_a_join(tmp_path):
+    file = tmp_path / "history.db"
+    with closing(sqlite3.connect(file)) as database:
+        database.execute(f"PRAGMA user_version = {FILE_MAGIC * 256 + 255}")
+        database.execute("CREATE TABLE later AS SELECT 7")
+    message = leave_cluster_while_stopped(tmp_path)
+    [moved] = tmp_path.glob("**/history.db")
+    assert moved != file and str(moved) in message and "a later release" in message
+    with closing(sqlite3.connect(moved)) as database:
+        assert database.execute("SELECT * FROM later").fetchall() == [(7,)]
