@@ -258,10 +258,13 @@ class DisseminationTracker:
     ) -> dict[int, Booleans]:
         """Return which deliveries hid an alarm, for each metric of which any did."""
         updates = self._updates
-        is_newer = is_due & updates["is_alarm"][indexes] & (received > updates["version"][indexes])
+        rows = np.flatnonzero(updates["is_alarm"])
+        _, of_alarms = expand_ranges(*indexes.searchsorted([rows, rows + 1]))
+        is_newer = received[of_alarms] > updates["version"][indexes[of_alarms]]
+        newer = of_alarms[is_newer & is_due[of_alarms]]
         hides = np.zeros((len(indexes), len(self._metrics)), np.bool_)
-        hides[is_newer] = found = find_overtaken(
-            interval.publications, self._metrics, updates[indexes[is_newer]], received[is_newer]
+        hides[newer] = found = find_overtaken(
+            interval.publications, self._metrics, updates[indexes[newer]], received[newer]
         )
         return {metric: hides[:, metric] for metric in np.flatnonzero(found.any(axis=0)).tolist()}
 

@@ -117,8 +117,9 @@ def test_custom_measure_keeps_its_name_in_runs_that_do_not_record_it(tmp_path):
     settings |= {"faults": [CUT | {"lasts": 25}], "seeds": 1, "folder": tmp_path, "quiet": True}
     sim.sweep(gossip={"strategy": CountsOwnDeaths}, grid={"nodes": [5, 4, 3]}, **settings)
     database = sim.sweep(grid={"nodes": [3]}, **settings).db
-    query = "SELECT median, unit FROM point_table WHERE measure = 'cut-off deaths'"
-    assert [*database.execute(query)] == [(0, "souls"), (2, "souls"), (0, "souls"), (1, "")]
+    query = "SELECT median, unit FROM point_table WHERE measure LIKE 'cut-off deaths%'"
+    custom, built_in = [(0, "souls"), (2, "souls"), (0, "souls")], [(1, ""), (1, "")]
+    assert [*database.execute(query)] == custom + built_in
 
 
 def test_comparison_with_an_older_run_names_the_corrections_that_affect_it():
