@@ -30,7 +30,7 @@ from priomon_sim.scenario.document import Scenario, load
 
 SCENARIO = Path(__file__).parents[1] / "scenarios/live-alarms.yaml"
 CHANGED_MEASURES = ("critical latency p50", "traffic", "lag p99")
-FIRST_SEED = 701  # do not tune the protocol or the tolerances on these
+FIRST_SEED = 801  # do not tune the protocol or the tolerances on these
 MODELS = {
     "the same scenario": {},
     "half the loss": {"network.loss": "10%"},

@@ -46,6 +46,7 @@ from priomon_results.store import RunWriter
 from priomon_results.values.stages import Stages
 from priomon_results.values.tables import write_values
 from priomon_sim.engine.generations import Generations
+from priomon_sim.faults.actions import PauseNode
 from priomon_sim.network import topology
 from priomon_sim.runner.build import ClusterPlan
 from priomon_sim.runner.events import fault_rows
@@ -282,6 +283,10 @@ class LiveRun:
         summary |= summarise_faults(self._scenario, self._plan, actions, self.observer, self.now)
         summary |= summarise_spikes(self._plan, self._measurement.spikes.list_results())
         summary |= self._plan.workload_summary | self._plan.measured
+        # A paused agent counts datagrams only once it reads them, and an older one reports none.
+        has_pauses = any(isinstance(action, PauseNode) for _, action in actions)
+        if has_pauses or not all(member.has_release(0, 11) for member in self._members):
+            summary["received_share"] = None
         endings = [ending for _, ending in self.traces.endings.values() if ending]
         hop_delays = [ending["hop_delay"] for ending in endings if "hop_delay" in ending]
         snapshot_interval = self._scenario.measure.spread_every
@@ -531,7 +536,6 @@ class LiveRun:
             return
         if node in self._contact.lost:
             self._outages.note_return(node, self._clock())
-            self._log(f"the agent of {self._plan.names[node]} responds again")
         self._contact.note_response(node, time.monotonic())
         entries = trace["entries"][self._entries_read[node] - trace["first"] :]
         self._check_actions(node, entries)

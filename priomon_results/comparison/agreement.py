@@ -14,6 +14,7 @@ from typing import Any
 
 from priomon_results.comparison.groups import Group
 from priomon_results.comparison.tolerances import (
+    DATAGRAMS_RECEIVED,
     compared_measures,
     live_resolution,
     processing_delay,
@@ -153,7 +154,8 @@ def compare_summaries(a: Sequence[Summary], b: Sequence[Summary]) -> list[Compar
 def compare_groups(a: Group, b: Group, strict: bool = False) -> list[ComparisonRow]:
     """Compare the medians of two groups, or a single live run with the range of its simulations.
 
-    With `strict`, reaction time, accuracy and detection time have tolerances too.
+    With `strict`, reaction time, accuracy and detection time have tolerances too, and so does the
+    share of a live run's datagrams that arrived.
     """
     first, second = ([run.summary for run in group] for group in (a, b))
     measures = compared_measures([*first, *second], strict)
@@ -161,6 +163,8 @@ def compare_groups(a: Group, b: Group, strict: bool = False) -> list[ComparisonR
     if "live" in (a[0].mode, b[0].mode):
         delay = processing_delay([*first, *second])
         measures = [with_live_tolerance(each, uses_range, delay, strict) for each in measures]
+        if strict and all(each.get("received_share") is not None for each in [*first, *second]):
+            measures.append(DATAGRAMS_RECEIVED)
     rows = [_compare_measure(measure, first, second) for measure in measures]
     return [_judge_by_range(row, first) for row in rows] if uses_range else rows
 

@@ -25,6 +25,14 @@ LIVE_PRIORITY_LATENCY = Tolerance(0.25, late_seconds=PROCESSING_SECONDS)
 PRIORITY_LATENCY_BEYOND_RANGE = replace(LIVE_PRIORITY_LATENCY, limit=0.15)
 # These apply only to live runs, so that comparisons of simulations keep their exit codes.
 LIVE_TOLERANCES = {"query success": Tolerance(0.05)}
+# The protocol hides packet loss well: 30% instead of 20% adds only an eighth to the traffic. The
+# counters of senders and receivers show it directly, whatever has dropped the datagrams.
+DATAGRAMS_RECEIVED = Measure(
+    "datagrams received",
+    "%",
+    lambda summary: 100 * summary["received_share"],
+    Tolerance(5, "points"),
+)
 CUSTOM_MEASURE = Tolerance(0.10)  # for a user's protocol on real sockets
 # A kernel network or a real one does not share the simulation's random numbers.
 INDEPENDENT_NETWORKS = {"kernel": "kernel", "real": "real network"}  # with their labels

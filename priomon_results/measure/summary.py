@@ -165,6 +165,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         **_priority_and_alarm_summary(observer, facts, steady, since),
         "lost": dict(facts.lost),
         "loss": traffic.lost / datagrams if datagrams else None,
+        "received_share": traffic.received_share,
         "faults": facts.faults,
         "detection": detection,
         "recovery": observer.recovery(),

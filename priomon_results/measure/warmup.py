@@ -68,6 +68,14 @@ class Traffic:
     busy_times: Mapping[int, int] = field(default_factory=dict)
     node_samples: NodeSamples = field(default=0, compare=False)
     frames: Sequence[int] = ()  # by node: the datagrams sent and received
+    unread: int = 0  # of the received datagrams, those that reached only a stopped node's machine
+
+    @property
+    def received_share(self) -> float | None:
+        """The messages that nodes received, as a share of those that they sent, if known."""
+        if not (self.frames and self.messages_sent):
+            return None
+        return (sum(self.frames) - sum(self.datagrams_sent) - self.unread) / self.messages_sent
 
     def billed_bytes(self, node: int) -> int:
         """Return what a node's data budget counts: both directions, with Ethernet headers."""
@@ -96,6 +104,7 @@ class Traffic:
             {line: busy - before.busy_times.get(line, 0) for line, busy in self.busy_times.items()},
             self.node_samples - before.node_samples,
             frames=subtract(self.frames, before.frames) or (),
+            unread=self.unread - before.unread,
         )
 
 

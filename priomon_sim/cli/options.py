@@ -53,7 +53,7 @@ JOBS_OPTION = click.option(
 STRICT_OPTION = click.option(
     "--strict",
     is_flag=True,
-    help="Also count reaction time, accuracy and detection time in the verdict.",
+    help="Also judge reaction time, accuracy, detection time, and the packet loss of live runs.",
 )
 JSON_OPTION = click.option("--json", "as_json", is_flag=True, help="Print JSON instead of text.")
 OUTPUT_OPTION = click.option(

@@ -418,4 +418,5 @@ def _total_traffic(simulation: Simulation) -> Traffic:
         driver.links.busy_times(driver.now),
         by_node.astype(np.int32) if simulation.plan.groups else 0,
         frames=driver.traffic.frames,
+        unread=driver.links.lost.get("down", 0),
     )

@@ -199,6 +199,7 @@ def test_the_loss_overlay_agrees_with_its_simulation(project: Project) -> None:
     [path] = live.summary["measured_network"]["paths"]
     assert path["loss"] == pytest.approx(0.2, abs=0.06)
     assert twin.summary["lost"]["loss"] > 0 == live.summary["lost"]["loss"]  # iptables drops them
+    assert "datagrams received" not in state()["result"]["verdict"]
     assert state()["inconclusive"] or "traffic" not in state()["result"]["verdict"]
 
 
@@ -206,21 +207,19 @@ def test_a_load_shows_only_in_its_own_container(project: Project) -> None:
     page = "docs/getting-started/live.md"
     limits = re.findall(r"(?m)^AGENT_\w+=.*", (ROOT / page).read_text())
     (project.folder / ".env").write_text("\n".join(["AGENTS=3", *limits]))
-    # On a busy host, the loop gets only a part of a processor.
+    measured = yaml.safe_load((ROOT / "scenarios/live20.yaml").read_text())
+    gossip = {"strategy": "scuttlebutt"}  # it needs only one simulation
     project.edit_scenario(
-        "live-alarms", duration="12 s", workload="none", metrics={"cpu": {"alarm": 15}}
+        "live-alarms", duration="10 s", workload="none", metrics=measured["metrics"], gossip=gossip
     )
     project.compose("up", "--detach")
     node = until(lambda: is_listening() and state()["nodes"])[0]
     command = Commands(page).take("docker exec").replace("ID", node["agent_name"])
-    subprocess.run(shlex.split(command.replace("15", "5")))
+    run(*shlex.split(command.replace("sleep(15)", "sleep(4)")))
     project.wait_for_runs("live-alarms")
     assert state()["host_note"] is None
-    assert 0 in {alarm["node"] for alarm in state()["alarms"]}
-    with Store(project.results / "live-alarms.db", readonly=True) as store:
-        sql = "SELECT name, avg(value) FROM node_values WHERE run = 1 AND metric = 'cpu' AND t > 1"
-        means = dict(store.query(f"{sql} GROUP BY name"))
-    assert means.pop(node["name"]) > 2 * max(means.values())
+    assert {alarm["node"] for alarm in state()["alarms"]} == {0}
+    assert f"What {node['name']} measured" in (project.results / "report.html").read_text()
 
 
 def test_older_compose_runs_a_slowed_sweep_with_rootless_ownership(project: Project) -> None:

@@ -203,7 +203,6 @@ def test_agent_that_responds_again_has_not_crashed(lab):
     lab.advance(1)
     assert lab.faults() == lab.stops() == []
     assert lab.run.summary()["detection"]["crashes"] == 0
-    assert lab.log[-1] == "the agent of node2 responds again"
     assert 3 in lab.live_counts()
     lab.run.write_final_tables()
     assert lab.live_counts() == [4] * 38

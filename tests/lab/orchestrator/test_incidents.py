@@ -6,6 +6,7 @@ import pytest
 import priomon_sim as sim
 from priomon_lab.orchestrator import following
 from priomon_lab.orchestrator.machine_samples import MachineSamples, note_shared_host
+from priomon_results.comparison.agreement import compare_groups
 from priomon_results.measure.overload import is_overloaded
 from priomon_results.plots.groups import group_by_scenario
 from priomon_results.plots.values import plot_values
@@ -127,3 +128,14 @@ def test_a_note_says_when_all_agents_measure_one_host(hosts, is_noted):
         for member, host in zip(create_members(2), hosts, strict=True)
     ]
     assert ("AGENT_CPUS=1" in (note_shared_host(members) or "")) == is_noted
+
+
+def test_the_strict_verdict_sees_packet_loss_that_the_model_lacks(store):
+    scenario = sim.load(
+        **CLUSTER | {"duration": 10}, faults=[{"kind": "crash", "at": 6, "nodes": "node1"}]
+    )
+    for troubles in ([], [Trouble(NODE2, 3, 6, "gossip")]):
+        live, twin = play_with_twin(scenario, store, troubles)
+        rows = {row.measure.name: row for row in compare_groups([twin], [live], strict=True)}
+        assert rows["datagrams received"].inside == (not troubles)
+        assert twin.summary["received_share"] == pytest.approx(1 - twin.summary["loss"], abs=0.02)
