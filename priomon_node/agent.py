@@ -93,6 +93,12 @@ class Tracer:
     def on_send(self, message: Any, size: int) -> None:
         """Run after a message was sent. `size` is its length in bytes before encryption."""
 
+    def on_detour(self) -> None:
+        """Run after `on_send` if the message went to a relay, which adds `DETOUR_BYTES`."""
+
+    def on_forward(self, size: int) -> None:
+        """Run when this agent relays a datagram, which has `size` bytes before encryption."""
+
     def on_sample(self, values: Sequence[float], now: int) -> None:
         """Run after the node was given a sample, whether or not it published the values."""
 
@@ -535,6 +541,9 @@ class Agent(asyncio.DatagramProtocol):
 
     def _relay(self, datagram: bytes, source: Address) -> list[tuple[Address, bytes]]:
         forwarded = self.routes.relay(datagram, source)
+        for tracer in self.tracers:
+            for _, payload in forwarded:
+                tracer.on_forward(len(payload))
         if self.detection is not None:
             for recipient, _ in forwarded:
                 self.detection.note_forwarded(recipient, self.now_ns())
@@ -739,6 +748,8 @@ class Agent(asyncio.DatagramProtocol):
             self.counters["bytes_sent"] += size
             for tracer in self.tracers:
                 tracer.on_send(message, len(payload))
+                if relay is not None:
+                    tracer.on_detour()
 
     def _report_event(self, event: Event) -> None:
         if isinstance(event, Stalled) and event.at - event.late < self._running_since:

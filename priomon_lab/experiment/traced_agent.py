@@ -10,11 +10,12 @@ from random import Random
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.alarm_checks import Reading
-from priomon_core.config import SECOND, UDP_IPV4_HEADERS
+from priomon_core.config import SEAL_OVERHEAD, SECOND, UDP_IPV4_HEADERS
 from priomon_core.errors import QueryError
 from priomon_core.events import Event, Left, Restarted
 from priomon_core.reads import parse_level
 from priomon_core.state.identity import Address
+from priomon_core.state.messages import DETOUR_BYTES
 from priomon_core.tree.strategy import Tree
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.json_fields import to_json
@@ -96,6 +97,8 @@ class TracedAgent(Tracer):
         self._unsent_before = links.unsent_bytes(assignment.node, run_time())
         # Counts of sent messages, by predicted and actual size.
         self._sent_sizes: Counter[tuple[int, int]] = Counter()
+        self._detours = 0  # its own datagrams that went over a relay
+        self._forwarded = self._forwarded_bytes = 0  # as a relay; the agent does not count those
         self._clock_rate = 1.0  # relative to the run time
         # The run time and the local time at which the clock rate last changed.
         self._rate_changed_at = self._local_time_at_change = started_at
@@ -250,6 +253,15 @@ class TracedAgent(Tracer):
         """Count a sent message by its predicted size and its actual encoded size."""
         self._sent_sizes[message.size, size] += 1
 
+    def on_detour(self) -> None:
+        """Count a datagram that was sent to a relay."""
+        self._detours += 1
+
+    def on_forward(self, size: int) -> None:
+        """Count a datagram that the node has relayed."""
+        self._forwarded += 1
+        self._forwarded_bytes += size + UDP_IPV4_HEADERS + SEAL_OVERHEAD * self._assignment.sealed
+
     def known_versions(self) -> list[int]:
         """Return the ID and stored data version of each known node, as [ID, version, ID, ...]."""
         replica = self.agent.replica
@@ -265,13 +277,15 @@ class TracedAgent(Tracer):
         agent = self.agent
         publisher, counters = agent.publisher, agent.counters
         headers = UDP_IPV4_HEADERS
+        own_bytes = counters["bytes_sent"] + headers * counters["datagrams_sent"]
         return {
             "held": self.known_versions(),
             **self._membership_snapshot(),
             "links": self._tree_links(),
             "truth": _to_json_values(self._sample),
-            "bytes_sent": counters["bytes_sent"] + headers * counters["datagrams_sent"],
-            "datagrams_sent": counters["datagrams_sent"],
+            "bytes_sent": own_bytes + self._forwarded_bytes,
+            "relay_bytes": self._forwarded_bytes + DETOUR_BYTES * self._detours,
+            "datagrams_sent": counters["datagrams_sent"] + self._forwarded,
             "datagrams_received": counters["datagrams_received"],
             "bytes_received": counters["bytes_received"] + headers * counters["datagrams_received"],
             "sendings": [[*sizes, count] for sizes, count in self._sent_sizes.items()],

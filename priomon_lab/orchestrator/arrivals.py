@@ -13,15 +13,16 @@ from priomon_results.measure.intervals import Arrivals, ClusterSnapshot
 class ArrivalLog:
     """The times at which nodes received versions of each other's data.
 
-    `slots` has the slot of each node's first generation.
+    `slots` has the slot of each node's first generation. The `joiners` start during the run.
     """
 
-    def __init__(self, slots: Sequence[int]) -> None:
+    def __init__(self, slots: Sequence[int], joiners: Sequence[int] = ()) -> None:
         self._pending: list[tuple[int, int, int, int]] = []  # a heap
         # The state at the previous snapshot.
         self._slots = np.array(slots)
         self._versions = np.zeros((len(slots), len(slots)), np.int64)
         self._taken_at = 0
+        self._is_absent = np.isin(np.arange(len(slots)), joiners)
 
     def add(self, at: int, observer: int, origin: int, version: int) -> None:
         """Record that one slot received a version of another at the time `at` (ns)."""
@@ -35,7 +36,8 @@ class ArrivalLog:
         Clocks differ slightly too, so an arrival is moved to the update's publication if needed.
         """
         before, after, now = self._versions, snapshot.versions.astype(np.int64), snapshot.now
-        restarts = snapshot.slots != self._slots
+        restarts = (snapshot.slots != self._slots) | (self._is_absent & snapshot.live)
+        self._is_absent &= ~restarts
         after[restarts] = after[:, restarts] = 0
         node_of = {slot: node for node, slot in enumerate(self._slots.tolist())}
         published = snapshot.publications

@@ -120,9 +120,10 @@ class History:
             )
         probed_mask: NDArray[np.bool_] = np.zeros(slot_count, np.bool_)
         probed_mask[list(probed)] = True
+        # The checker adds up a node's own messages, without the cost of relaying.
+        own_bytes = [each["bytes_sent"] - each.get("relay_bytes", 0) for each in snapshots]
         bytes_sent = [
-            sum(snapshots[slot]["bytes_sent"] for slot in slots)
-            for slots in self._cluster.generations.slots
+            sum(own_bytes[slot] for slot in slots) for slots in self._cluster.generations.slots
         ]
         self._probes.append(
             _Probe(now, probed_mask, versions, states, bytes_sent, table_sizes, sent - self._sent)

@@ -94,6 +94,7 @@ class Measurement:
             self.recorder,
             None if is_repeat else script.known_values,  # it must get each sample once
             self.spikes,
+            [*plan.timeline.joins],
         )
 
     def add_entries(self, node: int, entries: Sequence[Sequence[Any]]) -> None:

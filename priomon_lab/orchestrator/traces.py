@@ -97,6 +97,7 @@ class TraceMerger:
         recorder: Recorder,
         workload: TrueValues | None = None,
         spikes: SpikeTracker | None = None,
+        joiners: Sequence[int] = (),
     ) -> None:
         nodes, origins = len(generations.slots), len(generations.origins)
         self._generations = generations
@@ -115,7 +116,7 @@ class TraceMerger:
         self._trace_slots = [slots[0] for slots in generations.slots]  # as of the last entry
         self._probed_slots = np.array(self._trace_slots)  # as of the last merged probe
         self._followed_slots = list(self._trace_slots)  # as the observer last saw them
-        self._arrivals = ArrivalLog(self._trace_slots)
+        self._arrivals = ArrivalLog(self._trace_slots, joiners)
         # The versions that each node has of each generation, as of the last entry.
         self._traced_versions: NDArray[np.int64] = np.zeros((nodes, origins), np.int64)
         # For each node, time -> (slot, state, versions).
