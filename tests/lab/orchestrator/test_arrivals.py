@@ -13,7 +13,7 @@ def snapshot(now, version, slots=(0, 1), published=(0,) * 7):
     times = np.array([published, published])
     publications = SimpleNamespace(newest=(times <= now).sum(axis=1) - 1, times=times)
     return SimpleNamespace(
-        now=now, versions=versions, slots=np.array(slots), publications=publications
+        now=now, versions=versions, live=True, slots=np.array(slots), publications=publications
     )
 
 
