@@ -1,66 +1,120 @@
-"""Lets a node with a data budget wait out a short loss of its own line.
+"""Lets a node with a data budget wait out a loss of its own line.
 
-A node that is cut off suspects one peer after another, declares them dead, and must undo all that
+A node that is cut off would probe one peer after another, look for a new parent, and undo all that
 when its line returns. That takes over a hundred datagrams, or an hour of a small budget.
 
 So a metered node asks *witnesses* when a probe is late. If nothing at all arrives during the probe,
-the node assumes a *dropout*. It then accuses nobody and keeps its place in the tree, where the
-retries of its last push restore the contact. Any message ends the dropout. If none comes for a few
-minutes, the others may really have failed, and failure detection resumes.
+the node assumes a *dropout*, which any message ends. Until then, it neither probes nor gossips. It
+keeps its place in the tree, where the retries of its last push restore the contact, and calls a
+witness now and then. If that goes on for minutes, the others may really have failed, so the node
+accuses those that it used to hear.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 
 from priomon_core.config import NEVER, SECOND
+from priomon_core.data_budget import call_interval
 from priomon_core.failure.liveness import Membership
 from priomon_core.relays import Relays
 from priomon_core.state.messages import State
 
-MAX_DROPOUT_NS = 180 * SECOND
-DROPOUT_INTERVALS = 2  # a larger budget has shorter send intervals, and can afford to wait less
+MAX_PATIENCE_NS = 180 * SECOND
+PATIENCE_INTERVALS = 2  # a larger budget has shorter send intervals, and need not wait as long
+WITNESS_CALL_INTERVALS = 2  # between calls to witnesses
 
 
 class Dropouts:
-    """Tells a dropout from the failure of a peer. All times are in ns.
+    """Tells a dropout from the failure of a peer. Nodes are given by key, and times in ns.
 
-    `heard_at()` returns the time of the last message from any node.
+    `heard()` returns the time of each sender's last message, and `peers()` the node's peers.
     """
 
-    def __init__(self, membership: Membership, relays: Relays, heard_at: Callable[[], int]) -> None:
+    def __init__(
+        self,
+        membership: Membership,
+        relays: Relays,
+        heard: Callable[[], Mapping[int, int]],
+        peers: Callable[[], Iterable[int | None]],
+    ) -> None:
         self._membership = membership
         self._replica = membership.replica
         self._relays = relays
-        self._heard_at = heard_at
-        self._began_at = self._ends_at = -NEVER
+        self._heard = heard
+        self._peers = peers
+        self._began_at: int | None = None
+        self._patient_until = self._call_at = 0
+        self._missed: dict[int, None] = {}  # an ordered set of the nodes that it would probe
         self._turn = 0
 
-    def explains_failure(self, probed_at: int, now: int) -> bool:
+    def is_cut_off(self) -> bool:
+        """Return whether the node is in a dropout."""
+        if self._began_at is not None and max(self._heard().values()) >= self._began_at:
+            self._began_at = None
+            self._missed.clear()
+        return self._began_at is not None
+
+    def explains_failure(self, key: int, probed_at: int, now: int) -> bool:
         """Record that a probe has failed, and return whether to blame this node's own line."""
         interval = self._replica.pace(self._replica.key)
-        if interval and self._began_at <= self._heard_at() < probed_at:
-            self._began_at = probed_at
-            self._ends_at = probed_at + min(DROPOUT_INTERVALS * interval, MAX_DROPOUT_NS)
-        return self.is_waiting(now)
+        is_new = interval and not self.is_cut_off()
+        if is_new and max(self._heard().values(), default=NEVER) < probed_at:
+            self._began_at, self._call_at = probed_at, now
+            self._patient_until = probed_at + min(PATIENCE_INTERVALS * interval, MAX_PATIENCE_NS)
+        return self.explains_silence(key)
 
-    def is_waiting(self, now: int) -> bool:
-        """Return whether the node is waiting for its line to return."""
-        return now < self._ends_at and self._heard_at() < self._began_at
+    def explains_silence(self, key: int) -> bool:
+        """Return whether a dropout makes the probe of a node pointless, and if so, remember it."""
+        if not self.is_cut_off():
+            return False
+        if self._is_alive(key) and key in self._heard():
+            self._missed[key] = None
+        return True
 
-    def choose_witnesses(self, peers: Iterable[int | None], target: int) -> list[int]:
-        """Return the key of the next peer to ask about `target`, or no key if there is none.
+    def choose_calls(self, now: int) -> list[int]:
+        """Return the nodes to ping. A firewall may hide all but the one that was heard last."""
+        if now < self._call_at:
+            return []
+        budget = self._replica.values.budget[self._replica.own]
+        self._call_at = now + WITNESS_CALL_INTERVALS * call_interval(budget)
+        heard = self._heard()
+        keys = dict.fromkeys([*self.choose_witnesses(), max(heard, key=heard.__getitem__)])
+        return [key for key in keys if self._is_alive(key) and key not in self._missed]
 
-        One metered peer takes its turn too, in case all unmetered ones have failed.
+    def choose_accused(self, now: int) -> list[int]:
+        """Return the nodes to accuse, because the silence has lasted too long for a dropout.
+
+        A node that was never heard may be behind a firewall, where it could not refute.
         """
+        if now < self._patient_until:
+            return []
+        if self._patient_until:
+            self._patient_until = 0
+            self._missed.update(dict.fromkeys(filter(self._is_alive, self._heard())))
+        keys = list(self._missed)
+        self._missed.clear()
+        return keys
+
+    def choose_witnesses(self, target: int | None = None) -> list[int]:
+        """Return the next peer to ask about `target`, or nobody if there is none."""
+        self._turn += 1
+        witnesses = self._list_witnesses(target)
+        return [witnesses[self._turn % len(witnesses)]] if witnesses else []
+
+    def _list_witnesses(self, target: int | None) -> list[int]:
+        """Return the live unmetered peers, and a metered one in case those have all failed."""
         unmetered: list[int] = []
         metered: list[int] = []
-        for key in peers:
-            if key is None or key == target or self._relays.needs_relay(key):
+        for key in self._peers():
+            if key is None or key == target or key in self._missed:
                 continue
-            if self._membership.state(key) == State.ALIVE:
+            if self._is_alive(key) and not self._relays.needs_relay(key):
                 (metered if self._replica.pace(key) else unmetered).append(key)
-        self._turn += 1
-        if metered:
-            unmetered.append(metered[(self._replica.key + self._turn) % len(metered)])
-        return [unmetered[self._turn % len(unmetered)]] if unmetered else []
+        unmetered.sort()  # keys are random, whereas adjacent peers may fail together
+        if not metered:
+            return unmetered
+        return [*unmetered, metered[(self._replica.key + self._turn) % len(metered)]]
+
+    def _is_alive(self, key: int) -> bool:
+        return self._replica.known(key) is not None and self._membership.state(key) == State.ALIVE

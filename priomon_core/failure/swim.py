@@ -263,7 +263,8 @@ class Swim:
             if self.congestion.is_unusually_slow(key):
                 self.contacted(key, now)  # the rotation spares it, and would take minutes to return
             return
-        if self._dropouts is not None and self._dropouts.explains_failure(probe.began_at, now):
+        dropouts = self._dropouts
+        if dropouts is not None and dropouts.explains_failure(key, probe.began_at, now):
             return
         asked = len(probe.helpers)
         reached = sum(probe.helpers.values())

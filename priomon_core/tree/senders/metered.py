@@ -7,7 +7,7 @@ until they are acknowledged.
 
 from __future__ import annotations
 
-from priomon_core.config import NEVER
+from priomon_core.config import NEVER, SECOND
 from priomon_core.data_budget import call_interval
 from priomon_core.metrics import Priority
 from priomon_core.state.messages import Push
@@ -15,6 +15,7 @@ from priomon_core.state.update_log import INTRODUCED, Entries
 from priomon_core.tree.links import Link
 from priomon_core.tree.senders.base import LINK_TIMEOUT_PERIODS, Sender
 
+MAX_ACK_TIMEOUT_NS = 10 * SECOND  # so that a lost alarm does not miss a long round
 RETRIES_PER_CALL = 2  # retries end with the link, whereas calls can go on for days
 
 # metered.pxd declares these as C integers.
@@ -57,7 +58,8 @@ class MeteredSender(Sender):
         silence = now - link.received_at
         if link.key in self._strategy.departed or silence > LINK_TIMEOUT_PERIODS * link.interval:
             return False
-        is_unacked = link.acked < link.must_ack and now - link.sent_at >= self._neighbours.period
+        ack_timeout = min(self._neighbours.period, MAX_ACK_TIMEOUT_NS)
+        is_unacked = link.acked < link.must_ack and now - link.sent_at >= ack_timeout
         is_silent = 2 * min(silence, now - link.probed_at) > 3 * link.interval
         has_work = not link.is_open() or link.needs_sync() or is_unacked or is_silent
         if not has_work or not link.backoff.try_now(self._max_pause(link, is_unacked), now):
@@ -84,6 +86,8 @@ class MeteredSender(Sender):
 
     def _try_copy(self, link: Link, now: int) -> bool:
         """Pay for a copy as for an alarm, but keep half of the tokens for the alarms themselves."""
+        if link.probed_at > link.received_at:
+            return False  # copies do not help against a dropout
         return link.allowance is not None and link.allowance.take_spare(link.interval, now)
 
     def _try_urgent_push(self, link: Link, now: int) -> bool:

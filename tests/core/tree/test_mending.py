@@ -66,6 +66,19 @@ def test_overdue_ack_is_requested_three_times_at_once(node):
     assert node.tick().count((PARENT, "ack")) == 3
 
 
+def test_neighbour_that_is_still_heard_gets_one_resend_and_time_to_acknowledge(node):
+    node.raise_alarm()
+    sent = []
+    for _ in range(5):
+        node.now += TICK_NS // 2
+        node.push(PARENT, got=1)
+        node.push(CHILD)
+        node.now -= TICK_NS // 2
+        sent += node.tick()
+    assert sent == [(PARENT, "updates")]
+    assert not node.tree.sees_loss(node.now)
+
+
 def test_parent_is_asked_once_its_pulse_is_overdue(node):
     assert not node.tick(48)
     assert node.tick() == [(PARENT, "ack")]

@@ -1,0 +1,59 @@
+"""A device with a data budget waits out a loss of its line, but still notices real failures."""
+
+import pytest
+
+from priomon_core.events import Suspected
+from tests.combinations.test_known_conflicts import membership, start, take_events, time_verdict
+
+DEVICE = 2
+
+
+def lose_line(cluster, seconds):
+    """Cut the device off while it has an alarm, and return the bytes that it spends meanwhile."""
+    before = cluster.driver.traffic.budget_spent(DEVICE)
+    cluster.cut_off([DEVICE])
+    cluster.raise_alarm(DEVICE)
+    cluster.run(seconds)
+    cluster.heal()
+    return cluster.driver.traffic.budget_spent(DEVICE) - before
+
+
+def time_delivery(cluster, server):
+    versions, slots = cluster.driver.versions, cluster.driver.slots
+    own = slots[DEVICE]
+    return cluster.seconds_until(lambda: versions[slots[server], own] == versions[own, own])
+
+
+@pytest.mark.parametrize("behind_nat", [[2, 3], []], ids=["nat", "public"])
+def test_dropout_is_cheap_and_accuses_nobody(behind_nat):
+    cluster = start(1, size=4, metered=[2, 3], behind_nat=behind_nat)
+    assert lose_line(cluster, 90) < 3500
+    assert time_delivery(cluster, 0) <= 18
+    assert take_events(cluster, Suspected, [DEVICE]) == []
+
+
+def test_crashed_parent_is_no_dropout():
+    cluster = start(1, size=4, metered=[2, 3], behind_nat=[2, 3])
+    (parent,) = cluster.driver.nodes[DEVICE].strategy.links
+    cluster.driver.stop(parent)
+    cluster.raise_alarm(DEVICE)
+    assert time_delivery(cluster, 1 - parent) <= 20
+
+
+@pytest.mark.parametrize(("behind_nat", "seconds"), [([1, 2], 210), ([], 30)])
+def test_crash_of_the_only_server_is_found_sooner_with_a_witness(behind_nat, seconds):
+    cluster = start(1, size=3, metered=[1, 2], behind_nat=behind_nat)
+    cluster.raise_alarm(DEVICE)
+    assert time_verdict(cluster, 0, [DEVICE], 300) <= seconds
+
+
+def test_device_that_has_given_up_on_many_peers_finds_the_servers_first():
+    cluster = start(1, size=12, metered=range(2, 12))
+    driver = cluster.driver
+    for node in driver.nodes:  # it accuses only the nodes that it has heard
+        driver.nodes[DEVICE].detection.note_sender(node.replica.key, driver.now)
+    lose_line(cluster, 300)
+    departed = membership(cluster, DEVICE).departed
+    assert len(departed) == 11
+    servers = {cluster.driver.nodes[node].replica.key for node in (0, 1)}
+    assert cluster.seconds_until(lambda: servers.isdisjoint(departed)) <= 40

@@ -1,0 +1,85 @@
+"""How the metrics share a metered link's urgent pushes, in an agent's store and a simulation's."""
+
+from dataclasses import replace
+from random import Random
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.data_budget import LINK_ALARM_BURST, REFILL_INTERVALS
+from priomon_core.metrics import CPU, MEMORY, STORAGE, Priority
+from priomon_core.state.replica import AgentReplica
+from priomon_core.tree.allowance import Allowance
+from priomon_sim.engine.publications import PublicationLog
+from tests.support.lone_node import identity_of
+
+METRICS = [replace(CPU, alarm=80.0), replace(MEMORY, alarm=80.0)]
+METRICS.append(replace(STORAGE, priority=Priority.CRITICAL))
+LOAD, FULL, BUSY = range(3)
+INTERVAL = 100 * SECOND
+REFILL = REFILL_INTERVALS * INTERVAL
+
+
+def agent_store():
+    return AgentReplica(identity_of(0, METRICS), METRICS).latest
+
+
+def simulated_store(nodes=1):
+    identities = [identity_of(node, METRICS) for node in range(nodes)]
+    return PublicationLog(sorted(identities, key=lambda identity: identity.key), METRICS)
+
+
+class MeteredLink:
+    def __init__(self, values):
+        self.values, self.allowance, self.now = values, Allowance(), 0
+        self.versions = [0] * len(values.keys)
+        self.high = set()
+        for slot in range(len(values.keys)):
+            self.publish(slot, {LOAD: 10, FULL: 10, BUSY: 10})
+        self.sent = list(self.versions)
+
+    def publish(self, slot, values):
+        self.versions[slot] += 1
+        changes = [(index, METRICS[index].level(value)) for index, value in values.items()]
+        self.values.publish(slot, self.versions[slot], changes, self.now)
+
+    def cross(self, metric, slot=0):
+        """Publish a crossing, and return whether it leaves at once."""
+        self.high ^= {(slot, metric)}
+        self.publish(slot, {metric: 95 if (slot, metric) in self.high else 10})
+        updates = [(i, sent, self.versions[i]) for i, sent in enumerate(self.sent)]
+        if self.allowance.take_for(updates, self.values, INTERVAL, self.now):
+            self.sent = list(self.versions)
+        return self.sent == self.versions
+
+
+@pytest.mark.parametrize("store", [agent_store, simulated_store])
+@pytest.mark.parametrize("flapping", [LOAD, BUSY])
+def test_flapping_metric_leaves_the_reserve_to_another(store, flapping):
+    link, sent = MeteredLink(store()), []
+    for step in range(200):
+        link.publish(0, {FULL: 10 + step % 2 * 30})  # routine changes use nothing up
+        sent.append(link.cross(flapping))
+    assert sent == [True] * 56 + [False] * 144
+    assert [link.cross(FULL) for _ in range(4)] == [True] * 4
+
+
+def test_reserve_is_shared_anew_once_it_has_refilled():
+    link = MeteredLink(simulated_store())
+    for _ in range(100):
+        link.cross(LOAD)
+    link.now += 7 * REFILL
+    assert sum(link.cross(LOAD) for _ in range(100)) == 7
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_first_alarm_leaves_at_once_however_many_nodes_flap_at_any_pace(seed):
+    random = Random(seed)
+    nodes, pause = [2, 12, 60][seed % 3], [SECOND, REFILL // 2][seed % 2]
+    link, sent = MeteredLink(simulated_store(nodes)), 0
+    for _ in range(400):
+        link.now += random.randrange(pause)
+        sent += link.cross(LOAD, random.randrange(1, nodes))
+    assert LINK_ALARM_BURST // 2 < sent < LINK_ALARM_BURST + link.now // REFILL
+    assert nodes > 20 or link.cross(LOAD, 0)
+    assert link.cross(FULL, random.randrange(nodes))
