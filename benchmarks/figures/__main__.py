@@ -78,6 +78,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "filter-fleet": filter_range.nezha,
         "priorities": simulations.priorities,
         "period": simulations.period,
+        "alarm-priority": table_from("alarm_priority --only jobs storm dropouts"),
         "alarm-means": table_from("alarm_means"),
         "convergence": table_from("convergence"),
         "critical": table_from("critical_under_loss"),

@@ -7,8 +7,9 @@ import argparse
 import sys
 from collections import defaultdict
 
-from tests.combinations.cases import cover_firewalls, cover_triples
+from tests.combinations.cases import cover_firewalls, cover_storms, cover_triples
 from tests.combinations.limits import find_limit
+from tests.combinations.storms import Storm
 from tests.combinations.story import Story
 
 
@@ -23,11 +24,12 @@ def main():
 
     results = defaultdict(list)
     unexpected = []
-    for case in cover_triples(options.seed) + cover_firewalls(options.seed):
+    kinds = [(Story, cover_triples), (Story, cover_firewalls), (Storm, cover_storms)]
+    for kind, case in [(kind, case) for kind, cover in kinds for case in cover(options.seed)]:
         features = set(str(case).split("-"))
         if not features.issuperset(options.wanted) or features.intersection(options.without):
             continue
-        outcomes = Story(case, options.seed).run()
+        outcomes = kind(case, options.seed).run()
         if shown := [str(each) for each in outcomes if each.is_broken or options.all]:
             print(f"{case}: {', '.join(shown)}", flush=True)
         for outcome in outcomes:

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from priomon_sim.invariants.firewalls import SHAPES
 from priomon_sim.invariants.fuzz import FAULT_KINDS
+from tests.combinations.storms import list_all_storms
 
 OVERLAYS = ("complete", "ring", "star")
 CANDIDATES = 40  # for each case; the one with the most new triples is taken
@@ -55,6 +56,11 @@ def cover_triples(seed):
 def cover_firewalls(seed):
     """Return cases behind firewalls that contain every pair."""
     return _cover(list_all_cases(SHAPES), list_pairs, Random(f"{seed} firewalls"))
+
+
+def cover_storms(seed):
+    """Return storms of alarms that contain every pair."""
+    return _cover(list_all_storms(), list_pairs, Random(f"{seed} storms"))
 
 
 def _cover(cases, list_parts, random):

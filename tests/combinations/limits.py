@@ -3,12 +3,18 @@
 None of them excuses a false death or a late verdict.
 """
 
+from tests.combinations.storms import StormCase
+
 ALARMS = ("alarm", "polled alarm", "return", "polled return")
 UNSTEADY_FAULTS = ("churn", "degrade", "starve", "flap")
 
 
 def find_limit(case, promise):
     """Return the known limit that explains a broken promise, or None."""
+    if isinstance(case, StormCase):
+        return None
+    if case.fault in ("churn", "degrade") and promise == "own spending":
+        return "a metered node overspends if it keeps restarting, or loses most datagrams"
     if case.budgets and case.graph == "star" and promise in (*ALARMS, "spending", "views"):
         return "a metered node gets no link from its only hub"
     if case.budgets and case.fault in UNSTEADY_FAULTS and promise == "spending":

@@ -4,7 +4,7 @@ A cluster has four servers and two or three devices. Only devices have data budg
 and slow lines. Every case tells the same story:
 
 1. A fault strikes the *victim*. Healthy nodes raise alarms.
-2. The fault goes on, and the spending of the healthy devices is measured.
+2. The fault goes on, and the spending of the devices is measured.
 3. A *bystander* crashes, and the healthy nodes must declare it dead.
 4. The victim raises an alarm, and the fault ends. All views must become right again.
 
@@ -32,6 +32,7 @@ UNIT = 3
 ALARM_SECONDS = 20
 RETURN_SECONDS = 45
 MAX_SPENDING = 1.5  # as a multiple of the budget's rate
+MAX_OWN_SPENDING = 2  # for the victim, which must keep trying to reach the others
 SPENDING_INTERVALS = 8  # spending is measured over this many send intervals
 PATIENCE = 3  # a wait ends at this multiple of its limit
 
@@ -185,11 +186,13 @@ class Story:
 
     def _measure_spending(self):
         spent = self.driver.traffic.budget_spent
-        before = {node: spent(node) for node in self.devices if node != self.victim}
+        before = {node: spent(node) for node in self.devices}
         self._run_to(self.crash_at)
         allowed = self.budget * (self.crash_at - self.settled_at) * SECOND / MONTH
-        most = max(spent(node) - earlier for node, earlier in before.items())
-        self.outcomes.append(Outcome("spending", most / allowed, MAX_SPENDING))
+        rates = {node: (spent(node) - earlier) / allowed for node, earlier in before.items()}
+        if self.victim in rates:
+            self.outcomes.append(Outcome("own spending", rates.pop(self.victim), MAX_OWN_SPENDING))
+        self.outcomes.append(Outcome("spending", max(rates.values()), MAX_SPENDING))
 
     def _crash_bystander(self):
         self._collect_false_deaths()

@@ -2,8 +2,15 @@
 
 import pytest
 
-from tests.combinations.cases import cover_firewalls, cover_triples, list_all_cases, list_triples
+from tests.combinations.cases import (
+    cover_firewalls,
+    cover_storms,
+    cover_triples,
+    list_all_cases,
+    list_triples,
+)
 from tests.combinations.limits import find_limit
+from tests.combinations.storms import Storm
 from tests.combinations.story import Story
 
 pytestmark = pytest.mark.verify
@@ -23,3 +30,8 @@ def test_promises_hold(case):
     assert [str(each) for each in broken if not find_limit(case, each.promise)] == []
     if broken:
         pytest.xfail("; ".join(f"{find_limit(case, each.promise)}: {each}" for each in broken))
+
+
+@pytest.mark.parametrize("case", cover_storms(SEED), ids=str)
+def test_new_alarm_comes_first_in_a_storm(case):
+    assert [str(outcome) for outcome in Storm(case, SEED).run() if outcome.is_broken] == []

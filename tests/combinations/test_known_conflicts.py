@@ -5,6 +5,7 @@ from statistics import median_high
 import networkx as nx
 import pytest
 
+from benchmarks.alarm_priority import measure_spending, time_alarms_after_jobs
 from priomon_core.config import SECOND
 from priomon_core.congestion.echoes import Echo
 from priomon_core.data_budget import MONTH
@@ -179,6 +180,16 @@ def test_servers_do_not_wait_for_metered_devices_to_confirm_a_suspicion():
     time_verdict(cluster, 2, (0, 1), 60)
     suspicion = membership(cluster, 0).peer_state(key).suspicion
     assert suspicion.deadline - suspicion.began == suspicion.min_timeout
+
+
+def test_first_alarm_of_a_device_leaves_at_once_after_its_cpu_has_flapped():
+    delays = time_alarms_after_jobs(seed=1, jobs=55)
+    assert len(delays) == 3 and max(delays) <= 2
+
+
+@pytest.mark.verify
+def test_devices_with_dropouts_keep_their_budget():
+    assert median_high(measure_spending(seed=2, has_nat=True)) <= 1
 
 
 def test_follow_ups_leave_tokens_to_alarms_beside_a_critical_metric():

@@ -264,8 +264,8 @@ def test_alerts_within_their_margin_stay_open_during_an_upgrade(machines: Machin
 
 
 @pytest.mark.verify
-# Before the dense format, with it, and before pulses served as acknowledgements.
-@pytest.mark.parametrize("release", ["069c1afb", "f194d65a", "8446fdcc"])
+# Before the dense format, with it, before pulses served as acks, and before acks timed queues.
+@pytest.mark.parametrize("release", ["069c1afb", "f194d65a", "8446fdcc", "9f6653dd"])
 def test_values_stay_current_during_an_upgrade(machines: Machines, release: str) -> None:
     def all_show(value: int) -> bool:
         nodes = [node for agent in machines.agents.values() for node in agent.nodes().values()]
