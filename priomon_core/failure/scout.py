@@ -63,7 +63,7 @@ class Scout:
         self._probe = probe
         self._misses: dict[Peer, int] = {}  # of the untested peers, in the order of their turns
         self._surveyed: object = None  # see `_describe_peers`
-        self._reported: list[int] = []  # see `note_report`
+        self._reported: dict[int, int] = {}  # until when each report of a death counts
         self._owed_probes = 0
         self._step_at = self._routine_at = 0
 
@@ -108,15 +108,11 @@ class Scout:
             elif self._test(peer, doubt.helper, now):
                 doubt.is_awaited = self._test(doubt.helper, peer, now)
 
-    def seek_departed(self, key: int, partner: Peer, now: int) -> None:
-        """Ask a partner to ping a node that others consider alive, long after its death here.
-
-        The node can refute only if it hears of the verdict, which a firewall may have prevented.
-        """
+    def may_hide_return(self, key: int, now: int) -> bool:
+        """Return whether an unknown firewall may have kept a dead node from refuting."""
         membership = self._membership
         is_old = now - membership.peer_states[key].since > LEARNING_PERIODS * membership.period
-        if is_old and not self._reach.is_wary() and not self._replica.pace(key):
-            self._test(partner, self._directory.peer_of(key), now)
+        return is_old and not self._reach.is_wary() and not self._replica.pace(key)
 
     def _survey(self, now: int) -> None:
         """Test the next untested peers, and close those that have missed their tests."""
@@ -170,7 +166,17 @@ class Scout:
                 self._test(self._random.choice(others), self._choose_closed(), now)
 
     def _choose_closed(self) -> Peer:
-        return self._random.choice(list(self._reach.closed))
+        """Return a target for a test. An unmetered relay stands in for metered peers."""
+        closed = list(self._reach.closed)
+        target = self._random.choice(closed)
+        if not self._pace_of(target):
+            return target
+        unmetered = [peer for peer in closed if not self._pace_of(peer)]
+        return self._random.choice(unmetered or self._reach.list_relays() or closed)
+
+    def _pace_of(self, peer: Peer) -> int:
+        key = self._directory.key_at(peer)
+        return 0 if key is None else self._replica.pace(key)
 
     def _test(self, peer: Peer, target: Peer, now: int) -> bool:
         """Ask a peer to ping `target`, and return whether the line had room for that."""
@@ -225,10 +231,18 @@ class Scout:
 
     # Peers that are too far away for a relay
 
-    def note_report(self, key: int) -> None:
-        """Record that a peer considers a node dead, but cannot vouch for that."""
-        if self._reach.is_active and key not in self._reported:
-            self._reported = [*self._reported, key][-MAX_REPORTED:]
+    def note_report(self, key: int, now: int) -> None:
+        """Probe a blocked node that a peer considers dead, because the rotation never would."""
+        reach, peer = self._reach, self._directory.peer_of(key)
+        if peer is None or key == self._replica.key:
+            return
+        if not (reach.is_blocked(peer) and reach.is_alive(peer)):
+            return
+        self._reported = {other: end for other, end in self._reported.items() if end > now}
+        if key not in self._reported and len(self._reported) < MAX_REPORTED:
+            self._reported[key] = now + LEARNING_PERIODS * self._membership.period
+            if not self._replica.pace(key) and self._congestion.has_room_for_extra_ping(key, now):
+                self._probe(key, now)
 
     def may_accuse(self, key: int, now: int) -> bool:
         """Return whether a failed probe of a node means anything.
@@ -242,8 +256,7 @@ class Scout:
             return True
         if not reach.is_alive(peer):  # a confirmation, unless the accusers have yet to learn too
             return now - reach.found_at > LEARNING_PERIODS * membership.period
-        if key in self._reported:
-            self._reported.remove(key)
+        if now < self._reported.get(key, 0):
             return True
         states = membership.peer_states
         alive_at = now - replica.values.age(slot, replica.versions[slot], now)
