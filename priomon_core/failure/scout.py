@@ -20,8 +20,8 @@ from priomon_core.failure.liveness import Membership
 from priomon_core.failure.reach import Reach
 from priomon_core.failure.suspicion import Suspicion
 from priomon_core.relays import RELAYS_PER_NODE
-from priomon_core.state.messages import State
-from priomon_core.state.peers import Directory, Peer
+from priomon_core.state.messages import Ask, Call, Claim, State
+from priomon_core.state.peers import Directory, Outbox, Peer
 
 STEP_NS = SECOND // 2
 TESTS_PER_STEP = 4
@@ -33,13 +33,13 @@ FIRST_PROBES = 6  # by a node that has found a firewall, so that the other side 
 PROBES_PER_FAILURE = 2  # the nodes behind a firewall often fail together
 CONFIRMATIONS_PER_ROUND = 2  # by all nodes together, of each blocked suspect
 LEARNING_PERIODS = 15  # by then, all nodes usually know of a firewall
-MAX_REPORTED = 8
+MAX_REPORTED = 16
 MAX_DELAY_PERIODS = 40  # see `delay_verdicts`
 MAX_UNJUDGED_NS = 600 * SECOND  # see `may_accuse`
 
 
 class Scout:
-    """Tests one node's paths with `ask(helper, target)` and `probe(key, now)`. Times are in ns."""
+    """Tests one node's paths. `probe(key, now)` starts a probe. Times are in ns."""
 
     def __init__(
         self,
@@ -49,7 +49,7 @@ class Scout:
         congestion: Congestion,
         random: Random,
         period: int,
-        ask: Callable[[int, int], None],
+        outbox: Outbox,
         probe: Callable[[int, int], None],
     ) -> None:
         self._reach = reach
@@ -59,7 +59,7 @@ class Scout:
         self._congestion = congestion
         self._random = random
         self._period = period
-        self._ask = ask
+        self._outbox = outbox
         self._probe = probe
         self._misses: dict[Peer, int] = {}  # of the untested peers, in the order of their turns
         self._surveyed: object = None  # see `_describe_peers`
@@ -183,7 +183,8 @@ class Scout:
         key, target_key = self._directory.key_at(peer), self._directory.key_at(target)
         if key is None or target_key is None or not self._congestion.has_room_to_probe(key, now):
             return False
-        self._ask(key, target_key)
+        own = self._replica.key
+        self._outbox.append((peer, Call(own, Ask.PING_REQUEST, own, target_key)))
         return True
 
     def _is_behind_other_nat(self, peer: Peer) -> bool:
@@ -231,18 +232,31 @@ class Scout:
 
     # Peers that are too far away for a relay
 
-    def note_report(self, key: int, now: int) -> None:
-        """Probe a blocked node that a peer considers dead, because the rotation never would."""
-        reach, peer = self._reach, self._directory.peer_of(key)
-        if peer is None or key == self._replica.key:
+    def note_report(self, report: Claim, now: int) -> None:
+        """Follow up a peer's report of a death that this node does not adopt.
+
+        The rotation would never probe a blocked node. And the reporter may be too far away to tell
+        a running node, so the report travels on as a question until that node refutes it.
+        """
+        reach, membership, key = self._reach, self._membership, report.key
+        peer, state = self._directory.peer_of(key), membership.peer_state(key)
+        if peer is None or key == self._replica.key or not reach.is_wary():
             return
-        if not (reach.is_blocked(peer) and reach.is_alive(peer)):
+        if not reach.is_alive(peer) or (state and state.incarnation > report.incarnation):
             return
         self._reported = {other: end for other, end in self._reported.items() if end > now}
-        if key not in self._reported and len(self._reported) < MAX_REPORTED:
-            self._reported[key] = now + LEARNING_PERIODS * self._membership.period
-            if not self._replica.pace(key) and self._congestion.has_room_for_extra_ping(key, now):
-                self._probe(key, now)
+        if key in self._reported or len(self._reported) == MAX_REPORTED:
+            return
+        self._reported[key] = now + LEARNING_PERIODS * membership.period
+        is_blocked = reach.is_blocked(peer)
+        question = Claim(key, State.DEAD, report.incarnation, key)
+        for hop in reach.list_relays() if is_blocked else [peer]:
+            hop_key = self._directory.key_at(hop)
+            if hop_key is not None and self._may_probe(hop_key, now):
+                self._outbox.append((hop, Call(self._replica.key, Ask.PING, claims=(question,))))
+        is_affordable = not self._replica.pace(key) and self._congestion.has_room_to_probe(key, now)
+        if is_blocked and is_affordable:
+            self._probe(key, now)
 
     def may_accuse(self, key: int, now: int) -> bool:
         """Return whether a failed probe of a node means anything.

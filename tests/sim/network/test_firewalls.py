@@ -97,6 +97,19 @@ def test_crash_of_the_far_half_of_a_long_chain_becomes_known():
     assert {node for _, _, node in cluster.take_verdicts()} == {5, 6, 7}
 
 
+@pytest.mark.parametrize("nodes", [[0], [3], [0, 1, 2]], ids=str)
+def test_long_chain_heals_after_a_partition(nodes):
+    cluster = FirewalledCluster("chain", 8)
+    close_firewalls(cluster.driver, nx.path_graph(8))
+    cluster.run(40)
+    cluster.cut_off(nodes)
+    assert cluster.seconds_until(lambda: cluster.is_dead(7, [0]), 300) < 300
+    cluster.run(60)
+    cluster.heal()
+    views = [node.detection.membership for node in cluster.driver.nodes]
+    assert cluster.seconds_until(lambda: all(view.is_calm() for view in views), 120) < 120
+
+
 @pytest.mark.parametrize(
     "fault",
     [
