@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import socket
+import struct
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -245,3 +247,21 @@ def test_link_local_interface_appears_only_in_socket_addresses(
         (lo,),
         (),
     ]
+
+
+@pytest.mark.parametrize(
+    ("sender", "target", "expected"),
+    [
+        ("192.0.2.1", "192.0.2.1", errno.ECONNREFUSED),
+        ("192.0.2.254", "192.0.2.1", errno.EHOSTUNREACH),
+        ("::ffff:192.0.2.1", "192.0.2.1", errno.ECONNREFUSED),
+        ("2001:db8::1", "2001:db8::1", errno.ECONNREFUSED),
+        ("2001:db8::fe", "2001:db8::1", errno.EHOSTUNREACH),
+    ],
+)
+def test_only_the_target_itself_can_report_a_closed_port(sender, target, expected):
+    family, layout = (
+        (socket.AF_INET6, "=I12xH6x") if ":" in sender else (socket.AF_INET, "=I12xH2x")
+    )
+    data = struct.pack(layout, errno.ECONNREFUSED, family) + socket.inet_pton(family, sender)
+    assert udp.parse_icmp_error(data, Address(target, 7946)).errno == expected

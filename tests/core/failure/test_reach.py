@@ -1,0 +1,81 @@
+"""The evidence from which one node concludes that there is a firewall."""
+
+from priomon_core.config import SECOND
+from priomon_core.failure.reach import PROOFS
+from priomon_core.failure.scout import MAX_DOUBT_TESTS
+from priomon_core.state.messages import Ask, Call, Claim, State
+from tests.support.lone_node import Prober
+
+HUB, SHOP, OTHER_SHOP = range(3)
+
+
+def wait(node, seconds=1):
+    node.now += seconds * SECOND
+    node.detection.wake(node.now)
+    return node.sent()
+
+
+def hear_through_hub(node):
+    node.receive(HUB, Ask.INDIRECT_ACK, requester=node.replica.key, target=node.keys[SHOP])
+
+
+def relay_to(node, peer, kind=Ask.PING):
+    relay = node.detection.choose_relay(node.address(peer), Call(node.replica.key, kind))
+    return None if relay is None else node.number(relay)
+
+
+def find_firewall():
+    node = Prober()
+    for _ in range(1 + PROOFS):
+        assert relay_to(node, SHOP) is None
+        wait(node)
+        hear_through_hub(node)
+    return node
+
+
+def test_peer_that_answers_only_through_a_helper_makes_all_unheard_peers_blocked():
+    node = find_firewall()
+    assert [relay_to(node, peer) for peer in (HUB, SHOP, OTHER_SHOP)] == [None, HUB, HUB]
+    assert relay_to(node, SHOP, Ask.PING_REQUEST) is None
+    node.receive(OTHER_SHOP)
+    assert set(node.partners(20)) == {HUB, OTHER_SHOP}
+
+
+def test_burst_of_indirect_answers_and_then_silence_proves_nothing():
+    node = Prober()
+    for _ in range(2 * PROOFS):
+        hear_through_hub(node)
+    assert node.detection.reach.is_active
+    for _ in range(MAX_DOUBT_TESTS + 1):
+        wait(node)
+    assert not node.detection.reach.is_active
+
+
+def test_only_a_direct_answer_opens_a_closed_peer():
+    node = find_firewall()
+    node.receive(SHOP, Ask.PING)
+    assert relay_to(node, SHOP) is None  # the reply
+    node.receive(HUB)
+    assert relay_to(node, SHOP) == HUB
+    node.receive(SHOP)
+    assert not node.detection.reach.is_active
+
+
+def test_forgotten_peers_take_no_memory():
+    node = find_firewall()
+    for key in node.keys[SHOP:]:
+        node.replica.forget(key)
+    wait(node, 30)
+    reach = node.detection.reach
+    assert not (reach.is_active or reach.open or reach.closed or reach.routes)
+
+
+def test_rejecting_firewall_is_no_closed_port():
+    node = Prober()
+    node.receive(SHOP)
+    wait(node)
+    hear_through_hub(node)
+    for peer in (SHOP, OTHER_SHOP):  # one is in doubt, and the other was never heard
+        node.receive(HUB, claims=(Claim(node.keys[peer], State.SUSPECT, 0, node.keys[3]),))
+        node.detection.on_port_unreachable(node.address(peer), node.now)
+    assert not node.membership.departed
