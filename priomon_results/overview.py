@@ -55,7 +55,7 @@ from priomon_results.overview_faults import (
     describe_split,
     describe_unnoticed,
 )
-from priomon_results.overview_groups import describe_worst_lags
+from priomon_results.overview_groups import describe_worst_lags, name_straggler
 from priomon_results.overview_spikes import describe_spikes
 from priomon_results.priority_report import describe_sharing, format_latency
 from priomon_results.schema import Run
@@ -90,7 +90,7 @@ def introduce(run: Run) -> list[str]:
     result = [*compare_with_cluster(run.summary), _conditions_sentence(run)]
     if run.status != "complete":
         result.append(f"The run is {run.status}: the figures cover only the part that ran.")
-    return result
+    return result + name_straggler(run.summary)
 
 
 def list_faults(run: Run) -> list[str]:
@@ -113,7 +113,6 @@ def list_warnings(run: Run) -> list[str]:
     result = [] if spreads_metrics(summary) else _own_protocol_sentences(summary)
     for caveat in find_caveats(summary):
         result += _explain_caveat(caveat, summary)
-    result += describe_worst_lags(summary, far_behind=True)
     timers = summary.get("timers") or {}
     if skipped := timers.get("skipped_snapshots"):
         result.append(
@@ -158,7 +157,7 @@ def warn_of_seeds(summaries: Sequence[Summary]) -> list[str]:
 
 def list_details(run: Run) -> list[str]:
     """Return the counts and explanations that the short summary leaves out."""
-    notes = [*describe_worst_lags(run.summary, far_behind=False), *_count_sentences(run)]
+    notes = [*_count_sentences(run), *describe_worst_lags(run.summary).values()]
     if spreads_metrics(run.summary):
         notes.append(describe_sharing(run))
     if saving := find_saving(run.strategy, variants_of(run)):

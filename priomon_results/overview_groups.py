@@ -88,22 +88,23 @@ def group_metric_section(run: Run) -> Section:
     return Section("Metrics by group", headings, rows, note, text_columns=3)
 
 
-def describe_worst_lags(summary: Summary, *, far_behind: bool) -> list[str]:
-    """Name the nodes that lag most: either for the short summary, or for the details.
-
-    The short summary names one node if that is far behind, unless it has a table of groups.
-    """
+def describe_worst_lags(summary: Summary) -> dict[str, str]:
+    """Return a sentence about the node that lags most as "observer", and one as "origin"."""
     worst = (summary.get("worst_lag") if spreads_metrics(summary) else None) or {}
-    far = [role for role in worst if _is_far_behind(worst[role]) and "node_groups" not in summary]
-    return [
-        LAG_SENTENCES[role].format(
+    return {
+        role: LAG_SENTENCES[role].format(
             node=lag["node"],
             seconds=format_seconds(lag["seconds"]),
             others=format_seconds(lag["others"]),
         )
         for role, lag in worst.items()
-        if far_behind == (role in far[:1])
-    ]
+    }
+
+
+def name_straggler(summary: Summary) -> list[str]:
+    """Return one such sentence if its node is far behind, unless the run has a table of groups."""
+    sentences = {} if "node_groups" in summary else describe_worst_lags(summary)
+    return [sentences[role] for role in sentences if _is_far_behind(summary["worst_lag"][role])][:1]
 
 
 def _is_far_behind(lag: Summary) -> bool:

@@ -132,7 +132,7 @@ def _describe_metrics(scenario: Scenario, trial: Trial) -> dict[str, dict[str, A
         return {
             "unit": metric.unit,
             "bound": metric.bound,
-            "priority": metric.priority.name.lower(),
+            "priority": results["priority"],
             "accuracy": results["accuracy"],
             "mean_error": results["error"]["mean"],
             "true_error_p99": results["error"]["p99"],

@@ -361,6 +361,16 @@ def _metric_changes(metric: Metric, built_in: Metric) -> dict[str, Any]:
     return changes
 
 
+def _describe_group_metrics(scenario: Scenario) -> list[str]:
+    return [
+        f"On the machines of {name}, give {metric.name} the priority "
+        f"{metric.priority.name.lower()} and the silence {metric.longest_silence:g}."
+        for name, group in scenario.groups.items()
+        for metric in scenario.enabled_metrics(name)
+        if metric.name in group.metrics
+    ]
+
+
 def _describe_omissions(scenario: Scenario) -> list[str]:
     """Return comments about the parts of a scenario that real agents will not reproduce."""
     supported = {
@@ -394,6 +404,7 @@ def _describe_omissions(scenario: Scenario) -> list[str]:
                 f"Add the custom metric {metric.name} ({metric.unit}, "
                 f"bound {metric.bound:g}) together with its source."
             )
+    comments += _describe_group_metrics(scenario)
     if not chooses_detector(scenario):
         comments.append(
             "The agents will also detect failures, which adds traffic. To include that in the "

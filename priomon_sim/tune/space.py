@@ -285,7 +285,11 @@ def _scale_bounds(factor: float, metrics: Iterable[Metric]) -> Values:
 def _scale_silences(factor: float, scenario: Scenario) -> Values:
     """Return settings that multiply each metric's longest time between updates by `factor`."""
     values = {}
-    for metric in scenario.enabled_metrics():
-        nanoseconds = round(metric.longest_silence * factor * SECOND)
-        values[f"metrics.{metric.name}.silence"] = DURATION.format(nanoseconds)
+    owners = [("", "", [*scenario.metrics])]
+    owners += [(f"groups.{name}.", name, [*own.metrics]) for name, own in scenario.groups.items()]
+    for prefix, group, names in owners:
+        for metric in scenario.enabled_metrics(group):
+            if metric.name in names:
+                nanoseconds = round(metric.longest_silence * factor * SECOND)
+                values[f"{prefix}metrics.{metric.name}.silence"] = DURATION.format(nanoseconds)
     return values

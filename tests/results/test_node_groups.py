@@ -11,7 +11,7 @@ from priomon_core.metrics import CPU
 from priomon_results.comparison.agreement import compare_summaries
 from priomon_results.measure.fleet import Fleet, Group, weigh_groups
 from priomon_results.measure.latency import Latencies
-from priomon_results.overview import list_details, list_warnings
+from priomon_results.overview import introduce, list_details
 from priomon_results.overview_groups import group_section
 from priomon_results.plots.by_node import plot_lag_by_node, plot_traffic_by_node
 from priomon_results.plots.distribution import plot_dissemination
@@ -154,7 +154,7 @@ def test_summary_without_groups_names_a_machine_that_is_far_behind():
     query = "SELECT avg(lag_seconds) FROM node_timeline WHERE name = 'node5' AND t > ?"
     [(lag,)] = run.db.execute(query, [(run.start_up or {"seconds": 0})["seconds"]])
     sentence = f"node5 is furthest behind: its mean lag is {lag:.3g} s"
-    assert sentence in " ".join(list_warnings(run._rows.run))
+    assert sentence in " ".join(introduce(run._rows.run))
 
 
 def test_late_restart_makes_no_machine_the_worst_except_in_the_details():
@@ -162,5 +162,5 @@ def test_late_restart_makes_no_machine_the_worst_except_in_the_details():
     settings = {"network": {"latency": "50 ms"}, "measure": {"every": 5}, "faults": [restart]}
     run = sim.run(nodes=4, duration=120, **settings, quiet=True)
     assert max(row["mean_lag_seconds"] for row in run.db["node_totals"].rows) > 3
-    assert "furthest behind" not in " ".join(list_warnings(run._rows.run))
+    assert "furthest behind" not in " ".join(introduce(run._rows.run))
     assert "furthest behind" in " ".join(list_details(run._rows.run))

@@ -1,5 +1,7 @@
 """Tests that each value is sent, judged and shown with the priority of its own machine."""
 
+import json
+
 import pytest
 
 import priomon_sim as sim
@@ -11,7 +13,10 @@ from priomon_results.plots.values import plot_values
 from priomon_results.recording import unpack
 from priomon_sim.runner.build import build_simulation
 from priomon_sim.runner.experiment import record_replay
+from priomon_sim.scenario.document import load
 from priomon_sim.sweeps.goals import available_measures
+from priomon_sim.tune.report import write_agent_file
+from priomon_sim.tune.space import _scale_silences
 
 FLEET = {
     "duration": 30,
@@ -93,3 +98,13 @@ def test_stored_scenario_keeps_the_silence_of_a_group(silence):
 def test_override_of_a_disabled_metric_is_refused():
     with pytest.raises(PriomonError, match="cpu is disabled"):
         sim.load(**FLEET | {"metrics": {"cpu": {"enabled": False}}})
+
+
+def test_tuning_scales_each_silence_and_passes_on_the_settings_of_groups(tmp_path):
+    path = tmp_path / "fleet.yaml"
+    path.write_text(json.dumps(FLEET))
+    scenario = load(path, [*_scale_silences(2, load(path)).items()])
+    write_agent_file(scenario, tmp_path / "agent.yaml", [])
+    text = (tmp_path / "agent.yaml").read_text()
+    assert "of db, give cpu the priority critical and the silence 6." in text
+    assert "of kiosks, give cpu the priority low and the silence 600." in text
