@@ -160,7 +160,9 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         self._probe_timer: asyncio.TimerHandle | None = None
         self._action_timer: asyncio.TimerHandle | None = None
         self._data_usage: DataUsage | None = None
-        self._reader = assignment.reads and Reader(assignment.reads, self.clock, self._find_running)
+        self._reader: Reader | None = None
+        if assignment.reads is not None:
+            self._reader = Reader(assignment.reads, self.clock, self._find_running)
         program.agent.connection_lost(None)
         self._run_actions()
         self._schedule_probe()

@@ -108,12 +108,14 @@ class Script:
         cuts = count(-1, -1)  # planned cuts count upwards
         for start, end, node, kind in self.outages:
             if kind == "pause":
-                yield from [(start, PauseNode(node)), (end, ResumeNode(node))]
+                yield start, PauseNode(node)
+                yield end, ResumeNode(node)
                 continue
             sides = frozenset([node]), frozenset(range(self._scenario.nodes)) - {node}
             for sources, targets in (sides, sides[::-1]):
                 cut = next(cuts)
-                yield from [(start, CutLinks(cut, sources, targets)), (end, HealLinks(cut))]
+                yield start, CutLinks(cut, sources, targets)
+                yield end, HealLinks(cut)
 
     def stopped_nodes(self, now: int) -> set[int]:
         """Return the nodes that have crashed, have left or have yet to join at the time `now`."""

@@ -424,8 +424,13 @@ class Scenario(Settings):
 
     def source(self) -> Source:
         """Return a copy of the settings as they were written, without derived defaults."""
-        if self._origin.fields == vars(self):
-            return deepcopy(self._origin.source)
+        # A live run fixes these seeds in a copy.
+        seeds = {"fault_seed": self.fault_seed, "workload_seed": self.workload_seed}
+        fixed = {key: seed for key, seed in seeds.items() if seed is not None}
+        if self._origin.fields | fixed == vars(self):
+            source = deepcopy(self._origin.source)
+            source.data.update(fixed)
+            return source
         # `model_copy` has changed some fields, so the original source is out of date.
         return Source(self.dump(), {}, {(): Location("settings")})
 
