@@ -63,6 +63,7 @@ nav:
       - Simulating:
           - guides/scenarios.md
           - guides/fleets.md
+          - guides/group-priorities.md
           - guides/python.md
           - guides/writing-protocols.md
           - guides/protocol-library.md
@@ -100,6 +101,7 @@ nav:
           - reference/protocol-classes.md
           - reference/plugins.md
           - reference/measures.md
+          - reference/group-measures.md
           - Result tables: reference/result-tables.md
           - reference/orchestrator.md
       - Interfaces:

@@ -12,6 +12,7 @@ from typing import Any
 import numpy as np
 
 from priomon_core.errors import SettingError
+from priomon_results.formatting import format_seconds
 from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.measure.saving import (
     BASELINE_DESCRIPTION,
@@ -111,7 +112,7 @@ def plot_topology(run: RunRows) -> Chart:
     # The factor 0.9999 puts the latest arrival into the last colour, not one beyond it.
     colours = np.floor(reached / (latest or 1.0) * len(ARRIVAL_COLOURS) * 0.9999)
     for index, colour in enumerate(ARRIVAL_COLOURS):
-        label = f"within {latest * (index + 1) / len(ARRIVAL_COLOURS):.3g} s"
+        label = f"within {format_seconds(latest * (index + 1) / len(ARRIVAL_COLOURS))}"
         panel.dots(x[colours == index], y[colours == index], colour, label, size)
     missed = np.isnan(reached)
     if missed.any():
@@ -119,6 +120,8 @@ def plot_topology(run: RunRows) -> Chart:
     note = f"{edge_count:,} edges" if edge_count else "complete graph"
     if not has_node_groups(run):
         return make_chart(title, {"": [run]}, [panel], note, height=540)
+    if any(group["reaches"] != "all" for group in run.run.parameters["groups"].values()):
+        note += ", including those that a firewall blocks"
     if not has_cold_start([run]):
         return make_chart("Topology", {"": [run]}, [by_group], note, height=540)
     panel.title = "Arrival times"
