@@ -17,6 +17,7 @@ class JoinTracker:
     """Times the `joins`, which map some of the `nodes` to the times at which they first start."""
 
     def __init__(self, nodes: int, joins: Mapping[int, int]) -> None:
+        self.times = joins
         self._starts = np.array([joins.get(node, 0) for node in range(nodes)])
         self._pending = set(joins)
         self._knew_all: dict[int, float] = {}  # by node: the seconds since its start

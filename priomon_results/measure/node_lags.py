@@ -62,6 +62,13 @@ class NodeLags:
         return LagSums(*(self._totals - self._at_edges[start]))
 
 
+def measure_observer_lags(batch: ProbeBatch, joins: Mapping[int, int]) -> Floats:
+    """Return the mean lags as [probes, live nodes]. No node lags from before it has joined."""
+    if joins and len(batch.live) > 1:
+        return _limit_to_uptime(batch, joins)[0]
+    return batch.staleness.lag_by_observer
+
+
 def _limit_to_uptime(batch: ProbeBatch, started_at: Mapping[int, int]) -> tuple[Floats, Floats]:
     """Return the mean lags as observer and as origin, each as [probes, live nodes]."""
     measured, live, times = batch.staleness, batch.live, batch.times[:, None]

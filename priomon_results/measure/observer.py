@@ -23,7 +23,7 @@ from priomon_results.measure.intervals import Arrivals, Sample
 from priomon_results.measure.intervals import ClusterSnapshot as ClusterSnapshot
 from priomon_results.measure.joins import JoinTracker
 from priomon_results.measure.latency import REACTION_PREFIX, TRUE_PREFIX, named_histograms
-from priomon_results.measure.node_lags import NodeLags
+from priomon_results.measure.node_lags import NodeLags, measure_observer_lags
 from priomon_results.measure.probe_batch import Probe, ProbeBatch
 from priomon_results.measure.queries import Query
 from priomon_results.measure.recovery import RecoveryTracker
@@ -168,7 +168,8 @@ class Observer:
         self.node_lags.add(batch)
         self.windows.fill(batch.times, batch.staleness)
         self._writer.add("sample", batch.sample_rows())
-        self._writer.add("node_sample", batch.node_rows())
+        lags = measure_observer_lags(batch, self.joins.times)
+        self._writer.add("node_sample", batch.node_rows(lags))
         self._writer.add("metric_sample", batch.metric_rows())
         self._writer.add("belief", batch.belief_rows())
 

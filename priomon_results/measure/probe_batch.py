@@ -91,12 +91,12 @@ class ProbeBatch:
                 *ages[index],
             )
 
-    def node_rows(self) -> Iterator[Row]:
-        """Yield the rows of the table `node_sample`."""
+    def node_rows(self, live_lags: Floats) -> Iterator[Row]:
+        """Yield the rows of the table `node_sample`, given the lags of the live nodes."""
         probes, nodes, _ = self.versions.shape
         known = count_known(self.versions.reshape(probes * nodes, nodes)).reshape(probes, nodes)
         lags = np.full((probes, nodes), np.nan)
-        lags[:, self.live] = self.staleness.lag_by_observer
+        lags[:, self.live] = live_lags
         by_probe = zip(self._seconds, self.probes, known.tolist(), to_cells(lags), strict=True)
         for seconds, probe, *measures in by_probe:
             traffic = probe.traffic

@@ -68,6 +68,12 @@ def test_a_join_that_does_not_complete_is_not_shown_as_fine() -> None:
     assert "not everybody learned of them" in " ".join(repr(run).split())
 
 
+def test_a_node_does_not_lag_from_before_it_joined() -> None:
+    run = sim.run(**FLEET, measure={"every": "670 ms"})  # one probe comes 0.1 s after the join
+    (longest,) = run.db.execute("SELECT max(lag) FROM node_sample").fetchone()
+    assert longest < 5
+
+
 def test_other_faults_leave_an_absent_node_alone() -> None:
     faults = [
         {"kind": "crash", "at": 1, "nodes": "all", "back_after": 1},
