@@ -169,9 +169,10 @@ class Survey:
         real_ms = max(1000 * path["round_trip_seconds"] / 2 for path in self._list_paths())
         is_slow = real_ms > max(NEGLIGIBLE_DELAY_MS, NEGLIGIBLE_SHARE_OF_DELAY * emulated_ms)
         if is_slow or max(path["loss"] for path in self._list_paths()) > NEGLIGIBLE_LOSS:
+            advice = "" if scenario.groups else "; use --network real"  # which refuses groups
             yield (
                 f"the agents' real network has {self.describe()}, which add to the scenario's "
-                "and are missing from the simulation; use --network real"
+                f"and are missing from the simulation{advice}"
             )
 
     def _name_agents(self, nodes: Iterable[str]) -> str:
