@@ -143,7 +143,7 @@ def collect_ballots(
     names come right after its machine, and may name deputies of their own.
     """
     ballots: dict[str, Ballot] = {}
-    listed = []
+    listed: list[Candidate] = []
     waiting = list(candidates)
     while waiting and len(listed) < len(candidates) + MAX_LISTED_DEPUTIES:
         each = waiting.pop(0)

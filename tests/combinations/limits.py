@@ -15,8 +15,9 @@ def find_limit(case, promise):
         return None
     if case.fault in ("churn", "degrade") and promise == "own spending":
         return "a metered node overspends if it keeps restarting, or loses most datagrams"
-    if case.budgets and case.graph == "star" and promise in (*ALARMS, "spending", "views"):
-        return "a metered node gets no link from its only hub"
+    may_lose_hub = case.graph in ("star", "hub") and case.victim == "server"
+    if case.budgets and may_lose_hub and promise in (*ALARMS, "spending", "views"):
+        return "a metered node keeps searching while its only hub is down"
     if case.budgets and case.fault in UNSTEADY_FAULTS and promise == "spending":
         return "an unsteady peer makes a metered node overspend"
     if (case.fault, case.graph, case.period, promise) == ("deaf", "ring", 60, "spending"):
