@@ -52,6 +52,8 @@ cdef class Shape:
     cdef search_if_due(self, long long now)
     @cython.locals(is_soon=bint)
     cdef long long schedule_search(self, long long now) except -1
+    @cython.locals(link=Link)
+    cdef _repeat_grafts(self, long long now)
     cdef bint _is_forming(self, long long now) except -1
     cdef bint _may_search(self, long long now) except -1
     cdef bint _try_search_early(self, long long now) except -1

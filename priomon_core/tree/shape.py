@@ -209,6 +209,15 @@ class Shape:
             self._greet(self._strategy.choose(), now)
         else:
             self.offer_to(self._choose_peers(now), now)
+        if self._is_forming(now):
+            self._repeat_grafts(now)
+
+    def _repeat_grafts(self, now: int) -> None:
+        """Repeat the grafts whose answer is late, or is lost because a later pulse has arrived."""
+        for link in self._neighbours.links.values():
+            is_late = link is self._neighbours.parent or now - link.sent_at >= link.ack_timeout
+            if is_late and link.group is None and not link.is_open():
+                self._senders.of(link).begin(link, now)
 
     def _is_newcomer(self) -> bool:
         """Return whether the node has neither a link nor a budget, and knows at most its seed."""
@@ -266,10 +275,10 @@ class Shape:
         return self._search_at
 
     def _is_forming(self, now: int) -> bool:
-        """Return whether the tree is new and still changing here, and the network has room."""
+        """Return whether the tree is new and still changing here, and bytes are not scarce."""
         if now - self._exploring_since >= FORMING_PERIODS * self._neighbours.period:
             return False
-        is_limited = self._intervals.own > 0 or self._congestion.is_backing_off()
+        is_limited = self._neighbours.replica.metered > 0 or self._congestion.is_backing_off()
         return self._pulses.pulse.number < RUNNING_PULSES and not is_limited
 
     def _may_search(self, now: int) -> bool:
