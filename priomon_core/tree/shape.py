@@ -312,6 +312,9 @@ class Shape:
             pulse = self._offered_pulse(False)
             if self._is_lone():
                 pulse = Pulse(pulse.root, 0, pulse.hops)
+            elif self._intervals.own and replica.roster_size == 1:
+                # A peer that does not know of the budget yet would take this node as its parent.
+                pulse = Pulse(NO_ROOT, 0, 0)
             summary = Summary(replica.key, checksum, pulse, asks=True, forced=forced)
             self._strategy.outbox.append((peer, summary))
             self._sites.note_offer(peer, now)
