@@ -10,12 +10,13 @@ from tests.support.group_recount import PRIORITIES, Recount, random_fleet
 from tests.support.reference import Reference, watch_with
 
 GROUPS = ("office", "shops", "cloud")
-pytestmark = [
-    pytest.mark.essential,
-    pytest.mark.parametrize(
-        "seed", [0, *(pytest.param(seed, marks=pytest.mark.verify) for seed in range(1, 4))]
-    ),
-]
+pytestmark = pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(seed, marks=pytest.mark.verify if seed else pytest.mark.essential)
+        for seed in range(4)
+    ],
+)
 
 
 def test_every_cell_of_the_table_equals_a_recount(seed):
