@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from priomon_core.alerting.freshness import Freshness
 from priomon_core.alerting.incidents import CUT_OFF, DOWN, Incident, Subject
+from priomon_core.alerting.ledger import Ledger
 from priomon_core.alerting.outages import Outages
 from priomon_core.cluster.members import GUEST_TAG, RETURN_TIMEOUT_SECONDS
 from priomon_core.config import NEVER, SECOND
@@ -24,6 +25,7 @@ from priomon_node.agent import Agent
 from priomon_node.cluster.diagnosis import NO_ANSWER_CAUSES, find_problems
 from priomon_node.cluster.machines import Machine, Machines
 from priomon_node.network.errors import UNREADABLE
+from priomon_node.network.firewalls import is_blocked
 from priomon_node.settings.rules import AWAY, Rule
 
 RULE_BY_STATE = {State.DEAD: DOWN, State.LEFT: AWAY}  # both rules share the incident `down`
@@ -35,13 +37,16 @@ class Absences:
 
     rules = (DOWN, CUT_OFF)
 
-    def __init__(self, agent: Agent, rulebook: Rulebook, freshness: Freshness) -> None:
+    def __init__(
+        self, agent: Agent, rulebook: Rulebook, freshness: Freshness, ledger: Ledger
+    ) -> None:
         self.outages = Outages(agent.node, agent.registry, freshness)
         self.is_cut_off: bool | None = False
         """Whether this agent sees no majority, or None while that is undecided."""
         self._agent = agent
         self._rulebook = rulebook
         self._freshness = freshness
+        self._ledger = ledger
         self._inputs: object = None  # from which the two sets below were computed
         self._permanent: set[str] = set()
         self._transient_keys: set[int] = set()
@@ -121,6 +126,10 @@ class Absences:
             return Clear(Reason.RULE_OFF)
         if view.now - self._silent_at.get(name, -NEVER) <= REFUTATION_NS:
             machine = machine._replace(only_sends=False)  # it may just be coming back
+        episode = self._ledger.firing.get(incident.key)
+        if episode is not None and is_blocked(self._agent, machine.address):
+            # Only the machines that reach it can tell whether the host still responds.
+            machine = machine._replace(host_responds=episode.reason == Reason.AGENT_DEAD)
         reason, statement = wording.describe_absence(machine)
         if reason == Reason.AGENT_DEAD and "severity" not in rule.explicit_keys:
             rule = replace(rule, severity="warning")

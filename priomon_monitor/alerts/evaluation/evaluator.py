@@ -91,7 +91,7 @@ class AlertEvaluator:
         agent.before_leaving = self._record_shutdown
         self._agent = agent
         self._report = report
-        self._absences = Absences(agent, self.rulebook, self.freshness)
+        self._absences = Absences(agent, self.rulebook, self.freshness, self.ledger)
         self._metric_rules = MetricRules(
             self.rulebook, self.ledger, stores.status, read_history, self._find_alert
         )
