@@ -396,6 +396,8 @@ class Shape:
         if self._is_repair_due and not message.asks:
             self._repair_if_different(message, peer)
         is_better = self._is_better(offered, message.sender, now)
+        if is_better and link is None and self._is_settled_leaf(now):
+            is_better = False
         if is_better and self._is_shortcut(offered, now):
             is_better = self._sites.is_near(round_trip) or self._sites.is_nearer(round_trip)
         if is_better and link is None:
@@ -442,6 +444,17 @@ class Shape:
             return True
         is_same_tree = neighbours.parent is not None and offered.root == self._pulses.pulse.root
         return bool(self._congestion.has_room_to_link(key, is_same_tree))
+
+    def _is_settled_leaf(self, now: int) -> bool:
+        """Return whether this node is a metered leaf whose parent answers.
+
+        That parent finds a better root by itself. A change would cost several polls, and would
+        lead back to an unsteady root each time that it returns.
+        """
+        parent = self._neighbours.parent
+        if not self._intervals.is_leaf or parent is None or self.needs_parent(now):
+            return False
+        return parent.acked >= parent.must_ack and not self._neighbours.replica.pace(parent.key)
 
     def _is_shortcut(self, offered: Pulse, now: int) -> bool:
         """Return whether a better pulse would only shorten a working path to the same root.

@@ -260,6 +260,7 @@ def test_metered_leaf_resends_an_unacknowledged_alarm_with_backoff_and_probes_it
 
 def test_metered_leaf_prunes_three_times_because_a_lost_prune_would_cost_minutes(leaf):
     node, _ = leaf
+    node.publish(CRITICAL)  # a leaf leaves only a parent that owes it an answer
     assert to(PARENT, node.follow(2, Pulse(ROOT, 1, 0))) == ["prune"] * 3
 
 
@@ -310,6 +311,14 @@ def test_metered_leaf_answers_an_offer_only_with_news(leaf):
     offers = [Pulse(ROOT, 0, 9), Pulse(ROOT, 1, 9), Pulse(2**32 - 2, 1, 0)]
     answers = [to(2, node.offer(2, pulse, asks=True)) for pulse in offers]
     assert answers == [["answer"], [], ["answer"]]
+
+
+def test_metered_leaf_takes_a_shorter_path_only_if_its_parent_does_not_answer(leaf):
+    node, _ = leaf
+    node.push(PARENT)
+    assert node.offer(2, Pulse(ROOT, 9, 0)) == []
+    node.publish(CRITICAL)
+    assert node.offer(2, Pulse(ROOT, 9, 0)) == [(2, "graft")]
 
 
 def test_metered_leaf_prunes_a_child_that_it_took_before_it_had_a_parent():
