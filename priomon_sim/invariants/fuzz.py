@@ -218,6 +218,7 @@ def random_scenario(seed: int) -> ScenarioData:
     if data["topology"] == {"kind": "complete"} and join_random.random() < JOIN_SHARE:
         at = _duration(WARMUP_SECONDS + join_random.uniform(0, fault_seconds))
         data["faults"].append({"kind": "join", "at": at, "nodes": join_random.choice(["1", "30%"])})
+        data["faults"].sort(key=lambda fault: DURATION.parse(fault["at"]))
     cable_random = Random(f"{seed} cable")
     if is_swim_mesh and cable_random.random() < 0.15:
         # With no other fault, no node has a reason to declare another dead after the partition.
