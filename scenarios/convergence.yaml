@@ -21,11 +21,11 @@ sweep:
   seeds: 3
   grid:
     nodes: [10, 30, 100, 300, 1000]
-  zip:
-    description: ["all addresses, no loss", "one seed, no loss", "all addresses, 20% loss", "one seed, 20% loss"]
-    start: [cold, seed, cold, seed]
-    network.loss: [0%, 0%, 20%, 20%]
-    duration: [4 s, 4 s, 10 s, 10 s]   # long enough to converge
+  list:                     # each runs long enough to converge
+    - {description: "all addresses, no loss", start: cold, network.loss: 0%, duration: 4 s}
+    - {description: "one seed, no loss", start: seed, network.loss: 0%, duration: 4 s}
+    - {description: "all addresses, 20% loss", start: cold, network.loss: 20%, duration: 10 s}
+    - {description: "one seed, 20% loss", start: seed, network.loss: 20%, duration: 10 s}
 
 plots:
   convergence:
