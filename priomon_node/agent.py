@@ -22,7 +22,8 @@ from random import Random
 from typing import TYPE_CHECKING, Any, cast
 
 from priomon_core.alarm_checks import Reading
-from priomon_core.cluster.members import MemberRegistry
+from priomon_core.cluster.goodbyes import prefer_permanent_peers
+from priomon_core.cluster.members import MemberRegistry, is_guest
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.conflicts import ConflictResolver
 from priomon_core.congestion.echoes.message import Echo
@@ -381,6 +382,8 @@ class Agent(asyncio.DatagramProtocol):
         if self._sender.transport is not None:
             self.before_leaving()
             self.registry.leave(self.now_ns())
+            guests = {each.key for each in self.replica.latest.identities() if is_guest(each)}
+            prefer_permanent_peers(self.node, self.replica, guests)
             self.node.leave()
             self.flush()
             self.connection_lost(None)

@@ -54,6 +54,12 @@ SHARE_DELAY_SECONDS = 60  # a missing member gets an entry after at least this l
 SHARE_JITTER_SECONDS = 60  # each node adds up to this much, so that usually only one writes it
 
 
+def is_guest(identity: Identity) -> bool:
+    """Return whether a node has the tag of a guest."""
+    tag, _, value = GUEST_TAG.partition("=")
+    return identity.tags.get(tag) == value
+
+
 class Member(NamedTuple):
     """A machine, with its highest generation, last address and tags (such as "role=db").
 

@@ -10,6 +10,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.alarm_checks import Reading
+from priomon_core.cluster.goodbyes import prefer_permanent_peers
 from priomon_core.config import SEAL_OVERHEAD, SECOND, UDP_IPV4_HEADERS
 from priomon_core.errors import QueryError
 from priomon_core.events import Event, Left, Restarted
@@ -134,6 +135,9 @@ class TracedAgent(Tracer):
         if assignment.guest_keys and self.agent.detection is not None:
             membership = self.agent.detection.membership
             membership.removed = RemovedGuests(assignment.guest_keys, membership)
+            self.agent.before_leaving = lambda: prefer_permanent_peers(
+                self.agent.node, self.agent.replica, assignment.guest_keys
+            )
 
     def limit_data(self, spent_bytes: int) -> DataUsage:
         """Keep the agent within its budget, of which earlier generations have spent a part."""

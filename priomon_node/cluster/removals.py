@@ -7,7 +7,7 @@ network/peers.py), and guests that have only fallen silent (see failure/reconnec
 from __future__ import annotations
 
 from priomon_core.cluster.former_members import Departure
-from priomon_core.cluster.members import GUEST_TAG
+from priomon_core.cluster.members import is_guest
 from priomon_core.failure.liveness import Membership
 from priomon_core.state.identity import Identity
 from priomon_core.state.messages import State
@@ -60,8 +60,7 @@ class Removals:
 
     def _has_lapsed(self, node: Identity, membership: Membership) -> bool:
         """Return whether a former member is a guest that has neither left nor been removed."""
-        tag, _, value = GUEST_TAG.partition("=")
-        if node.tags.get(tag) != value or membership.state(node.key) != State.DEAD:
+        if not is_guest(node) or membership.state(node.key) != State.DEAD:
             return False
         return self._agent.registry.former.by_address.get(str(node.address)) != Departure.REMOVED
 

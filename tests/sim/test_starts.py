@@ -112,3 +112,10 @@ def test_removed_node_can_return(name):
     driver = build(nodes=4, faults=[leave])
     assert run_to(driver, 24) == 3
     assert run_to(driver, 35) == 4
+
+
+def test_server_hears_every_goodbye_of_many_guests_that_leave_together():
+    leave = {"kind": "leave", "at": "1 s", "nodes": "guests", "removed": True}
+    groups = {"server": {"count": 1}, "guests": {"count": 45}}
+    driver = build(start="known", groups=groups, faults=[leave])
+    assert run_to(driver, 1.5) == 1
