@@ -82,6 +82,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "alarm-means": table_from("alarm_means"),
         "convergence": table_from("convergence"),
         "critical": table_from("critical_under_loss"),
+        "group-priorities": table_from("group_priorities"),
         "tournament": simulations.tournament,
         "priority-filter": table_from("priority_filter 601"),
         "detectors": simulations.detectors,

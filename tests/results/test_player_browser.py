@@ -8,6 +8,7 @@ import pytest
 from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.wait import WebDriverWait
 
+import priomon_sim as sim
 from priomon_results.recording import unpack, write_player
 from priomon_sim.runner.experiment import record_replay
 from priomon_sim.scenario.document import load
@@ -129,3 +130,21 @@ def test_player_fits_a_phone(page: Visitor) -> None:
     open_page(page, "reduce")
     assert page.driver.execute_script("return document.documentElement.scrollWidth <= innerWidth")
     page.keep("play-phone")
+
+
+def test_player_colours_the_groups_and_uses_their_own_priorities(
+    page: Visitor, tmp_path: Path
+) -> None:
+    groups = {"db": {"count": 2}, "kiosks": {"count": 2, "metrics": {"cpu": "low"}}}
+    scenario = sim.load(duration=5, groups=groups)
+    write_player(record_replay(scenario, lambda now: None), "fleet", tmp_path / "play.html")
+    open_page(page, "reduce")
+    script = """document.getElementById("view").value = "groups";
+      player.frame(0);
+      const legend = document.getElementById("groups");
+      const bands = player.recording.groups.map(({ nodes }) => {
+        player.chart.select(nodes[0], nodes[1], 0);
+        return !!document.querySelector("#chart rect.band");
+      });
+      return [legend.hidden, legend.textContent, bands];"""
+    assert page.driver.execute_script(script) == [False, "dbkiosks", [True, False]]
