@@ -7,7 +7,6 @@ with a *weight* for each group.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from itertools import pairwise
 from random import Random
@@ -98,7 +97,7 @@ class Fleet:
 def weigh_groups(sizes: Integers, tracked: Integers) -> Floats:
     """Return each group's nodes per tracked origin, relative to the group that has the fewest."""
     weights: Floats = sizes / np.maximum(tracked, 1)
-    return weights / weights.min(where=sizes > 0, initial=math.inf)
+    return weights / float(weights[sizes > 0].min())
 
 
 def choose_origins(nodes: int, followed: int) -> list[int]:

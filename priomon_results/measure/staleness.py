@@ -299,7 +299,7 @@ class Staleness:
         self._lag_by_priority = {
             priority: _Weighted((lags * has_it).max(axis=0), pairs * has_it.any(axis=0))
             for priority in Priority
-            if (has_it := (int(priority) == priorities.T).take(origins, axis=1)).any()
+            if (has_it := np.equal(priorities.T, int(priority)).take(origins, axis=1)).any()
         }
         changed_in = publications.last_change[origins, versions].T
         levels = publications.levels[origins, versions].T

@@ -170,9 +170,9 @@ class Histogram:
         yield from zip(lows.tolist(), highs.tolist(), counts.tolist(), strict=True)
 
 
-def round_counts(counts: NDArray[np.float64]) -> NDArray[np.int64]:
+def round_counts(counts: NDArray[np.floating]) -> NDArray[np.int64]:
     """Round counts in such a way that the errors do not add up."""
-    return np.diff(np.rint(counts.cumsum()).astype(np.int64), prepend=0)
+    return np.asarray(np.diff(np.rint(counts.cumsum()), prepend=0), np.int64)
 
 
 def histogram_quantiles(

@@ -53,6 +53,8 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (directory / "scenarios").mkdir()
     (directory / "scenarios" / "four.yaml").write_text(SCENARIO)
     (directory / "scenarios" / "old.yaml").write_text(SCENARIO + "start: known\n")
+    groups = "groups: {db: {count: 2, metrics: {cpu: critical}}, kiosks: {count: 2}}"
+    (directory / "scenarios" / "mixed.yaml").write_text(SCENARIO.replace("nodes: 4", groups))
     return directory
 
 
@@ -208,3 +210,16 @@ def test_dead_agent_and_lost_connection_are_shown(
         for agent in agents:
             with suppress(psutil.NoSuchProcess):
                 agent.kill()  # faster than waiting for their timeout
+
+
+def test_page_shows_each_group_with_its_own_priority(user: Visitor) -> None:
+    user.open("/start?scenario=mixed")
+    assert "cpu is critical in the group db" in user.read("main")
+    user.press("Start")
+    user.until("#latency", "critical cpu of db")
+    user.until("#by-group", "Group")
+    assert "kiosks" in user.read("#by-group")
+    assert "high cpu of kiosks" in user.read("#samples")
+    user.until("#phase", "Complete")
+    user.keep("groups")
+    assert user.complaints() == []
