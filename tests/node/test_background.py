@@ -86,7 +86,7 @@ def test_problems_are_logged_when_they_start_and_end(
     log: Any = SimpleNamespace(
         report=lambda kind, **fields: reported.append((virtual_loop.now, kind, fields))
     )
-    agent: Any = SimpleNamespace()
+    agent: Any = SimpleNamespace(datagram_errors=SimpleNamespace(recent=lambda _: []), now_ns=int)
 
     async def scenario() -> None:
         telling = asyncio.ensure_future(diagnosis.report_problems(lambda: agent, log))

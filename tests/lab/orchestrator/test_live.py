@@ -327,7 +327,7 @@ def test_stopped_run_keeps_its_results_and_releases_the_agents(tmp_path: Path) -
         ),
         (
             {"start": "known"},
-            "start: found known, but real agents start with no state; set it to cold",
+            "start: found known, but real agents start with no state; set it to cold or seed",
         ),
         (
             {"older": "1"},

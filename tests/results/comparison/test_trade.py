@@ -224,12 +224,13 @@ def test_concluding_sentences_rarely_take_noise_for_a_difference(vary):
     base, random = vary({}), Random(1)
 
     def draw(seed, traffic):
-        def add_noise(value):
+        def add_noise(value, path):
+            """Seed each value by its path, so that a new key leaves the others as they are."""
             if isinstance(value, dict):
-                return {key: add_noise(inner) for key, inner in value.items()}
-            return value * random.gauss(0.9, 0.02) if isinstance(value, float) else value
+                return {key: add_noise(inner, f"{path}.{key}") for key, inner in value.items()}
+            return value * Random(path).gauss(0.9, 0.02) if isinstance(value, float) else value
 
-        summary = add_noise(base.summary)
+        summary = add_noise(base.summary, seed)
         summary[TRAFFIC] *= traffic
         return replace(base, seed=seed, summary=summary)
 

@@ -83,7 +83,7 @@ FAULTS = {
 
 def test_every_kind_of_fault_is_covered():
     kinds = TypeAdapter(Faults).json_schema()["items"]["discriminator"]["mapping"]
-    assert set(kinds) - {"spike"} < set(FAULTS)  # a node without a replica has no samples
+    assert set(kinds) - {"spike", "join"} < set(FAULTS)  # these two need a replica
 
 
 @pytest.mark.parametrize("kind", FAULTS)

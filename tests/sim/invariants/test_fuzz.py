@@ -220,12 +220,12 @@ def test_dead_worker_is_reported() -> None:
 def test_slow_network_scenarios_are_checked_for_false_deaths(scenarios):
     checked = []
     for data in scenarios.values():
-        if "period" not in data["gossip"]:  # only slow-line scenarios keep the default
+        if "period" not in data["gossip"]:  # only slow lines and firewalls keep the default
             simulation = build_simulation(parse_scenario(data))
             driver = simulation.driver
             checked.append(cluster_info(simulation.plan, driver.generations, driver.detection))
-    assert len(checked) >= 3
-    assert all(cluster.is_only_slow for cluster in checked)
+    assert sum(cluster.is_only_slow for cluster in checked) >= 3
+    assert all(cluster.is_only_slow or cluster.is_only_firewalled for cluster in checked)
 
 
 def test_wide_area_scenarios_cover_their_ranges_and_are_checked_for_false_deaths() -> None:

@@ -307,7 +307,7 @@ start: {warm: 1}
         ),
         "it.yaml:20:27: measure.spread_origins: found 2.5, expected a whole number",
         "it.yaml:20:38: measure.every: found nothing, expected a duration such as 20 s",
-        "it.yaml:21:8: start: found a mapping, expected 'cold' or 'known'",
+        "it.yaml:21:8: start: found a mapping, expected 'cold', 'seed' or 'known'",
     ]
 
 
