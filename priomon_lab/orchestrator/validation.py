@@ -113,6 +113,7 @@ def validate(
     for scenario in scenarios:
         check_live_scenario(scenario, kernel, real)
         plan_cluster(scenario)  # report a missing workload file before starting agents
+    workload_seed = scenarios[0].workload_seed
     uses_range = len(scenarios) == 1 and needs_range(scenarios[0], kernel or real)
     if uses_range:
         scenarios = [with_fixed_inputs(scenarios[0])]
@@ -128,7 +129,7 @@ def validate(
                 if testbed.network is not None:
                     scenario = as_played = testbed.network.apply(scenario, folder)
                 if scenario.seed == scenarios[0].seed:
-                    write_scenario(scenario, folder / "scenario.yaml")
+                    _save_scenario(scenario, workload_seed, folder)
                 with report_progress(scenario, "live") as progress:
                     live_id, live, series, played = play(
                         scenario,
@@ -146,7 +147,7 @@ def validate(
             if len(scenarios) == 1 and played is not scenario:
                 scenario = as_played = played
                 has_new_faults = True
-                write_scenario(played, folder / "scenario.yaml")
+                _save_scenario(played, workload_seed, folder)
             with report_progress(scenario, "simulated") as progress:
                 twin = simulate_twin(played, live, series, store, progress, scenario)
                 if uses_range and is_overloaded(live.get("timers")):
@@ -157,7 +158,7 @@ def validate(
             pairs.append((live, dict(twin.summary)))
             live_runs.append(store.run(live_id))
         kept = create_record_folder(folder)
-        write_scenario(as_played, kept / "scenario.yaml")
+        _save_scenario(as_played, workload_seed, kept)
         if has_new_faults:
             options = ["--network", "kernel"] if kernel else agent_options
             command = format_command(kept / "scenario.yaml", options, strict, slowdown)
@@ -165,6 +166,12 @@ def validate(
         comparison = write_compared_outputs(store, shown, compared, folder, command)
         write_record(folder, kept, live_runs, comparison)
         return pairs, comparison
+
+
+def _save_scenario(scenario: Scenario, workload_seed: int | None, folder: Path) -> None:
+    """Save a scenario with the user's `workload_seed`, so that other seeds draw other values."""
+    given = scenario.model_copy(update={"workload_seed": workload_seed})
+    write_scenario(given, folder / "scenario.yaml")
 
 
 def format_command(

@@ -9,6 +9,7 @@ from itertools import chain
 from typing import Any, Literal, NamedTuple
 
 from priomon_core.formatting import format_names
+from priomon_results.comparison.live_runs import FOR_LIVE_RUN
 from priomon_results.schema import Run, RunHeader
 from priomon_results.settings import flatten_settings
 from priomon_results.slowdown import read_slowdown
@@ -16,6 +17,7 @@ from priomon_results.sweep.store import Sweep
 
 # These settings label a run or choose its seed, and do not describe the cluster.
 INCIDENTAL_SETTINGS = ("name", "description", "seed", "sweep", "plots")
+INPUT_SEEDS = ("fault_seed", "workload_seed")
 UNNAMED_INPUT = "perhaps a file or custom code that the scenario uses"
 MAX_LISTED_UNKNOWN = 6
 
@@ -77,10 +79,7 @@ class Changes:
 
 def find_changes(before: RunHeader | Sweep, after: RunHeader | Sweep) -> Changes:
     """Return everything in which two runs, or two sweeps, differ."""
-    old, new = (
-        {key: value for key, value in side.parameters.items() if key not in INCIDENTAL_SETTINGS}
-        for side in (before, after)
-    )
+    old, new = _read_settings(before, after)
     unknown: list[str] = []
     # Releases add settings. An edit of the source changes only the part after the "+".
     if before.code_version.partition("+")[0] != after.code_version.partition("+")[0]:
@@ -113,9 +112,43 @@ def find_changes(before: RunHeader | Sweep, after: RunHeader | Sweep) -> Changes
             others.append(OtherChange("code" if is_class else "file", name, first, second))
     # The hash of a scenario also covers inputs that older runs did not store, and SimPy processes.
     hashes = before.scenario_hash, after.scenario_hash
-    if not (settings or others) and hashes[0] != hashes[1]:
+    if not (settings or others) and not is_same_scenario(before, after):
         others.append(OtherChange("file", UNNAMED_INPUT, *hashes))
     return Changes(settings, others, [*dict.fromkeys(unknown)])
+
+
+def is_same_scenario(a: RunHeader | Sweep, b: RunHeader | Sweep) -> bool:
+    """Return whether the hashes are equal, or differ only by the seeds that a live run fixed."""
+    if not find_fixed_seeds(a, b):
+        return a.scenario_hash == b.scenario_hash
+    first, second = _read_settings(a, b)
+    return first == second and a.inputs == b.inputs
+
+
+def find_fixed_seeds(a: RunHeader | Sweep, b: RunHeader | Sweep) -> list[str]:
+    """Return the settings that differ only because a live run has replaced `auto` by its seed."""
+    return [
+        key
+        for key in INPUT_SEEDS
+        if a.parameters.get(key, "auto") != b.parameters.get(key, "auto")
+        and _follows_seed(a, key)
+        and _follows_seed(b, key)
+    ]
+
+
+def _follows_seed(side: RunHeader | Sweep, key: str) -> bool:
+    value: int | str = side.parameters.get(key, "auto")
+    if isinstance(side, Run) and (side.mode == "live" or side.summary.get(FOR_LIVE_RUN)):
+        return value in ("auto", side.seed)
+    return value == "auto"
+
+
+def _read_settings(a: RunHeader | Sweep, b: RunHeader | Sweep) -> list[dict[str, Any]]:
+    ignored = {*INCIDENTAL_SETTINGS, *find_fixed_seeds(a, b)}
+    return [
+        {key: value for key, value in side.parameters.items() if key not in ignored}
+        for side in (a, b)
+    ]
 
 
 def _keep_shared(own: Any, other: Any, path: str, dropped: list[str]) -> Any:

@@ -11,7 +11,7 @@ from itertools import combinations
 from typing import Any
 
 from priomon_core.errors import PriomonError
-from priomon_results.comparison.changes import differing_paths
+from priomon_results.comparison.changes import differing_paths, find_fixed_seeds, is_same_scenario
 from priomon_results.comparison.tolerances import (
     INDEPENDENT_NETWORKS,
 )
@@ -58,7 +58,9 @@ def select_groups(runs: Sequence[Run], where: str) -> tuple[Group, Group]:
     twins = [pair for pair in combinations(groups, 2) if are_twins(*pair)]
     if not twins:
         return groups[-2], groups[-1]
-    a, b = twins[-1]  # the groups are in order, so the last pair has the newest runs
+    # A live run's own simulations have its hash. The last pair has the newest runs.
+    exact = [(a, b) for a, b in twins if a[0].scenario_hash == b[0].scenario_hash]
+    a, b = (exact or twins)[-1]
     simulated, live = (b, a) if a[0].mode == "live" else (a, b)
     by_seed = {run.seed: run for run in simulated}
     if len(by_seed) > 1 and len({run.seed for run in live}) == 1:
@@ -128,7 +130,7 @@ def label_groups(a: Group, b: Group, stores: tuple[str, str]) -> tuple[str, str]
         )
         if value_a != value_b
     ]
-    if a[0].scenario == b[0].scenario and a[0].scenario_hash != b[0].scenario_hash:
+    if a[0].scenario == b[0].scenario and not is_same_scenario(a[0], b[0]):
         pairs.append(_label_settings(a[0], b[0]))
     first, second = zip(*(pairs or [stores]), strict=True)
     return ", ".join(filter(None, first)), ", ".join(filter(None, second))
@@ -136,7 +138,7 @@ def label_groups(a: Group, b: Group, stores: tuple[str, str]) -> tuple[str, str]
 
 def find_trade(a: Group, b: Group) -> Trade | None:
     """Return the effect of what differs between two groups, unless that is only their mode."""
-    if (a[0].scenario_hash, a[0].code_version) == (b[0].scenario_hash, b[0].code_version):
+    if is_same_scenario(a[0], b[0]) and a[0].code_version == b[0].code_version:
         return None
     trade = weigh_change(a, b)
     return trade if trade.changes else None
@@ -156,7 +158,7 @@ def _group_runs(runs: Sequence[Run], where: str) -> list[Group]:
 
 def are_twins(a: Group, b: Group) -> bool:
     """Return whether two groups are the live and the simulated runs of one scenario."""
-    return a[0].mode != b[0].mode and a[0].scenario_hash == b[0].scenario_hash
+    return a[0].mode != b[0].mode and is_same_scenario(a[0], b[0])
 
 
 def _identifying_properties(run: Run) -> tuple[str, ...]:
@@ -175,7 +177,7 @@ def _label_settings(a: Run, b: Run) -> tuple[str, str]:
     settings_b = dict(flatten_settings(b.parameters))
     strategies_differ = a.strategy != b.strategy  # then the labels name the strategy already
     ignored = RUN_COLUMN_SETTINGS if strategies_differ else ("seed",)
-    paths = differing_paths([settings_a, settings_b], ignored)
+    paths = differing_paths([settings_a, settings_b], [*ignored, *find_fixed_seeds(a, b)])
     if not paths and strategies_differ:
         return "", ""
     if not 1 <= len(paths) <= MAX_SETTINGS_IN_LABEL:

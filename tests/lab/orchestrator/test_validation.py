@@ -32,6 +32,23 @@ def test_busy_folder_is_left_alone(tmp_path: Path) -> None:
     assert not (tmp_path / "scenario.yaml").exists()
 
 
+@pytest.mark.parametrize(("given", "saved"), [("auto", None), ("1", 1)])
+def test_saved_scenario_has_the_users_workload_seed(tmp_path, monkeypatch, given, saved):
+    def play(scenario, *more):
+        assert scenario.workload_seed == 1
+        raise PriomonError("stopped")
+
+    monkeypatch.setattr(validation, "play", play)
+    path = tmp_path / "brief.yaml"
+    path.write_text(SCENARIO.replace("scuttlebutt", "tree"))
+    scenario = load(path, [("workload_seed", given)])
+    with pytest.raises(PriomonError, match="stopped"):
+        validation.validate(
+            [scenario], lambda _: nullcontext([]), tmp_path, lambda *_: nullcontext(), Event(), []
+        )
+    assert load(tmp_path / "scenario.yaml").workload_seed == saved
+
+
 def test_seeds_with_different_warmups_are_compared(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
