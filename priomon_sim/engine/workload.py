@@ -272,7 +272,8 @@ def replay_note(trace: Trace, nodes: int, steps: int, start: int = 0) -> str:
     if nodes < machines:
         which = f"{nodes:,} of {which} ({list_names(trace.nodes[:nodes], 3)})"
     first = first if start else "the start"
-    parts = [f"{nodes:,} nodes replay {which}: {length} of {total}, from {first}"]
+    subject = "1 node replays" if nodes == 1 else f"{nodes:,} nodes replay"
+    parts = [f"{subject} {which}: {length} of {total}, from {first}"]
     if nodes > machines:
         parts[0] += f" or, for {nodes - machines:,} of them, a random offset"
     if math.ceil(nodes / machines) > shortest:

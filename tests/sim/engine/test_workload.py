@@ -249,6 +249,7 @@ def test_recorded_machines_are_assigned_round_robin_even_if_one_has_a_single_row
 @pytest.mark.parametrize(
     ("trace", "nodes", "steps", "note"),
     [
+        (recording(90), 1, 60, "1 node replays 1 recorded machine: 60 s of 90 s, from the start"),
         (
             recording(2000),
             1000,
