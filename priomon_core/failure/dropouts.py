@@ -7,13 +7,12 @@ So a metered node asks *witnesses* when a probe is late. If nothing at all arriv
 the node assumes a *dropout*, which any message ends. Until then, it neither probes nor gossips. It
 keeps its place in the tree, where the retries of its last push restore the contact, and calls a
 witness now and then. If that goes on for minutes, the others may really have failed, so the node
-accuses those that it should be hearing.
+accuses those that it used to hear.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from itertools import filterfalse
 
 from priomon_core.config import NEVER, SECOND
 from priomon_core.data_budget import call_interval
@@ -86,14 +85,13 @@ class Dropouts:
     def choose_accused(self, now: int) -> list[int]:
         """Return the nodes to accuse, because the silence has lasted too long for a dropout.
 
-        A metered node that was never heard is left out, because its refutation would be costly.
+        A node that was never heard may be behind a firewall, where it could not refute.
         """
         if now < self._patient_until:
             return []
         if self._patient_until:
             self._patient_until = 0
-            unmetered = filterfalse(self._replica.pace, self._list_witnesses(None))
-            self._missed.update(dict.fromkeys([*filter(self._is_alive, self._heard()), *unmetered]))
+            self._missed.update(dict.fromkeys(filter(self._is_alive, self._heard())))
         keys = list(self._missed)
         self._missed.clear()
         return keys

@@ -50,21 +50,10 @@ def test_crash_of_the_only_server_is_found_sooner_with_a_witness(behind_nat, sec
 def test_device_that_has_given_up_on_many_peers_finds_the_servers_first():
     cluster = start(1, size=12, metered=range(2, 12))
     driver = cluster.driver
-    for node in driver.nodes:  # it accuses only the devices that it has heard
+    for node in driver.nodes:  # it accuses only the nodes that it has heard
         driver.nodes[DEVICE].detection.note_sender(node.replica.key, driver.now)
     lose_line(cluster, 300)
     departed = membership(cluster, DEVICE).departed
     assert len(departed) == 11
     servers = {cluster.driver.nodes[node].replica.key for node in (0, 1)}
     assert cluster.seconds_until(lambda: servers.isdisjoint(departed)) <= 40
-
-
-def test_device_finds_the_crash_of_servers_that_it_has_never_heard():
-    cluster = start(1, size=5, metered=[DEVICE], behind_nat=[DEVICE])
-    device = cluster.driver.nodes[DEVICE]
-    for server in (0, 1, 3, 4):
-        if server not in device.strategy.links:  # as if it had joined or restarted since
-            device.detection.direct.pop(cluster.driver.nodes[server].replica.key, None)
-        cluster.driver.stop(server)
-    cluster.run(400)
-    assert len(membership(cluster, DEVICE).departed) == 4
