@@ -160,7 +160,8 @@ class BudgetRules:
         was_cut_off = self._is_cut_off
         unmetered = [key for key in accused if not replica.pace(key)]
         has_lost_unmetered = bool(unmetered) and replica.metered == replica.roster_size
-        self._is_cut_off = has_lost_unmetered or heard_at < max(accused.values(), default=-NEVER)
+        hears_nothing = heard_at < max(accused.values(), default=-NEVER)
+        self._is_cut_off = has_lost_unmetered or hears_nothing
         if not self._is_cut_off:
             # The unmetered nodes come first, because the tree needs them.
             return sorted(accused, key=replica.pace)[:MAX_CALLS] if was_cut_off else []
@@ -170,5 +171,7 @@ class BudgetRules:
         keys = unmetered or list(accused)
         if has_lost_unmetered:  # a hub that has left may be the only one that a firewall allows
             left = [key for key in membership.departed if membership.state(key) == State.LEFT]
+            if hears_nothing:  # only a goodbye that was the last message can explain that
+                left = [key for key in left if membership.peer_states[key].since >= heard_at]
             keys += [key for key in left if not replica.pace(key)][-len(keys) :]
         return [keys[self._calls % len(keys)]]

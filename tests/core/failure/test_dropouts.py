@@ -57,3 +57,11 @@ def test_device_that_has_given_up_on_many_peers_finds_the_servers_first():
     assert len(departed) == 11
     servers = {cluster.driver.nodes[node].replica.key for node in (0, 1)}
     assert cluster.seconds_until(lambda: servers.isdisjoint(departed)) <= 40
+
+
+@pytest.mark.parametrize("outage", [400, 435])  # one call apart
+def test_servers_that_have_left_do_not_delay_a_return(outage):
+    leave = {"kind": "leave", "at": 30, "nodes": "node1, node3"}
+    cluster = start(1, size=4, metered=[DEVICE], behind_nat=[DEVICE], faults=[leave])
+    lose_line(cluster, outage)
+    assert time_delivery(cluster, 0) <= 38
