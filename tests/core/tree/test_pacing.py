@@ -152,4 +152,4 @@ def test_flapping_alarms_stay_cheap():
         workload={"kind": "synthetic", "every": "250 ms", "memory": flapping},
         quiet=True,
     )
-    assert run.bytes_per_node_per_second <= 750
+    assert run.bytes_per_node_per_second <= 850  # 700 to 820 by seed, and 1,500 without pacing

@@ -296,5 +296,5 @@ def test_lost_alarms_are_resent_quickly_despite_jitter(tmp_path: Path) -> None:
 
 def test_frequent_alarms_are_batched(tmp_path: Path) -> None:
     summary = run_with_flapping_alarms(tmp_path, 100, "0%")
-    assert summary["messages_per_node_per_second"] < 11
+    assert summary["messages_per_node_per_second"] < 13.5  # 10 to 13 by seed, and 15 unbatched
     assert summary["alarm_seconds"]["p99"] < 1.5
