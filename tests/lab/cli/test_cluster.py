@@ -222,7 +222,8 @@ def test_invariant_violation_is_reported_and_fails_the_command(
         ),
         (
             "start=known",
-            "error: start: found known, but real agents start with no state; set it to cold\n",
+            "error: start: found known, but real agents start with no state; "
+            "set it to cold or seed\n",
         ),
         (
             "nodes=201",
