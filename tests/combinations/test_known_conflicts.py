@@ -197,7 +197,7 @@ def test_follow_ups_leave_tokens_to_alarms_beside_a_critical_metric():
     cluster = start(1, size=2, period=10, metered=[1], metrics=metrics)
     driver = cluster.driver
     server, device = driver.slots
-    for _ in range(9):  # more updates than one metric gets tokens
+    for _ in range(20):
         for memory in (95, 85, 95, 85, 50, 60, 50, 60):  # two crossings with three follow-ups each
             driver.workload.spikes_of(0).set_value(1, memory, driver.now)
             driver.nodes[0].sample(driver.workload.sample(0, driver.now), driver.now)

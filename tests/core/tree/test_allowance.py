@@ -9,7 +9,7 @@ from priomon_core.config import SECOND
 from priomon_core.data_budget import LINK_ALARM_BURST, REFILL_INTERVALS
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Priority
 from priomon_core.state.replica import AgentReplica
-from priomon_core.tree.allowance import Allowance
+from priomon_core.tree.allowance import RESERVE, Allowance
 from priomon_sim.engine.publications import PublicationLog
 from tests.support.lone_node import identity_of
 
@@ -60,16 +60,17 @@ def test_flapping_metric_leaves_the_reserve_to_another(store, flapping):
     for step in range(200):
         link.publish(0, {FULL: 10 + step % 2 * 30})  # routine changes use nothing up
         sent.append(link.cross(flapping))
-    assert sent == [True] * 56 + [False] * 144
+    assert sent == [True] * 100 + [False] * 100
     assert [link.cross(FULL) for _ in range(4)] == [True] * 4
 
 
 def test_reserve_is_shared_anew_once_it_has_refilled():
     link = MeteredLink(simulated_store())
-    for _ in range(100):
-        link.cross(LOAD)
-    link.now += 7 * REFILL
-    assert sum(link.cross(LOAD) for _ in range(100)) == 7
+    for burst in (LINK_ALARM_BURST, 2, 2):
+        assert sum(link.cross(LOAD) for _ in range(150)) == burst
+        assert sum(link.cross(FULL) for _ in range(150)) == 5
+        link.sent = list(link.versions)  # a regular push
+        link.now += 7 * REFILL
 
 
 @pytest.mark.parametrize("seed", range(6))
@@ -80,6 +81,6 @@ def test_first_alarm_leaves_at_once_however_many_nodes_flap_at_any_pace(seed):
     for _ in range(400):
         link.now += random.randrange(pause)
         sent += link.cross(LOAD, random.randrange(1, nodes))
-    assert LINK_ALARM_BURST // 2 < sent < LINK_ALARM_BURST + link.now // REFILL
+    assert LINK_ALARM_BURST <= sent < LINK_ALARM_BURST + RESERVE + link.now // REFILL
     assert nodes > 20 or link.cross(LOAD, 0)
     assert link.cross(FULL, random.randrange(nodes))

@@ -337,7 +337,7 @@ def test_alarms_on_a_metered_link_are_limited_to_a_burst(polled):
         node.now += MS
         sent += to(8, node.publish(CRITICAL))
         node.push(8)
-    assert sent == ["updates"] * 56  # down to half of the tokens, and five of the reserve
+    assert sent == ["updates"] * 100
 
 
 def test_node_reports_loss_for_two_minutes_unless_a_slow_line_explains_it(node):
