@@ -47,7 +47,8 @@ def test_tutorial(empty_folder):
 
         summary = run(commands.take("bad-day.yaml"))
         assert "Detection time" in summary and "a partition cut off 8 nodes" in summary
-        assert "declared dead" not in summary
+        assert "Cut-off deaths 8 running nodes declared dead" in summary
+        assert summary.count("declared dead") == 1
         explanation = run(commands.take("why"))
         assert re.search(r"node07 has been down .* could not reach it.* dead", explanation)
 
