@@ -26,7 +26,8 @@ class QueueGauge:
 
     def __init__(self) -> None:
         self._timed: list[tuple[int, int]] = []  # number and time of each unacknowledged alarm
-        self._waited = 0  # the age of the first of these at the last ack
+        self._oldest = self._oldest_at = NEVER  # the first of these, which every ack looks at
+        self._waited = 0  # its age at the last ack
         self._resent: list[int] = []  # the numbers of the unacknowledged retransmissions
         self._base = MAX_BASE_NS  # the round trip without a queue
         self._delay = 0
@@ -34,6 +35,8 @@ class QueueGauge:
 
     def note_alarm(self, number: int, now: int) -> None:
         """Start to time a push."""
+        if self._oldest == NEVER:
+            self._oldest, self._oldest_at = number, now
         if len(self._timed) < MAX_TIMED:
             self._timed.append((number, now))
 
@@ -41,7 +44,8 @@ class QueueGauge:
         """Record that the pushes up to `number` were sent again."""
         if len(self._resent) == MAX_TIMED:
             self._timed, self._resent = [], []
-        if self._timed:
+            self._oldest = NEVER
+        if self._oldest != NEVER:
             self._resent.append(number)
 
     def note_ack(self, acked: int, round_trip: int, now: int) -> bool:
@@ -49,21 +53,22 @@ class QueueGauge:
 
         `round_trip` is any earlier upper bound.
         """
-        timed = self._timed
-        if not timed:
+        if self._oldest == NEVER:
             return False
         is_queued = False
-        if timed[0][0] <= acked:
-            while timed and timed[0][0] <= acked:
-                _, sent_at = timed.pop(0)
+        if self._oldest <= acked:
+            while self._timed and self._oldest <= acked:
+                _, sent_at = self._timed.pop(0)
+                self._oldest, self._oldest_at = self._timed[0] if self._timed else (NEVER, NEVER)
             self._base = min(self._base, round_trip, now - sent_at)
             is_original = not self._resent or acked < min(self._resent)
-            self._resent = [number for number in self._resent if number > acked]
+            if self._resent:
+                self._resent = [number for number in self._resent if number > acked]
             is_queued = is_original and self._waited - self._base > MIN_DELAY_NS
             if is_queued:
                 self._delay, self._queued_at = self._waited - self._base, now
             self._delay = min(self._delay, now - sent_at - self._base)
-        self._waited = now - timed[0][1] if timed else 0
+        self._waited = max(0, now - self._oldest_at)
         return is_queued
 
     def delay(self, now: int) -> int:
