@@ -142,8 +142,10 @@ def test_maximum_lag_includes_origins_whose_updates_are_not_tracked():
 
 @pytest.mark.verify
 def test_delivery_rate_depends_on_the_deadline(tmp_path):
+    # With loss, the run can end during its slowest delivery, which then never counts as in time.
+    lossless = SMALL.replace("loss: 20%", "loss: 0%")
     summaries = [
-        json.loads(run(tmp_path, SMALL, "--json", "--set", f"measure.deadline={limit}"))
+        json.loads(run(tmp_path, lossless, "--json", "--set", f"measure.deadline={limit}"))
         for limit in ("10 ms", "15 s")
     ]
     # Every link takes 30 ms.

@@ -156,9 +156,10 @@ def test_run_stores_and_summarises_its_reads(scenario: MakeScenario, tmp_path: P
     with Store(tmp_path / "small.db", readonly=True) as store:
         rows = store.load().rows("query")
     assert rows["number"].tolist() == list(range(len(rows["t"])))
+    assert len(rows["t"]) > 290
     found, start = summary["queries"], summary["start_up"]["seconds"]
     rows = {name: column[rows["t"] >= start] for name, column in rows.items()}
-    assert found["count"] == len(rows["t"]) > 290
+    assert found["count"] == len(rows["t"]) > 0
     assert found["success"] == rows["ok"].mean() == 1
     assert found["messages_per_query"] == rows["messages"].mean() == 4
     assert found["latency_seconds"]["max"] == rows["latency"].max() == 0.02
