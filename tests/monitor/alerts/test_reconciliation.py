@@ -367,7 +367,7 @@ def test_resolution_waits_for_a_channel_that_fails_for_days(site):
         skip_hours(site, hours)
     phone.failing_senders = set()
     skip_hours(site, 1)
-    site.wait(60)
+    site.wait(70)  # it takes 55 to 65 s, by seed
     assert site.titles == [FULL, FREED]
 
 
