@@ -25,7 +25,6 @@ from typing import Any
 import numpy as np
 import psutil
 
-from benchmarks.figures.pages import publish_picture
 from priomon_core import IS_COMPILED
 from priomon_core import node as node_module
 from priomon_core.config import SECOND
@@ -52,6 +51,7 @@ from priomon_sim.scenario.document import load
 
 ROOT = Path(__file__).parents[1]
 sys.path.insert(0, str(ROOT))
+from benchmarks.figures.pages import publish_picture  # noqa: E402
 from tests.support.core_cluster import CODEC, DELAY, CoreCluster, CoreMember  # noqa: E402
 
 SWEEP = ROOT / "results/detectors/detectors-sweep.db"
