@@ -20,8 +20,8 @@ from priomon_core.failure.liveness import Membership
 from priomon_core.relays import Relays
 from priomon_core.state.messages import State
 
-MAX_PATIENCE_NS = 180 * SECOND
-PATIENCE_INTERVALS = 2  # a larger budget has shorter send intervals, and need not wait as long
+MAX_WAIT_NS = 180 * SECOND
+WAIT_INTERVALS = 2  # a larger budget has shorter send intervals, and need not wait as long
 WITNESS_CALL_INTERVALS = 2  # between calls to witnesses
 
 
@@ -44,7 +44,7 @@ class Dropouts:
         self._heard = heard
         self._peers = peers
         self._began_at: int | None = None
-        self._patient_until = self._call_at = 0
+        self._waits_until = self._call_at = 0
         self._missed: dict[int, None] = {}  # an ordered set of the nodes that it would probe
         self._turn = 0
 
@@ -61,7 +61,7 @@ class Dropouts:
         is_new = interval and not self.is_cut_off()
         if is_new and max(self._heard().values(), default=NEVER) < probed_at:
             self._began_at, self._call_at = probed_at, now
-            self._patient_until = probed_at + min(PATIENCE_INTERVALS * interval, MAX_PATIENCE_NS)
+            self._waits_until = probed_at + min(WAIT_INTERVALS * interval, MAX_WAIT_NS)
         return self.explains_silence(key)
 
     def explains_silence(self, key: int) -> bool:
@@ -87,10 +87,10 @@ class Dropouts:
 
         A node that was never heard may be behind a firewall, where it could not refute.
         """
-        if now < self._patient_until:
+        if now < self._waits_until:
             return []
-        if self._patient_until:
-            self._patient_until = 0
+        if self._waits_until:
+            self._waits_until = 0
             self._missed.update(dict.fromkeys(filter(self._is_alive, self._heard())))
         keys = list(self._missed)
         self._missed.clear()

@@ -9,7 +9,7 @@ from priomon_core.state.messages import State
 
 
 class RemovedGuests(Container[int]):
-    """The keys of those `guests` of whose goodbye a node has heard. See `Membership.removed`.
+    """The keys of the `guests` that a node knows to have left. See `Membership.removed`.
 
     The guests are the nodes that will leave with `removed: true`. An agent knows them by their tag.
     """
