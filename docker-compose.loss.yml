@@ -1,7 +1,7 @@
 # Drops 20% of the gossip that arrives at each node with iptables, as an independent check of the
 # simulator's link model. Its image is based on the agent's, so build that first:
 #   docker compose build key
-#   docker compose -f docker-compose.yml -f docker-compose.loss.yml up
+#   docker compose -f docker-compose.yml -f docker-compose.loss.yml up --build
 
 services:
   node:

@@ -194,7 +194,7 @@ def test_the_loss_overlay_agrees_with_its_simulation(project: Project) -> None:
     (project.folder / ".env").write_text("AGENTS=4\nSLOWDOWN=2\n")
     project.edit_scenario("live10", duration="6 s")
     for line in re.findall(r"docker compose .*", (ROOT / "docker-compose.loss.yml").read_text()):
-        project.type(line + " --detach" * line.endswith(" up"))
+        project.type(line + " --detach" * (" up " in line))
     live, twin = project.wait_for_runs("live10")[:2]
     [path] = live.summary["measured_network"]["paths"]
     assert path["loss"] == pytest.approx(0.2, abs=0.06)
