@@ -2,7 +2,7 @@
 
     python -m benchmarks.priority_filter [SEED...]
 
-Each seed takes about two minutes. Figures are medians, by default of three seeds.
+Figures are medians, by default of three seeds.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ LAN = {
 }
 
 
-def measure(label: str, *scenario: Path, **settings: Any) -> tuple[str, str, str]:
-    """Return a row with the traffic and the accuracy of a scenario."""
-    runs = [sim.run(*scenario, **settings, seed=seed, quiet=True).summary for seed in SEEDS]
+def measure(label: str, **settings: Any) -> tuple[str, str, str]:
+    """Return a row with the traffic and the CPU's accuracy under these settings."""
+    runs = [sim.run(**LAN, **settings, seed=seed, quiet=True).summary for seed in SEEDS]
     traffic = median([run["bytes_per_node_per_second"] for run in runs])
-    accuracy = median([run["truth"]["accuracy"] for run in runs])
+    accuracy = median([run["truth"]["metrics"]["cpu"]["accuracy"] for run in runs])
     return label, f"{traffic:,.0f} B/s", f"{accuracy:.1%}"
 
 
@@ -41,10 +41,10 @@ def main() -> None:
     rows = []
     for priority in PRIORITIES:
         metrics = {metric.name: {"priority": priority} for metric in BUILT_IN}
-        rows.append(measure(f"all metrics {priority}", metrics=metrics, **LAN))
+        rows.append(measure(f"all metrics {priority}", metrics=metrics))
     for name in ("weighted", "bounded"):
-        rows.append(measure(f"the demo with `{name}`", SCENARIOS / "loss20.yaml", filter=name))
-    print(format_table(("Case", "Sent per node", "Accuracy"), rows))
+        rows.append(measure(f"default priorities, `{name}`", filter=name))
+    print(format_table(("Case", "Sent per node", "CPU accuracy"), rows))
 
 
 if __name__ == "__main__":

@@ -18,24 +18,23 @@ from priomon_results.measure.entry import Summary
 
 HEADINGS = ("Case", "Sent without the filter", "Sent with it", "Factor", "Accuracy", "CPU error")
 WARM_UP_ROUNDS = 20
+LONG_SILENCE_SECONDS = 300
 NEZHA_DAYS = ("2022-08-22", NEZHA_DAY)
 NEZHA_CASES = ((46, 1, 60), (300, 1, 60), (46, 60, 60), (46, 60, 3600))  # nodes, period, silence
 Settings = dict[str, Any]
 
 
 def long_silence(_: Path) -> str:
-    """Tabulate the best case of filter-factor.yaml, over the second interval of refreshes."""
+    """Tabulate the best case of filter-factor.yaml with rare refreshes, over their second cycle."""
     file = ROOT / "scenarios/filter-factor.yaml"
     idle = yaml.safe_load(file.read_text("utf-8"))["sweep"]["list"][0]
     scenario = sim.load(file, nodes=1000, **idle)
     plain = _run(scenario, filter="none", duration=WARM_UP_ROUNDS + 10)
-    rows = []
-    for case, silence in (("default", 60), ("`silence: 5 min`", 300)):
-        after = WARM_UP_ROUNDS + silence
-        span = {"duration": after + silence, "measure": {"after": after}}
-        filtered = _run(scenario, metrics=_with_silence(scenario, silence), **span)
-        rows.append(_describe(case, plain, filtered))
-    return format_table(HEADINGS, rows)
+    after = WARM_UP_ROUNDS + LONG_SILENCE_SECONDS
+    span = {"duration": after + LONG_SILENCE_SECONDS, "measure": {"after": after}}
+    filtered = _run(scenario, metrics=_with_silence(scenario, LONG_SILENCE_SECONDS), **span)
+    case = f"`silence: {LONG_SILENCE_SECONDS // 60} min`"
+    return format_table(HEADINGS, [_describe(case, plain, filtered)])
 
 
 def nezha(_: Path) -> str | None:

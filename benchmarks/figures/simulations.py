@@ -10,7 +10,7 @@ from benchmarks.figures.commands import simulate, sweep
 from benchmarks.figures.pages import publish_picture
 from benchmarks.tables import format_table
 from priomon_results.formatting import format_factor, format_number, format_percent
-from priomon_results.measure.saving import saving_findings
+from priomon_results.measure.saving import find_saving
 from priomon_results.store import Store
 from priomon_results.sweep.table import SweepTable, read_table
 from priomon_results.sweep.tournament import rank_strategies
@@ -27,16 +27,13 @@ def read_sweep(results: Path) -> SweepTable:
 
 
 def demo(folder: Path) -> str:
-    """Return the saving, the accuracy and the delays of the demo."""
+    """Return the saving and the reaction times of the demo. `ideal-tree` has its other figures."""
     run = sim.run(folder / "scenarios/loss20.yaml", quiet=True)
-    findings = saving_findings("tree", {("tree", True): run.summary})
-    assert findings is not None
-    cpu = format_percent(run.truth["metrics"]["cpu"]["accuracy"])
+    saving = find_saving("tree", {("tree", True): run.summary})
+    assert saving is not None
     change, alarm = (part["reaction_seconds"]["p50"] for part in (run.truth, run.truth["alarms"]))
     return (
-        f"{findings.sentences[0]}\nFor CPU, which changes quickly, the share is {cpu}. "
-        f"A node sends {run.bytes_per_node_per_second:,.0f} B/s, "
-        f"and the lag p99 is {run.lag_seconds['p99']:.1f} s.\n"
+        f"The saving is {format_factor(saving.total)}: {saving.breakdown()}.\n"
         f"The median reaction time is {change:.1f} s for a change, and {alarm:.1f} s for an alarm."
     )
 
