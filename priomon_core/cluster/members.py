@@ -146,16 +146,20 @@ class MemberRegistry:
         stores = self._node.stores
         stores.set_wall_clock(clock * SECOND, now)
         before = dict(self.members)
+        self.catch_up(now, clock)
+        with stores.replicator.batch():  # one message after a mass failure, not one per member
+            self._handle_missing(now, clock, may_share)
+        stores.status.table.retain({*self.members, stores.status.own_name()})
+        return self.members != before
+
+    def catch_up(self, now: int, clock: int) -> None:
+        """Adopt the protocol's current view. A user may act on it before the next `update`."""
         inputs = self._current_inputs()
         if inputs != self._inputs:
             self._inputs = inputs
             self._refresh(now, clock)
         elif self.namesakes.originals:  # claims age
             self._update_namesakes(now)
-        with stores.replicator.batch():  # one message after a mass failure, not one per member
-            self._handle_missing(now, clock, may_share)
-        stores.status.table.retain({*self.members, stores.status.own_name()})
-        return self.members != before
 
     def _current_inputs(self) -> object:
         """Return a value that changes whenever `_refresh` could have a different result."""

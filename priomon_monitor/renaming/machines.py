@@ -128,6 +128,7 @@ class Renamer:
 
     def _validate_names(self, old: str, new: str) -> None:
         registry = self._agent.registry
+        registry.catch_up(self._agent.now_ns(), int(self._agent.store_time()))
         if running := next(filter(registry.is_present, (registry.find_original(old), old)), None):
             raise MemberError(
                 f"{running} is running; to rename it, run `priomon up --name {new}` on it and "

@@ -61,6 +61,7 @@ class MachinesApi:
         if name == agent.identity.name:
             advice = f"run `priomon down` on {name} to remove it"
             raise HTTPException(409, f"{name} is serving this request, so it is not gone; {advice}")
+        agent.registry.catch_up(agent.now_ns(), int(agent.store_time()))
         if name not in agent.registry.members:
             raise self._unknown_node(name)
         agent.registry.remove(name, agent.now_ns())

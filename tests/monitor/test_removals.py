@@ -36,6 +36,21 @@ def forget(cluster, name):
     cluster["b"].expect("DELETE", f"/v1/nodes/{name}")
 
 
+@pytest.mark.parametrize(
+    "call", [("DELETE", "/v1/nodes/b"), ("POST", "/v1/renames", {"old": "b", "new": "a"})]
+)
+def test_machine_can_be_removed_as_soon_as_it_is_shown_as_dead(call):
+    with Cluster(notify=None) as cluster:
+        cluster.start("a", "b")
+        cluster.wait(10.5)  # between two updates of the registry
+        agent, key = cluster["a"].agent, cluster["b"].agent.identity.key
+        cluster.crash("b")
+        agent.detection.condemn(key, agent.now_ns(), "no answer")
+        assert cluster.state("a", "b") == "dead"
+        cluster["a"].expect(*call)
+        assert "b" not in agent.registry.members
+
+
 def test_only_members_are_called_also_after_the_tombstone_and_a_restart(cluster):
     cluster.start("a", "b", "down", "forgotten", tombstone=60)
     cluster.start("guest", tags=GUEST)
