@@ -13,6 +13,7 @@ it receives nothing until it sends something itself. So these rules apply:
 
 from __future__ import annotations
 
+from collections.abc import Container
 from random import Random
 
 from priomon_core.config import NEVER, SECOND
@@ -142,7 +143,7 @@ class BudgetRules:
         self._called_at = now
         return True
 
-    def choose_calls(self, heard_at: int, now: int) -> list[int]:
+    def choose_calls(self, heard_at: int, now: int, skipped: Container[int] = ()) -> list[int]:
         """Return the accused nodes that this node, which must be metered, should ping.
 
         `heard_at` is the time of the last message from any node. A node that has heard nothing
@@ -155,6 +156,7 @@ class BudgetRules:
             for key, peer in membership.peer_states.items()
             if peer.state in ACCUSATIONS
             and key not in membership.removed
+            and key not in skipped
             and not self._relays.needs_relay(key)
         }
         was_cut_off = self._is_cut_off

@@ -8,6 +8,9 @@ the node assumes a *dropout*, which any message ends. Until then, it neither pro
 keeps its place in the tree, where the retries of its last push restore the contact, and calls a
 witness now and then. If that goes on for minutes, the others may really have failed, so the node
 accuses those that it used to hear.
+
+The other peers may be behind a firewall, where they could not refute. Once nobody is left to report
+on them, they are only *presumed* dead, which the node takes back when the dropout ends.
 """
 
 from __future__ import annotations
@@ -23,12 +26,16 @@ from priomon_core.state.messages import State
 MAX_WAIT_NS = 180 * SECOND
 WAIT_INTERVALS = 2  # a larger budget has shorter send intervals, and need not wait as long
 WITNESS_CALL_INTERVALS = 2  # between calls to witnesses
+NO_ANSWER = "no machine answers, so this one may be cut off"
 
 
 class Dropouts:
     """Tells a dropout from the failure of a peer. Nodes are given by key, and times in ns.
 
     `heard()` returns the time of each sender's last message, and `peers()` the node's peers.
+
+    Attributes:
+        presumed: An ordered set of the nodes that are presumed dead.
     """
 
     def __init__(
@@ -38,6 +45,7 @@ class Dropouts:
         heard: Callable[[], Mapping[int, int]],
         peers: Callable[[], Iterable[int | None]],
     ) -> None:
+        self.presumed: dict[int, None] = {}
         self._membership = membership
         self._replica = membership.replica
         self._relays = relays
@@ -83,10 +91,7 @@ class Dropouts:
         return [key for key in keys if self._is_alive(key) and key not in self._missed]
 
     def choose_accused(self, now: int) -> list[int]:
-        """Return the nodes to accuse, because the silence has lasted too long for a dropout.
-
-        A node that was never heard may be behind a firewall, where it could not refute.
-        """
+        """Return the nodes to accuse, because the silence has lasted too long for a dropout."""
         if now < self._waits_until:
             return []
         if self._waits_until:
@@ -95,6 +100,23 @@ class Dropouts:
         keys = list(self._missed)
         self._missed.clear()
         return keys
+
+    def presume_deaths(self, now: int) -> None:
+        """Presume the remaining peers dead if all that this node has ever heard have departed."""
+        membership = self._membership
+        if self._waits_until or membership.suspect_count or any(map(self._is_alive, self._heard())):
+            return
+        for key in self._peers():
+            if key is not None and self._is_alive(key) and not self._relays.needs_relay(key):
+                self.presumed[key] = None
+                membership.declare_dead(key, now, NO_ANSWER)
+                membership.claims.drop(key)
+
+    def end_presumptions(self, now: int) -> None:
+        """Take back the presumed deaths, because a message has arrived."""
+        for key in self.presumed:
+            self._membership.retract_death(key, now)
+        self.presumed.clear()
 
     def choose_witnesses(self, target: int | None = None) -> list[int]:
         """Return the next peer to ask about `target`, or nobody if there is none."""
@@ -117,4 +139,7 @@ class Dropouts:
         return [*unmetered, metered[(self._replica.key + self._turn) % len(metered)]]
 
     def _is_alive(self, key: int) -> bool:
-        return self._replica.known(key) is not None and self._membership.state(key) == State.ALIVE
+        """Return whether a node is alive, or only presumed dead."""
+        if self._replica.known(key) is None:
+            return False
+        return key in self.presumed or self._membership.state(key) == State.ALIVE

@@ -1,9 +1,11 @@
 """A device with a data budget waits out a loss of its line, but still notices real failures."""
 
+import networkx as nx
 import pytest
 
 from priomon_core.events import Suspected
 from tests.combinations.test_known_conflicts import membership, start, take_events, time_verdict
+from tests.support.firewalls import FirewalledCluster
 
 DEVICE = 2
 
@@ -65,3 +67,32 @@ def test_servers_that_have_left_do_not_delay_a_return(outage):
     cluster = start(1, size=4, metered=[DEVICE], behind_nat=[DEVICE], faults=[leave])
     lose_line(cluster, outage)
     assert time_delivery(cluster, 0) <= 38
+
+
+def test_device_finds_the_crash_of_servers_that_it_has_never_heard():
+    cluster = start(1, size=5, metered=[DEVICE], behind_nat=[DEVICE])
+    device = cluster.driver.nodes[DEVICE]
+    for server in (0, 1, 3, 4):
+        if server not in device.strategy.links:  # as if it had joined or restarted since
+            device.detection.direct.pop(cluster.driver.nodes[server].replica.key, None)
+        cluster.driver.stop(server)
+    cluster.run(400)
+    assert len(membership(cluster, DEVICE).departed) == 4
+
+
+def test_returning_device_revives_the_spokes_that_a_firewall_hides():
+    cluster = FirewalledCluster(
+        "hub",
+        5,
+        seed=1,
+        is_idle=True,
+        duration=800,
+        start="seed",
+        topology=nx.complete_graph([f"node{index}" for index in range(5)]),
+        data={"budget": "10 MB/month", "nodes": f"node{DEVICE}"},
+    )
+    cluster.run(100)
+    lose_line(cluster, 450)
+    departed = membership(cluster, DEVICE).departed
+    assert len(departed) == 4
+    assert cluster.seconds_until(lambda: not departed) <= 38
