@@ -13,6 +13,7 @@ from priomon_core.shared.status import DECODE_ERRORS
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.agent import Agent
 from priomon_node.client.peers import PeerClient
+from priomon_node.network.firewalls import is_blocked
 from priomon_node.runtime.bounded_dict import BoundedDict
 from priomon_node.runtime.concurrency import Worker
 from priomon_node.runtime.types import Json
@@ -65,11 +66,15 @@ class MachineQueries:
                     return await query.answer()
                 return query.decode(await self._fetch(machine, query))
         except TimeoutError:
-            return query.explain(f"there was no answer within {TIMEOUT_SECONDS:g} s")
+            reason = f"there was no answer within {TIMEOUT_SECONDS:g} s"
         except (PriomonError, OSError) as error:
-            return query.explain(str(error).rstrip("."))
+            reason = str(error).rstrip(".")
         except DECODE_ERRORS:
             return query.explain("its answer was not understood")
+        peer = self._agent.replica.latest.current(machine)
+        if peer is not None and is_blocked(self._agent, peer.address):
+            reason += f"; a firewall keeps {self._agent.identity.name} from it, so ask a hub"
+        return query.explain(reason)
 
     async def _fetch(self, machine: str, query: Query) -> Json:
         identity = self._agent.replica.latest.current(machine)
@@ -78,10 +83,9 @@ class MachineQueries:
             raise PriomonError("its agent is not running")
         url = self._client.url_of(identity)
         if url is None:
-            reason = self._client.explain_missing_url(identity)
             raise PriomonError(
-                f"{machine} cannot be queried, because {reason}; "
-                f"open the web page on {machine} instead"
+                f"{machine} cannot be queried, because it is behind NAT or has a public address "
+                f"without HTTPS; open the web page on {machine} instead"
             )
         async with self._request_slots:
             response = await Worker().call(partial(self._client.get, url, query.path, query.field))

@@ -15,6 +15,7 @@ from priomon_monitor.checks.uptime_record import Record
 from priomon_node.agent import Agent
 from priomon_node.client.peers import PeerClient
 from priomon_node.cluster import releases
+from priomon_node.network.firewalls import is_blocked
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.concurrency import Worker, sleep_until_tick
 from priomon_node.runtime.logs import Log
@@ -75,7 +76,7 @@ class UptimeBackfill:
         return [
             url
             for peer in sorted(live_peers(self._agent), key=lambda peer: peer.generation)
-            if not peer.budget
+            if not (peer.budget or is_blocked(self._agent, peer.address))
             and releases.UPTIME_EXPORT.is_in(peer.release.version)
             and (url := self._client.url_of(peer))
         ]

@@ -102,7 +102,7 @@ class OutputExchange:
         peer = next((peer for peer in live_peers(self._agent) if peer.name == name), None)
         if peer is None:
             raise OutputError(f"the output is on {name}, whose agent is not running")
-        problem = self._client.explain_missing_url(peer)
+        problem = "it is behind NAT, or has a public address without HTTPS"
         if url := self._client.url_of(peer):
             get = partial(self._client.get, url, f"{ENCRYPTED_PATH}/{run.output_id}", "encrypted")
             try:

@@ -22,6 +22,7 @@ from priomon_monitor.history.joint_start import JointStart
 from priomon_monitor.history.service import History
 from priomon_node.agent import Agent
 from priomon_node.client.peers import PeerClient
+from priomon_node.network.firewalls import is_blocked
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.runtime.logs import Log
@@ -131,7 +132,10 @@ class Returns:
                 self._gaps.close(gap)
             except Exception as error:  # a bad response from a peer must never stop this task
                 self._log.info("no history from peer", peer=url, reason=str(error))
-                self._postpone(gap, GapState.FAILED, f"the machine has not sent it ({error})")
+                if is_blocked(agent, peer.address):
+                    self._postpone(gap, GapState.UNAVAILABLE, "a firewall hides the machine")
+                else:
+                    self._postpone(gap, GapState.FAILED, f"the machine has not sent it ({error})")
             else:
                 self._gaps.close(gap)
 

@@ -59,6 +59,7 @@ from priomon_monitor.history.timeline import (
 from priomon_monitor.history.transfer import MAX_INCIDENT_DELAY_SECONDS, encode_span, select_node
 from priomon_node.agent import Agent
 from priomon_node.cluster.last_sign import date_failure
+from priomon_node.network.firewalls import is_blocked
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.concurrency import DiskWorker, next_tick, sleep_until_tick
 from priomon_node.runtime.logs import EVENTS, UP, Log, format_event, style_for
@@ -154,12 +155,12 @@ class History:
         self._unsaved_sleeps.append(encode_downtime(self._agent.identity.name, since, until))
 
     async def leave_cluster(self, subfolder: str) -> str:
-        """Set the other machines' history aside, and return a message or "". Raises `OSError`."""
+        """Set the other machines' history aside, and return a message or ""."""
         await self._save()
         target, name = self._archive.file.parent / subfolder, self._agent.identity.name
         message = await self._run_on_disk(partial(set_history_aside, self._archive, target, name))
         if message is None:
-            raise OSError(f"cannot set the previous cluster's history aside: {self.problem}")
+            return f"The previous cluster's history could not be set aside: {self.problem}."
         for gap in list(self.gaps):
             self.gaps.close(gap)
         return message
@@ -310,7 +311,9 @@ class History:
         self._recorder.resume(identity)
 
     def may_ask(self, peer: Identity) -> bool:
-        """Return whether a peer may have a history, and can afford to send it."""
+        """Return whether a peer may have a history, can afford to send it, and is not blocked."""
+        if is_blocked(self._agent, peer.address):
+            return False
         return not peer.budget and self.peers_without_history.get(peer.name) != peer.key
 
     def started_at(self) -> float:

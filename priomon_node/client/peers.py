@@ -19,7 +19,6 @@ from priomon_core.state.nat_addresses import nat_group_of
 if TYPE_CHECKING:
     from priomon_node.network.tokens import Tokens
 
-from priomon_node.network.firewalls import is_blocked
 from priomon_node.network.peers import AgentView
 from priomon_node.runtime.bounded_dict import BoundedDict
 
@@ -58,7 +57,7 @@ class PeerClient:
         host = self._agent.routes.reached_at(peer.address).host
         own_group = nat_group_of(self._agent.identity.address.host)
         is_reachable = nat_group_of(peer.address.host) in (None, own_group)
-        if http is None or not is_reachable or is_blocked(self._agent, peer.address):
+        if http is None or not is_reachable:
             return None
         if ip_address(host).is_global and not self._tls:
             return None  # the ticket would cross the internet in plain text
@@ -68,12 +67,6 @@ class PeerClient:
             published = self._agent.node.stores.status.get(peer.name, TLS_TOPIC)
             self._fingerprints[url] = published.get(FINGERPRINT_KEY)
         return url
-
-    def explain_missing_url(self, peer: Identity) -> str:
-        """Return why `url_of` has no URL for a peer."""
-        if is_blocked(self._agent, peer.address):
-            return f"a firewall keeps {self._agent.identity.name} from it"
-        return "it is behind NAT, or has a public address without HTTPS"
 
     def get(self, url: str, path: str, field: str) -> dict[str, Any]:
         """Fetch `path` from the agent at `url`, and return a JSON object that contains `field`.

@@ -64,7 +64,7 @@ class Joining:
         """Functions that move a feature's state to the named subfolder, and return a message."""
 
     async def prepare_to_join(self) -> str:
-        """Like `leave_cluster`, but also set the features' state aside. Raises `OSError`."""
+        """Like `leave_cluster`, but also set the features' state aside."""
         messages = [await leave(_archive_name()) for leave in self.on_leave]
         return " ".join(filter(None, [self.leave_cluster(), *messages]))
 

@@ -33,11 +33,10 @@ class Admissions:
         """Save the invitations. Return None once they are on disk, or else an error message."""
         return await self._state.commit([self._invitations.saved_file])
 
-    async def save_revocation(self) -> str | None:
-        """Like `save`, but try to delete the outdated file if that fails."""
-        if failure := await self.save():
-            await self._state.delete(FILE)
-        return failure
+    async def save_or_delete(self) -> str | None:
+        """Like `save`, but also succeed by deleting the outdated file."""
+        failure = await self.save()
+        return None if failure is None or await self._state.delete(FILE) else failure
 
     def accept_request(self, datagram: bytes, source: Address, send: Send) -> bool:
         """Count and queue a join request. Return False for a datagram without a valid code."""
@@ -58,8 +57,8 @@ class Admissions:
 
     async def _save_use(self) -> FindObstacle:
         """Try to save, and return a function that refuses the invitations a restart may reopen."""
-        failure = await self.save()
-        if failure is None or await self._state.delete(FILE):
+        failure = await self.save_or_delete()
+        if failure is None:
             return lambda _: None
         obstacle = f"its machine cannot save its use ({failure})"
         outdated = await self._state.read(FILE)

@@ -9,7 +9,7 @@ from priomon_node.network.peers import AgentView
 
 
 def is_blocked(agent: AgentView, peer: Address) -> bool:
-    """Return whether tests have shown that a firewall keeps this agent from a peer."""
+    """Return whether tests have shown that a firewall keeps gossip from a peer. HTTP may pass."""
     detection = agent.node.detection
     return detection is not None and peer in detection.reach.closed
 

@@ -53,10 +53,7 @@ class AgentApi:
         if not self._get_agent().peers.is_alone:
             advice = "stop the agent, and run `priomon join --replace`"
             raise HTTPException(409, f"this machine is in a cluster; {advice}")
-        try:
-            return {"left_behind": await self._joining.prepare_to_join()}
-        except OSError as error:
-            raise HTTPException(503, str(error)) from None
+        return {"left_behind": await self._joining.prepare_to_join()}
 
     @endpoint(f"POST {RELOAD_PATH}")
     def reload(self, request: Request) -> Json:

@@ -54,5 +54,5 @@ class InvitationsApi:
     async def revoke_invitations(self, request: Request) -> Json:
         """Revoke all of this agent's invitations."""
         count = self._invitations.revoke_all()
-        require_saved(await self._admissions.save_revocation())
+        require_saved(await self._admissions.save_or_delete())
         return {"ended": count}

@@ -118,7 +118,7 @@ def test_every_change_is_saved_before_it_is_confirmed(host, is_full):
             status, response = host.request(*route.format(name=name).split(), body)
         changed = read_state(host)
         assert changed != before, (route, response)
-        if is_full:
+        if is_full and route != "DELETE /v1/invitations":  # deleting their file needs no space
             assert status == (200 if body is INVITATION else 507), route
             assert "No space left" in str(response), route
             cluster.wait(8)  # for the regular save
@@ -149,6 +149,7 @@ def test_key_is_withheld_if_the_outdated_file_cannot_even_be_deleted(host):
     code = invite(host)
     with failing_disk(EROFS):
         assert "cannot save its use (Read-only file system)" in join(host, code)["refused"]
+        assert host.request("DELETE", "/v1/invitations")[0] == 507
 
 
 def test_invitation_that_never_reached_a_read_only_disk_works_until_a_restart(host):
@@ -160,6 +161,12 @@ def test_invitation_that_never_reached_a_read_only_disk_works_until_a_restart(ho
         host.crash()
     host.start()
     assert host.program.invitations.answer_request(Request(code).datagram, GUEST) is None
+
+
+def test_revocation_succeeds_if_the_disk_was_always_read_only(host):
+    with failing_disk(EROFS):
+        invite(host)
+        assert host.expect("DELETE", "/v1/invitations") == {"ended": 1}
 
 
 def test_pings_logins_and_reloads_work_on_a_full_disk(host):

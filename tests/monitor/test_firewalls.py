@@ -2,11 +2,13 @@
 
 from errno import ECONNREFUSED
 from functools import partial
+from unittest.mock import Mock
 
 import pytest
 
 from priomon_monitor.checks.definitions import parse_definition
 from priomon_node.probes.result import Cause
+from priomon_node.runtime.concurrency import DiskWorker, Worker
 from tests.support.editing import put_check
 from tests.support.programs import CHECKS, Cluster
 
@@ -14,13 +16,14 @@ from tests.support.programs import CHECKS, Cluster
 class Star(Cluster):
     """A hub and some shops, whose own firewalls drop or reject each other's packets."""
 
-    def __init__(self, shops, rejects=False, features=CHECKS):
-        super().__init__(features)
+    def __init__(self, shops, rejects=False, features=CHECKS, **settings):
+        super().__init__(features, **settings)
         self.shops = [f"shop{number}" for number in range(shops)]
         self.rejects = rejects
 
     def __enter__(self):
         super().__enter__()
+        self.replace(DiskWorker, "call", Worker.call)  # so that peers get history at once
         self.start("hub")
         hosts = {self[name].address.host for name in self.shops}
         self.cut = lambda source, target: len({source.host, target.host} & hosts) == 2
@@ -77,18 +80,26 @@ def test_spokes_that_reach_a_service_through_the_firewall_report_its_failure():
         star.until(lambda: star["hub"].checks.row("kiosk")["state"] == "down", 60)
 
 
-def test_spoke_names_its_blocked_peers_and_does_not_wait_for_their_details():
+def test_spoke_names_its_blocked_peers_and_still_asks_them_over_http():
     with Star(3, features=None) as star:
         shop = star["shop0"]
         status = shop.expect("GET", "/v1/status")
         assert (status["blocked"], status["relays"]) == (["shop1", "shop2"], ["hub"])
         assert star["hub"].expect("GET", "/v1/status")["blocked"] == []
-        began = star.loop.now
+        # The firewall of shop2 blocks only gossip.
+        details = star["shop2"].expect("GET", "/v1/busiest/shop2")
+        shop.program.peer_client.get = get = Mock(side_effect=[TimeoutError, details])
         assert "a firewall keeps shop0 from it" in str(shop.expect("GET", "/v1/busiest/shop1"))
-        assert star.loop.now - began < 0.1
-        url_of = shop.program.peer_client.url_of
-        assert url_of(star["hub"].agent.identity)
+        assert shop.expect("GET", "/v1/busiest/shop2") == details
+        assert get.call_count == 2
+
+
+def test_spoke_copies_its_missing_history_only_from_peers_that_gossip_reaches():
+    with Star(3, features=("history",), history="10 MB") as star:
+        shop = star["shop0"]
+        may_ask = shop.history.may_ask
+        assert may_ask(star["hub"].agent.identity) and not may_ask(star["shop1"].agent.identity)
 
         star.isolate()
         star.until(lambda: not shop.agent.detection.reach.is_active, 30)
-        assert url_of(star["shop1"].agent.identity)
+        assert may_ask(star["shop1"].agent.identity)

@@ -48,6 +48,14 @@ def test_history_stays_for_a_lone_machine_and_for_one_that_rejoins(peers):
         assert [*folder.glob("**/history.db")] == [folder / "history.db"]
 
 
+def test_unusable_history_does_not_keep_a_running_agent_from_joining():
+    with RecordedCluster(("history",)) as cluster:
+        laptop = cluster["laptop"]
+        (laptop.state_dir / "history.db").mkdir(parents=True)
+        laptop.start()
+        assert "not be set aside" in laptop.expect("DELETE", "/v1/shared-state")["left_behind"]
+
+
 def test_history_that_cannot_be_copied_is_moved_and_does_not_prevent_a_join(tmp_path):
     file = tmp_path / "history.db"
     with closing(sqlite3.connect(file)) as database:
