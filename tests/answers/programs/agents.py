@@ -138,6 +138,34 @@ def stop_agent(process):
     return {"event": event.node, "states": {node.name: node.state for node in priomon.nodes()}}
 
 
+def list_repeats():
+    """Add a second rule for the long queue, and return the rule that each notice repeats."""
+    rule = {"metric": "queue", "above": 400, "for": "0s", "severity": "critical"}
+    Path("second.yaml").write_text(json.dumps({"rules": {"huge_queue": rule}}))
+    run_command("apply second.yaml")
+    wait_until(lambda: [each["state"] for each in read_queue_notices()] == ["firing"] * 2)
+    notices = read_queue_notices()
+    rules = {each["id"]: each["rule"] for each in notices}
+    return {each["rule"]: rules.get(each.get("repeats")) for each in notices}
+
+
+def read_queue_notices():
+    return [each for each in get("/v1/overview")["notices"] if each["rule"].endswith("_queue")]
+
+
+def explain_crash(name, process):
+    """Kill an agent, and return how `why` dates its outage."""
+    before = get(f"/v1/why/{name}")["why"]
+    process.kill()
+    wait_until(lambda: get(f"/v1/why/{name}")["why"]["state"] == "dead")
+    after = get(f"/v1/why/{name}")["why"]
+    return {
+        "has an outage while it runs": "down_seconds" in before,
+        "outage begins before the verdict": after["down_seconds"] > after["for_seconds"],
+        "has the same key in the command": "down_seconds" in run_command(f"why {name} --json"),
+    }
+
+
 run_command("keygen cluster.key")
 os.environ["PRIOMON_KEY_FILE"] = "cluster.key"
 with ExitStack() as stack:
@@ -146,4 +174,6 @@ with ExitStack() as stack:
     os.environ["PRIOMON_URL"] = agents["idle"][1]
     wait_until(lambda: sum(all(node[by] >= 0 for by in METRICS) for node in priomon.nodes()) == 3)
     ask_cluster()
+    ask("repeated notices", list_repeats)
     ask("events()", stop_agent, agents["busy"][0])
+    ask("outage", explain_crash, "calm", agents["calm"][0])
