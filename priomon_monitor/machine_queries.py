@@ -19,6 +19,7 @@ from priomon_node.runtime.concurrency import Worker
 from priomon_node.runtime.types import Json
 
 TIMEOUT_SECONDS = 4.0  # shorter than the timeout of the command line's client
+BLOCKED_TIMEOUT_SECONDS = 1.0  # for a sign that HTTP passes a firewall which blocks gossip
 CACHE_NS = 5 * SECOND  # all equal requests within this time share one answer
 MAX_CACHED_ANSWERS = 32
 MAX_PARALLEL_REQUESTS = 4
@@ -66,15 +67,11 @@ class MachineQueries:
                     return await query.answer()
                 return query.decode(await self._fetch(machine, query))
         except TimeoutError:
-            reason = f"there was no answer within {TIMEOUT_SECONDS:g} s"
+            return query.explain(f"there was no answer within {TIMEOUT_SECONDS:g} s")
         except (PriomonError, OSError) as error:
-            reason = str(error).rstrip(".")
+            return query.explain(str(error).rstrip("."))
         except DECODE_ERRORS:
             return query.explain("its answer was not understood")
-        peer = self._agent.replica.latest.current(machine)
-        if peer is not None and is_blocked(self._agent, peer.address):
-            reason += f"; a firewall keeps {self._agent.identity.name} from it, so ask a hub"
-        return query.explain(reason)
 
     async def _fetch(self, machine: str, query: Query) -> Json:
         identity = self._agent.replica.latest.current(machine)
@@ -88,8 +85,19 @@ class MachineQueries:
                 f"without HTTPS; open the web page on {machine} instead"
             )
         async with self._request_slots:
+            if is_blocked(self._agent, identity.address):
+                await self._require_http(url)
             response = await Worker().call(partial(self._client.get, url, query.path, query.field))
         if response["node"] != machine:  # such as a second agent on the same host
             raise PriomonError(f"the agent at {url} belongs to a machine other than {machine}")
         answer: Json = response[query.field]
         return answer
+
+    async def _require_http(self, url: str) -> None:
+        """Fail early if a blocked peer does not answer a request that takes it no time."""
+        try:
+            async with asyncio.timeout(BLOCKED_TIMEOUT_SECONDS):
+                await Worker().call(partial(self._client.get, url, "/healthz", "healthy"))
+        except (PriomonError, OSError):
+            own_name = self._agent.identity.name
+            raise PriomonError(f"a firewall keeps {own_name} from it, so ask a hub") from None

@@ -1,11 +1,13 @@
 """Whole agents on spokes that reach only their hub: alerts, checks, details and status."""
 
+import asyncio
 from errno import ECONNREFUSED
 from functools import partial
 from unittest.mock import Mock
 
 import pytest
 
+from priomon_monitor import machine_queries
 from priomon_monitor.checks.definitions import parse_definition
 from priomon_node.probes.result import Cause
 from priomon_node.runtime.concurrency import DiskWorker, Worker
@@ -88,10 +90,14 @@ def test_spoke_names_its_blocked_peers_and_still_asks_them_over_http():
         assert star["hub"].expect("GET", "/v1/status")["blocked"] == []
         # The firewall of shop2 blocks only gossip.
         details = star["shop2"].expect("GET", "/v1/busiest/shop2")
-        shop.program.peer_client.get = get = Mock(side_effect=[TimeoutError, details])
-        assert "a firewall keeps shop0 from it" in str(shop.expect("GET", "/v1/busiest/shop1"))
+        shop.program.peer_client.get = Mock(side_effect=[{"healthy": True}, details])
         assert shop.expect("GET", "/v1/busiest/shop2") == details
-        assert get.call_count == 2
+
+        # That of shop1 drops everything.
+        star.replace(machine_queries, "Worker", lambda: Mock(call=lambda _: asyncio.Future()))
+        began = star.loop.now
+        assert "a firewall keeps shop0 from it" in str(shop.expect("GET", "/v1/busiest/shop1"))
+        assert star.loop.now - began < 1.1
 
 
 def test_spoke_copies_its_missing_history_only_from_peers_that_gossip_reaches():
