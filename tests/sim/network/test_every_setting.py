@@ -69,7 +69,7 @@ SLOW = {"bandwidth": "200 kbit/s"}
 # A valid instance of each model of the schema, without its `kind`.
 EXAMPLES = {
     **{name: {} for name in ("Network", "Complete", "Grid", "Star", "Ring")},
-    **dict.fromkeys(("Crash", "Leave", "Restart", "Pause", "Partition"), FAULT),
+    **dict.fromkeys(("Crash", "Leave", "Join", "Restart", "Pause", "Partition"), FAULT),
     "Constant": {"value": "20 ms"},
     "Uniform": {"low": "10 ms", "high": "50 ms"},
     "Normal": {"mean": "40 ms", "deviation": "20 ms"},
@@ -148,7 +148,9 @@ CONTEXTS = {
 # `kind` is covered by trying each model, and the other key only permits a graph.
 SKIPPED = ("kind", "allow_disconnected")
 # These came after 0.4.0, so they may be refused where they cannot apply.
-REFUSABLE = re.compile(r"network\.(groups|regions)|faults\[0\]\.site|topology\.vertex_attributes")
+REFUSABLE = re.compile(
+    r"network\.(groups|regions)|faults\[0\]\.(site|removed)|topology\.vertex_attributes"
+)
 
 
 def find_models(node):
@@ -233,6 +235,8 @@ def find_ignored(protocol, section, fixed, examples):
         setting = section + path
         if new is None and protocol is WithArrays:
             is_fine = re.search(r"(network|topology|faults)[.\[]", messages[0])
+        elif new is None and section == "faults" and after[0]["kind"] == "join":
+            is_fine = protocol is WithoutReplica and is_named("faults[0].kind", messages)
         elif new is None:
             is_fine = REFUSABLE.match(setting) and is_named(setting, messages)
         else:
