@@ -279,7 +279,9 @@ class Shape:
         if now - self._exploring_since >= FORMING_PERIODS * self._neighbours.period:
             return False
         is_limited = self._neighbours.replica.metered > 0 or self._congestion.is_backing_off()
-        return self._pulses.pulse.number < RUNNING_PULSES and not is_limited
+        if is_limited or self._pulses.pulse.number >= RUNNING_PULSES:
+            return False
+        return not self._sites.may_be_queued(self._neighbours.period // FORMING_SEARCHES)
 
     def _may_search(self, now: int) -> bool:
         """Return whether the node's line and data budget allow it to contact another peer.
@@ -431,6 +433,8 @@ class Shape:
         Each new link across a slow line repeats all updates there, and delays the other grafts.
         """
         neighbours = self._neighbours
+        if offered.number < RUNNING_PULSES and self._sites.leaves_to_gateway(round_trip):
+            return False
         is_backing_off = self._congestion.is_active and self._congestion.is_backing_off()
         can_judge = round_trip > 0 or not is_backing_off
         if self._intervals.own or (can_judge and self._sites.is_quick(round_trip)):

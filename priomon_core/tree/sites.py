@@ -77,6 +77,18 @@ class Sites:
         self._update_site()
         return round_trip
 
+    def may_be_queued(self, pause: int) -> bool:
+        """Return whether offers that are repeated after `pause` might only add to a queue.
+
+        That is so if an answer has taken longer. A local network rarely loses datagrams, so there,
+        missing answers may be waiting at the line to another site.
+        """
+        is_local = bool(self._near) and min(self._near.values()) < FAR_MARGIN_NS
+        return self._longest_round_trip > pause or (is_local and self._misses_answers())
+
+    def _misses_answers(self) -> bool:
+        return len(self._asked_at) > 1  # the latest offer may have just been sent
+
     def is_new(self) -> bool:
         """Return whether the node has just started, and has timed hardly any peers."""
         return self._rounds <= NEW_ROUNDS and self._samples < NEW_ROUNDS
@@ -142,6 +154,16 @@ class Sites:
         return candidates
 
     # Gateways
+
+    def leaves_to_gateway(self, round_trip: int) -> bool:
+        """Return whether this node has a local parent, and a peer may be beyond a queue.
+
+        One link merges the trees of two sites, but all nodes would ask for one before it opens.
+        """
+        parent = self._neighbours.parent
+        if parent is None or parent.interval or not 0 < parent.round_trip < FAR_MARGIN_NS:
+            return False
+        return self._misses_answers() and not (round_trip and self.is_quick(round_trip))
 
     def restart(self) -> None:
         """Allow an attempt at once. Call this before following a new parent."""

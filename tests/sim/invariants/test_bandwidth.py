@@ -9,6 +9,7 @@ from click.testing import CliRunner
 
 import priomon_sim as sim
 from benchmarks import networks
+from priomon_core.config import SECOND
 from priomon_sim.cli.fuzz import fuzz
 from priomon_sim.invariants import bandwidth
 from priomon_sim.invariants.bandwidth import (
@@ -18,6 +19,7 @@ from priomon_sim.invariants.bandwidth import (
     random_network,
     without_limits,
 )
+from priomon_sim.runner.build import build_simulation
 
 
 @pytest.mark.parametrize(
@@ -67,6 +69,19 @@ def test_command_reports_and_saves_a_network_that_is_too_slow(monkeypatch, tmp_p
 @pytest.mark.parametrize("seed", [177, 1005, 2277, 4129, 5017, 7015, 7030, *range(8001, 8005)])
 def test_random_network_does_not_collapse(seed):
     assert find_collapse(seed) is None
+
+
+@pytest.mark.verify
+def test_cold_start_links_two_sites_only_a_few_times_across_their_slow_line():
+    def count_link_ends(seed):
+        """The sites have 20 and 29 nodes, and a line of 32 kbit/s."""
+        scenario = sim.load(**bandwidth.random_network(4129) | {"seed": seed})
+        driver = build_simulation(scenario).driver
+        driver.clock.run_to(6 * SECOND)
+        links = [node.strategy.links for node in driver.nodes]
+        return sum((i < 20) != (peer < 20) for i, peers in enumerate(links) for peer in peers)
+
+    assert sum(map(count_link_ends, range(6))) / 6 < 42
 
 
 @pytest.mark.verify
