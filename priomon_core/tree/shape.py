@@ -199,7 +199,8 @@ class Shape:
             if is_better and not self._congestion.is_backing_off():
                 self._neighbours.repair.compare(peer, forced=True)
                 self.offer_to((peer,), now, compares=False)
-        self._full_peers.clear()
+        if not (self._neighbours.links and self.needs_parent(now)):  # or it may become a root yet
+            self._full_peers.clear()
 
     def search_if_due(self, now: int) -> None:
         """Look for a parent between rounds, if the time from `schedule_search` has come."""
@@ -586,13 +587,16 @@ class Shape:
         if self.count_free_links() >= 0 or not neighbours.repair.is_stable():
             return
         children = []
+        surplus = -self.count_free_links()
         for link in neighbours.links.values():
             if link is not neighbours.parent and self._counts_toward_degree(link):
                 if not link.is_open():
                     return  # this peer may be about to become the parent
-                if not self._is_guest(link.peer, link.key):
+                if link.peer in self._guests:
+                    surplus -= 1  # a child that made room for it may have no other parent either
+                elif not self._is_guest(link.peer, link.key):
                     children.append(link)
-        if children:
+        if children and surplus > 0:
             self._prune(children[-1])
 
     def _counts_toward_degree(self, link: Link) -> bool:
@@ -662,6 +666,8 @@ class Shape:
 
     def receive_prune(self, link: Link, now: int) -> None:
         """Drop a link at the peer's request, and look for a new parent if necessary."""
+        if link is self._neighbours.parent and len(self._neighbours.links) > 1:
+            self._full_peers[link.peer] = self._pulses.pulse.root
         self.drop(link)
         if self._try_search_early(now):
             self.offer_to(self._choose_peers(now), now)
