@@ -570,7 +570,7 @@ class Agent(asyncio.DatagramProtocol):
         self, error: WireError, data: bytes, payload: bytes, source: Address, now: int
     ) -> None:
         """Handle a datagram that is not gossip: answer a join request, and drop anything else."""
-        if self.accept_join_request(data, source, self._sender.send_raw):
+        if self.accept_join_request(data, self.routes.endpoint(source), self._sender.send_raw):
             return
         error = self.other_releases.classify_error(error, payload, source)
         self.counters[f"dropped_{error.cause.replace(' ', '_')}"] += 1

@@ -40,7 +40,7 @@ from priomon_core.state.messages import DETOUR_BYTES
 from priomon_core.state.nat_addresses import local_address_of, nat_group_of
 from priomon_core.state.replica import AgentReplica
 from priomon_node.network.paths import MAX_PEERS, PathSelector
-from priomon_node.network.udp import MAX_DATAGRAM_BYTES, bind_towards, to_sockaddr
+from priomon_node.network.udp import MAX_DATAGRAM_BYTES, Endpoint, bind_towards, to_sockaddr
 from priomon_node.runtime.bounded_dict import BoundedDict
 from priomon_node.runtime.concurrency import now_ns
 
@@ -124,6 +124,8 @@ class Routes:
         """Return the addresses to which a datagram for a peer can be sent, best first."""
         if self._source is not None and peer in (self._sender, self._source):
             return [self._source]
+        if isinstance(peer, Endpoint):  # a reply that had to wait
+            return [peer]
         addresses = self.paths.destinations(peer)
         own_host = self._replica.identity.address.host
         if not addresses and nat_group_of(peer.host) == nat_group_of(own_host):

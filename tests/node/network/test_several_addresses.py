@@ -50,6 +50,7 @@ def test_server_in_a_vpn_uses_the_source_addresses_of_its_peers(tmp_path):
         assert "node died" not in log_of(agent)
 
 
+@pytest.mark.essential
 def test_machine_behind_nat_joins_at_a_floating_address(tmp_path):
     with behind_routers(tmp_path, "server", [["home"]]) as machines:
         server, home = machines
