@@ -438,17 +438,23 @@ class Shape:
             return False
         is_backing_off = self._congestion.is_active and self._congestion.is_backing_off()
         can_judge = round_trip > 0 or not is_backing_off
+        if self._intervals.own and not self._intervals.is_leaf and self.count_free_links() < 0:
+            # Surplus links are pruned, and metered peers cannot afford to search again.
+            return not self._awaits_graft()
         if self._intervals.own or (can_judge and self._sites.is_quick(round_trip)):
             return True
         if offered.number >= RUNNING_PULSES and self._sites.is_new():
             return False  # the node's whole site may have restarted, and needs only one such link
-        for link in neighbours.links.values():
-            if not link.is_open():
-                return False  # an earlier graft is unanswered
+        if self._awaits_graft():
+            return False
         if not is_backing_off or not neighbours.links:
             return True
         is_same_tree = neighbours.parent is not None and offered.root == self._pulses.pulse.root
         return bool(self._congestion.has_room_to_link(key, is_same_tree))
+
+    def _awaits_graft(self) -> bool:
+        """Return whether an earlier graft is unanswered."""
+        return not all(link.is_open() for link in self._neighbours.links.values())
 
     def _is_settled_leaf(self, now: int) -> bool:
         """Return whether this node is a metered leaf whose parent answers.
