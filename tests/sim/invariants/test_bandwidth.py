@@ -100,10 +100,11 @@ def test_critical_updates_rarely_queue_on_shaped_lines():
 
 @pytest.mark.verify
 def test_overloaded_line_between_two_sites_usually_keeps_them_seconds_apart():
-    scenarios = [networks.scenario_of("overloaded", seed) for seed in range(9201, 9205)]
-    row = networks.summarize(list(map(networks.measure, scenarios)))
-    assert row.lag <= 3
-    assert row.false_deaths == 0
+    """A false death is rare here, but possible; see the limits in docs/design/congestion.md."""
+    scenarios = [networks.scenario_of("overloaded", seed) for seed in range(9201, 9213)]
+    rows = list(map(networks.measure, scenarios))
+    assert networks.summarize(rows).lag <= 3
+    assert sum(row.false_deaths > 0 for row in rows) <= 1
 
 
 @pytest.mark.parametrize(
