@@ -24,6 +24,7 @@ from priomon_core.state.messages import Ask, Call, Claim, State
 from priomon_core.state.peers import Directory, Outbox, Peer
 
 STEP_NS = SECOND // 2
+STEP_ROUND_TRIPS = 2  # the way through a helper is twice as long
 TESTS_PER_STEP = 4
 TESTED_DOUBTS = 2  # at a time; one proven firewall settles all doubts
 MAX_DOUBT_TESTS = 10  # a doubt that these do not settle is dropped
@@ -81,7 +82,9 @@ class Scout:
         reach.caller = None
         if now < self.next_deadline():
             return
-        self._step_at = now + STEP_NS
+        # Behind a queue, a test would be repeated many times before its answers arrive.
+        round_trip = self._congestion.controller.round_trip(now)
+        self._step_at = now + max(STEP_NS, STEP_ROUND_TRIPS * round_trip)
         self._test_doubts(now)
         pace = self._replica.pace(self._replica.key)
         if now >= self._routine_at:
@@ -103,7 +106,8 @@ class Scout:
         """Try both ways to some doubted peers at once, so that an outage fails both."""
         for peer, doubt in list(islice(self._reach.doubts.items(), TESTED_DOUBTS)):
             doubt.tests += 1
-            if doubt.tests > MAX_DOUBT_TESTS or self._is_behind_other_nat(peer):
+            is_undecided = doubt.tests > MAX_DOUBT_TESTS * self._reach.caution
+            if is_undecided or self._is_behind_other_nat(peer):
                 self._reach.drop_doubt(peer)
             elif self._test(peer, doubt.helper, now):
                 doubt.is_awaited = self._test(doubt.helper, peer, now)

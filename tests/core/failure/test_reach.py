@@ -1,5 +1,7 @@
 """The evidence from which one node concludes that there is a firewall."""
 
+import pytest
+
 from priomon_core.config import SECOND
 from priomon_core.failure.reach import PROOFS
 from priomon_core.failure.scout import MAX_DOUBT_TESTS
@@ -59,6 +61,19 @@ def test_only_a_direct_answer_opens_a_closed_peer():
     assert relay_to(node, SHOP) == HUB
     node.receive(SHOP)
     assert not node.detection.reach.is_active
+
+
+@pytest.mark.parametrize(("seconds", "proofs"), [(5, 3 * PROOFS), (100, PROOFS)])
+def test_firewall_that_opens_at_once_makes_the_node_ask_for_more_proofs(seconds, proofs):
+    node = find_firewall()
+    reach = node.detection.reach
+    node.now += seconds * SECOND
+    reach.note_direct(node.address(SHOP), True, node.now)
+    for _ in range(1 + proofs):
+        assert not reach.closed
+        wait(node)
+        hear_through_hub(node)
+    assert reach.closed
 
 
 def test_forgotten_peers_take_no_memory():

@@ -85,6 +85,12 @@ def test_cold_start_links_two_sites_only_a_few_times_across_their_slow_line():
 
 
 @pytest.mark.verify
+def test_search_for_firewalls_does_not_fill_slow_lines():
+    rows = [networks.measure(networks.scenario_of("crash-8k", seed)) for seed in (301, 303, 304)]
+    assert networks.summarize(rows).critical < 15
+
+
+@pytest.mark.verify
 def test_large_sites_on_a_slow_line_usually_recover_from_an_outage_in_time():
     """Some runs take longer; see docs/reference/failure-modes.md."""
     outcomes = [bandwidth.measure(networks.scenario_of("61", seed)) for seed in range(6)]
