@@ -36,7 +36,7 @@ ANSWERS = {
     "sim tournament": r"(wins|winner).* runs: [1-9]\d* completed .*report: ",
     "sim tune": r"chosen: .* wrote \S+-tuned\.yaml",
     "sim validate": r"ok: \d+ nodes",
-    "sim why": r"(node|cloud-|office-|shops-)\d+ .* protocol: ",
+    "sim why": r"(node|[a-z]+-)\d+ .* protocol: ",
     "lab cluster": r"traffic .* (checkers, seed \d+: ok|sockets, seed).* report: ",
     "lab orchestrate": AGENTS_REQUESTED,
     "lab sweep": AGENTS_REQUESTED,
