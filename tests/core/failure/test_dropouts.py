@@ -3,7 +3,7 @@
 import networkx as nx
 import pytest
 
-from priomon_core.events import Suspected
+from priomon_core.events import Stalled, Suspected
 from tests.combinations.test_known_conflicts import membership, start, take_events, time_verdict
 from tests.support.firewalls import FirewalledCluster
 
@@ -80,7 +80,7 @@ def test_device_finds_the_crash_of_servers_that_it_has_never_heard():
     assert len(membership(cluster, DEVICE).departed) == 4
 
 
-def test_returning_device_revives_the_spokes_that_a_firewall_hides():
+def start_behind_hub():
     cluster = FirewalledCluster(
         "hub",
         5,
@@ -92,7 +92,24 @@ def test_returning_device_revives_the_spokes_that_a_firewall_hides():
         data={"budget": "10 MB/month", "nodes": f"node{DEVICE}"},
     )
     cluster.run(100)
+    return cluster
+
+
+def test_returning_device_revives_the_spokes_that_a_firewall_hides():
+    cluster = start_behind_hub()
     lose_line(cluster, 450)
     departed = membership(cluster, DEVICE).departed
     assert len(departed) == 4
     assert cluster.seconds_until(lambda: not departed) <= 38
+
+
+def test_accusing_a_peer_behind_a_firewall_is_no_stall():
+    cluster = start_behind_hub()
+    driver = cluster.driver
+    for _ in range(2):  # the first probe reveals the firewall, and the second takes the relay
+        driver.nodes[DEVICE].detection.probe(driver.nodes[1].replica.key, driver.now)
+        cluster.run(30)
+    assert cluster.reach(DEVICE).closed
+    lose_line(cluster, 350)
+    assert not take_events(cluster, Stalled, [DEVICE])
+    assert len(membership(cluster, DEVICE).departed) == 4
