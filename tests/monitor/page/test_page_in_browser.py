@@ -108,13 +108,14 @@ def test_machine_named_dot_dot_shows_its_details(
     visitor: Visitor, start: Start, tmp_path: Path
 ) -> None:
     gossip, port = free_port(), free_port()
+    no_host_alerts = ignore_host_usage(tmp_path)
     start(
         "-m",
         "priomon_node",
         "run",
         "--name",
         "desk",
-        *ignore_host_usage(tmp_path),
+        *no_host_alerts,
         "--bind",
         f"127.0.0.2:{gossip}",
         "--http",
@@ -126,6 +127,7 @@ def test_machine_named_dot_dot_shows_its_details(
         "run",
         "--name",
         "..",
+        *no_host_alerts,
         "--bind",
         f"127.0.0.3:{gossip}",
         "--http",
