@@ -453,14 +453,16 @@ class LiveRun:
             for node in nodes - set(pending.values()) - self.traces.endings.keys():
                 pending[threads.submit(self._poll, node)] = node
             done, _ = wait(pending, max(0.0, next_poll - time.monotonic()))
-            self._finish_poll({pending.pop(response): response for response in done})
-            self._merge_traces()
+            with uninterrupted():
+                self._finish_poll({pending.pop(response): response for response in done})
+                self._merge_traces()
             self._report_overload()
             self._progress(self.now)
             stop.wait(max(0.0, next_poll - time.monotonic()))
         if not stop.is_set():
             # Merge the remaining probes without waiting for any node.
-            self.traces.feed_observer(self.observer, nodes)
+            with uninterrupted():
+                self.traces.feed_observer(self.observer, nodes)
             self._progress(self.now)
 
     def _poll(self, node: int) -> Json:

@@ -103,15 +103,23 @@ def test_deliveries_stay_pending_when_their_origin_restarts():
     assert [row.version for row in observer.tracking.dissemination.rows()] == [1, 2, 3]
 
 
-def test_ctrl_c_in_the_middle_of_a_batch_loses_no_delivery(monkeypatch, request):
-    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
-    request.addfinalizer(lambda: signal.signal(signal.SIGINT, previous))
+def interrupt(number, frame):
+    """Handle a signal as the commands that run real agents do."""
+    raise KeyboardInterrupt
+
+
+@pytest.mark.parametrize("handler", [signal.default_int_handler, interrupt])
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_ctrl_c_in_the_middle_of_a_batch_loses_no_delivery(number, handler, monkeypatch, request):
+    previous = signal.signal(number, handler)
+    request.addfinalizer(lambda: signal.signal(number, previous))
     observer = new_observer()
     observe(observer, 2, [1, 1, 0])
     accuracy = observer.tracking.accuracy
-    monkeypatch.setattr(accuracy, "add", lambda *_: signal.raise_signal(signal.SIGINT))
+    monkeypatch.setattr(accuracy, "add", lambda *_: signal.raise_signal(number))
     with pytest.raises(KeyboardInterrupt):
         observer.split()
+    assert signal.getsignal(number) is handler
     assert counts(observer) == {"LOW": (1, 1)}
 
 
