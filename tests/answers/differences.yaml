@@ -16,7 +16,7 @@
     reason: This run has a crash in its first eight rounds, and now leaves out its warm-up.
     changelog: An early fault no longer cancels the warm-up
 
-  - simulations: [strategy tree.*, own filter.*, run.*, tune.best.measures.bytes_per_node]
+  - simulations: [strategy tree.*, own filter.*, run.*]
     reason: These runs use the tree, whose nodes search more often at the start, and so form another tree.
     changelog: A start costs about 2 kB more per node
 
