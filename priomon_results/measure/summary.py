@@ -43,6 +43,7 @@ from priomon_results.stats.histogram import Histogram
 from priomon_results.stats.quantiles import PERCENTILES, finite_or_none
 
 Summary = dict[str, Any]
+NODES_PER_BLOCK = 10_000  # with millions of nodes, each temporary array of them all costs memory
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -192,8 +193,8 @@ def summarise_traffic(
 
     `uptimes` (s) and `bytes_sent` are by node. There is no warm-up.
     """
-    uptime, has_run = float(uptimes.sum()), uptimes > 0
-    busiest = float((bytes_sent[has_run] / uptimes[has_run]).max()) if uptime else None
+    uptime = float(uptimes.sum())
+    busiest = _highest_rate(bytes_sent, uptimes) if uptime else None
     return {
         "spreads_metrics": False,
         "virtual_seconds": seconds,
@@ -207,6 +208,17 @@ def summarise_traffic(
         # The results by metric.
         **{key: {} for key in ("published", "filtered", "error", "error_in_bounds")},
     }
+
+
+def _highest_rate(bytes_sent: Integers, uptimes: Floats) -> float:
+    """Return the highest traffic of a node that has run."""
+    highest = 0.0
+    for first in range(0, len(uptimes), NODES_PER_BLOCK):
+        block = slice(first, first + NODES_PER_BLOCK)
+        has_run = uptimes[block] > 0
+        rates = bytes_sent[block][has_run] / uptimes[block][has_run]
+        highest = float(rates.max(initial=highest))
+    return highest
 
 
 def compare_with_baseline(

@@ -105,7 +105,7 @@ class LeanProber:
         planned = sum(fault.at <= now for fault in scenario.faults)
         summary = summarise_traffic(
             seconds=now / 1e9,
-            uptimes=self._uptimes(now) / 1e9,
+            uptimes=self._uptimes(now),
             bytes_sent=np.asarray(self._traffic.count_bytes()),
             datagrams=self._traffic.datagrams_sent,
             lost=self._traffic.lost,
@@ -132,15 +132,15 @@ class LeanProber:
         actions = sorted([*planned, *self._injected], key=lambda each: each[0])
         return group_faults(distinct_faults(actions), plan.names)
 
-    def _uptimes(self, now: int) -> NDArray[np.int64]:
-        """Return the time (ns) for which each node has been running: its ends minus its starts."""
+    def _uptimes(self, now: int) -> NDArray[np.float64]:
+        """Return the seconds for which each node has been running: its ends minus its starts."""
         simulation = self._simulation
         uptimes = simulation.churn.stops_minus_starts.copy()
-        uptimes[np.asarray(simulation.driver.running, np.bool_)] += now
+        np.add(uptimes, now, out=uptimes, where=np.asarray(simulation.driver.running, np.bool_))
         for when, action in chain(simulation.plan.timeline.actions, self._injected):
             if when <= now and isinstance(action, StopNode | StartNode):
                 uptimes[action.node] += when if isinstance(action, StopNode) else -when
-        return uptimes
+        return uptimes / 1e9
 
     def _fault_rows(self, now: int) -> list[FaultRow]:
         """Return a row for each fault of the scenario, and for each that a process has injected."""

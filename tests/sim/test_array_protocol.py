@@ -1,6 +1,7 @@
 """`sim.ArrayProtocol`: messages, the network, faults, refusals and results."""
 
 import json
+import tracemalloc
 from pathlib import Path
 
 import networkx as nx
@@ -12,6 +13,7 @@ import priomon_sim as sim
 from examples.epidemics import Pull, Push, PushPull, PushSum
 from priomon import PriomonError
 from priomon_sim.cli.main import main
+from priomon_sim.runner.lean_probes import LeanProber
 
 MILLION = Path(__file__).parents[2] / "scenarios/million.yaml"
 SECOND = 10**9
@@ -390,3 +392,33 @@ def test_turns_give_the_same_result_as_a_loop_over_the_messages(count):
     for turn, own in Idle().in_turns(nodes, values):
         state[turn] = (state[turn] + own) / 2
     assert (state == expected).all()
+
+
+class OneSender(sim.ArrayProtocol):
+    """Only node 123,456 sends."""
+
+    def begin(self, nodes, peers):
+        if 123_456 in nodes:
+            self.send([123_456], [0], size=72)
+
+    def received(self, nodes, peers):
+        pass
+
+
+@pytest.mark.essential
+def test_summary_finds_the_busiest_of_many_nodes_with_two_numbers_for_each(monkeypatch):
+    nodes, finish, peaks = 200_000, LeanProber.finish, []
+
+    def traced_finish(prober):
+        tracemalloc.start()
+        try:
+            return finish(prober)
+        finally:
+            peaks.append(tracemalloc.get_traced_memory()[1])
+            tracemalloc.stop()
+
+    monkeypatch.setattr(LeanProber, "finish", traced_finish)
+    result = run(OneSender, nodes=nodes, duration="2 s")
+    total = result.bytes_per_node_per_second * nodes
+    assert result.busiest_node_bytes_per_second == pytest.approx(total) and total > 0
+    assert peaks[0] / nodes < 2.5 * 8
