@@ -28,7 +28,7 @@ SCENARIO = Path(__file__).parents[1] / "scenarios" / "partition.yaml"
 SIZE = {"width": 1280, "height": 720}
 COLOURS = 200
 FRAMES_PER_SECOND = 7
-CLIP = {"x": 0, "y": 0, "width": 915, "height": 600, "scale": 0.7}
+CLIP = {"x": 0, "y": 0, "width": 915, "height": 610, "scale": 0.7}
 # The first chapter of each kind is shown, for this many seconds.
 SCENES = {"update": 6.5, "cut": 6.5, "healing": 7.0}
 SEEK_SCRIPT = (
