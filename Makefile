@@ -40,7 +40,7 @@ export UV_SYSTEM_CERTS = true
 unexport PYTHONDONTWRITEBYTECODE
 
 .DELETE_ON_ERROR:
-.PHONY: help demo test test-quick check verify mutants docs figures packages lint lint-macos lint-page node-tools compile compiler clean
+.PHONY: help demo test test-quick check verify verify-computing verify-waiting mutants docs figures packages lint lint-macos lint-page node-tools compile compiler clean
 .PHONY: test-node test-plain test-journeys test-browser test-containers test-packages test-lowest release-check $(RELEASE_CHECKS)
 
 help:
@@ -61,9 +61,18 @@ test-quick: .venv/test.stamp compiler
 	-$(COMPILE)
 	$(PYTEST) $(ON_ALL_CORES) --quick
 
-# Many of these tests wait for real agents, so there is one more worker than there are cores.
-verify: compile
-	$(PYTEST) --numprocesses $$(($(CORES) + 1)) --dist worksteal -m 'verify or thorough'
+# These files wait for minutes on real agents, and hardly use a processor.
+WAITING_TESTS := tests/node/test_metered.py tests/node/test_soak.py tests/monitor/test_mixed_releases.py \
+	tests/monitor/alerts/test_rolling_upgrade.py tests/released/test_alerting.py tests/released/test_configured.py
+VERIFY = $(PYTEST) --dist worksteal -m 'verify or thorough'
+verify: verify-computing verify-waiting
+
+# Some of these tests wait too, so there is one more worker than there are cores.
+verify-computing: compile
+	$(VERIFY) --numprocesses $$(($(CORES) + 1)) $(addprefix --ignore=,$(WAITING_TESTS))
+
+verify-waiting: compile
+	$(VERIFY) --numprocesses 4 $(WAITING_TESTS)
 
 test-node: compile
 	PYTHONPATH=$(CURDIR)/tests/support/without_monitor $(PYTEST) $(ON_ALL_CORES) --quick tests/node tests/lab/experiment
@@ -76,7 +85,7 @@ mutants: compile
 
 # Plain Python notices an index that is out of range, and compiled code does not.
 test-plain: .venv/test.stamp
-	PRIOMON_PURE=1 $(PYTEST) $(ON_ALL_CORES) tests/core
+	PRIOMON_PURE=1 nice $(PYTEST) $(ON_ALL_CORES) tests/core
 
 test-journeys test-answers: test-%: compile
 	$(PYTEST) $(ON_ALL_CORES) -m $*
@@ -169,7 +178,7 @@ lint: .venv/test.stamp
 	@if $(HAS_PINNED_NUMPY); then $(BIN)/mypy; else echo "mypy is skipped: constraints.txt pins no numpy for this Python"; fi
 
 lint-macos: .venv/test.stamp
-	$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin
+	nice $(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin
 
 # `make lint-page FIX=--write` also formats the files.
 lint-page: node-tools
