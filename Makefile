@@ -84,6 +84,7 @@ mutants: compile
 	$(BIN)/python -m tests.mutants $(IN) $(OPTIONS)
 
 # Plain Python notices an index that is out of range, and compiled code does not.
+# In CI, this and lint-macos run beside real agents, which `nice` lets go first.
 test-plain: .venv/test.stamp
 	PRIOMON_PURE=1 nice $(PYTEST) $(ON_ALL_CORES) tests/core
 
