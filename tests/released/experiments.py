@@ -5,6 +5,8 @@ results/real.db.gz    a live run on running agents, with their hosts and measure
 live-sweep.tar.gz     the output folder of a sweep on real agents, with a crash
 followed.tar.gz       one folder with a run that follows a spike, its replay, and a simulated and a
                       slowed live sweep of the same file
+fleet.tar.gz          one folder with a run of groups, a sweep over a group, a live run of groups,
+                      and a run on a latency matrix
 """
 
 from __future__ import annotations
@@ -64,6 +66,30 @@ sweep:
   grid: {network.loss: [5%]}
   seeds: 1
 """
+FLEET = """\
+defaults: agent
+duration: 40 s
+start: seed
+workload_seed: 7
+metrics:
+  cpu: {alarm: 60}
+groups:
+  office: {count: 2, metrics: {cpu: critical}}
+  shops: {count: 2, latency: 40 ms, loss: 2%, data: 2 GB/month, reaches: office}
+  cloud: {count: 2, latency: 15 ms, line: shared}
+faults:
+  - {kind: join, at: 15 s, nodes: cloud}
+  - {kind: leave, at: 30 s, nodes: 1 of cloud, removed: true}
+sweep:
+  grid: {groups.shops.count: [2, 3]}
+  seeds: 2
+"""
+REGIONS = """\
+nodes: 4
+duration: 10 s
+network:
+  regions: {file: latencies.csv, unit: s}
+"""
 
 
 def save_replayed_sweep(release: Release) -> None:
@@ -96,6 +122,21 @@ def save_followed_values(release: Release) -> None:
     # The exit status is only the verdict.
     subprocess.run(live, cwd=release.place, env=release.environment)
     _archive_output(release, "followed")
+
+
+def save_fleet(release: Release) -> None:
+    """Run a fleet of groups in the simulator, in a sweep and on real agents."""
+    (release.place / "fleet.yaml").write_text(FLEET)
+    (release.place / "regions.yaml").write_text(REGIONS)
+    (release.place / "latencies.csv").write_text("from,east,west\neast,0.01,0.08\nwest,,0.01\n")
+    output = ["--quiet", "--output", "fleet"]
+    release.run("-m", "priomon_sim", "run", "regions.yaml", *output)
+    release.run("-m", "priomon_sim", "run", "fleet.yaml", *output)
+    release.run("-m", "priomon_sim", "sweep", "fleet.yaml", *output)
+    live = [release.python, "-m", "priomon_lab", "cluster", "fleet.yaml", *output]
+    # The exit status is only the verdict.
+    subprocess.run(live, cwd=release.place, env=release.environment)
+    _archive_output(release, "fleet")
 
 
 def _archive_output(release: Release, name: str) -> None:

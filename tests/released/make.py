@@ -12,7 +12,9 @@ libraries, and writes tests/released/v0.2.0. That takes a few minutes, and needs
     replayed.tar.gz the output of a sweep over a folder of traces; see experiments.py
     live-sweep.tar.gz   the output of a sweep on real agents
     followed.tar.gz the values of a followed node, its replay, and two sweeps in one folder
+    fleet.tar.gz    runs, a sweep and a live run of a fleet with groups
     state/          the state directory of an agent that was started three times in 40 days
+    departed/       the state of an agent that revoked an invitation, and then left its cluster
     alerting/       the state of a cluster with open incidents; see alerting.py
     configured/     the state of a machine with containers, and its export; see configured.py
     exported/       the scenario that `priomon export --scenario` made of three agents
@@ -48,6 +50,7 @@ from tests.released import offer
 from tests.released.alerting import Cluster, save_alerting_cluster
 from tests.released.configured import save_configured_agent
 from tests.released.experiments import (
+    save_fleet,
     save_followed_values,
     save_live_sweep,
     save_real_run,
@@ -76,6 +79,11 @@ def sendto(channel, data, *target):
     return send(channel, data, *target)
 socket.socket.sendto = sendto
 runpy.run_module("priomon_node", run_name="__main__")
+"""
+LEAVE_CLUSTER = """
+import pathlib, sys
+from priomon_node.cluster.joining import leave_cluster_while_stopped
+leave_cluster_while_stopped(pathlib.Path(sys.argv[1]))
 """
 
 
@@ -164,10 +172,14 @@ def make(commit: str, folder: Path) -> None:
             save_live_sweep(release)
         if (release.source / "priomon_results/values").exists():
             save_followed_values(release)
+        if has_groups := (release.source / "scenarios/fleet.yaml").exists():
+            save_fleet(release)
         port = free_ports(6, SNAPSHOT_PORTS)
         _create_history(release, port, names["verbs"])
         names |= observe_agents(release, port, names["verbs"], names["paths"])
         shutil.copytree(release.place / "db-1", folder / "state")
+        if has_groups:
+            _save_departed_agent(release, port)
         if "priomon_node heartbeat add" in names["verbs"]:
             save_alerting_cluster(release, free_ports(8, SNAPSHOT_PORTS))
         if "priomon_node export" in names["verbs"]:
@@ -273,10 +285,10 @@ def _save_inputs(release: Release, settings: Collection[str]) -> None:
         shutil.copy(file, scenarios)
     for page in source.glob("docs/**/*.md"):
         for text in BLOCK.findall(page.read_text("utf-8")):
-            settings = yaml.safe_load(text) or {}
-            if isinstance(settings.get("groups"), list):  # a scenario's groups are a mapping
+            example = yaml.safe_load(text) or {}
+            if isinstance(example.get("groups"), list):  # a scenario's groups are a mapping
                 (folder / "documented.rules.yml").write_text(text)
-            elif settings.keys() & {"nodes", "groups"} and text.startswith("# "):
+            elif example.keys() & {"nodes", "groups"} and text.startswith("# "):
                 (scenarios / f"{page.stem}-{text.splitlines()[0][2:]}").write_text(text)
                 _save_modules(page, text, scenarios)
     shutil.copy(source / "deploy/prometheus/priomon.rules.yml", folder)
@@ -374,6 +386,17 @@ def _create_history(release: Release, port: int, commands: Collection[str]) -> N
                 "--url",
                 f"http://127.0.0.1:{port + 1}",
             )
+
+
+def _save_departed_agent(release: Release, port: int) -> None:
+    """Revoke the invitation of db-1, let it leave its cluster as `join --replace` does, and save
+    its state."""
+    public = ["--bind", f"0.0.0.0:{port}", "--advertise", f"192.0.2.1:{port}"]
+    with release.agent("db-1", port, port + 2, *public):
+        _wait_for_states(port + 1, {"db-1": "alive"})
+        Cluster(release, port).run("invite", "--end")
+    release.run("-c", LEAVE_CLUSTER, release.place / "db-1")
+    shutil.copytree(release.place / "db-1", release.folder / "departed")
 
 
 def _export_scenario(release: Release, port: int) -> None:

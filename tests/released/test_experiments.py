@@ -13,6 +13,7 @@ from tests.released.test_files import priomon_sim
 SWEEPS = sorted(HERE.glob("*/replayed.tar.gz"))
 LIVE_SWEEPS = sorted(HERE.glob("*/live-sweep.tar.gz"))
 FOLLOWED = sorted(HERE.glob("*/followed.tar.gz"))
+FLEETS = sorted(HERE.glob("*/fleet.tar.gz"))
 REAL_RUNS = sorted(HERE.glob("*/results/real.db.gz"))
 
 pytestmark = [pytest.mark.verify, pytest.mark.essential, pytest.mark.usefixtures("empty_pictures")]
@@ -84,3 +85,28 @@ def test_slowed_live_sweep_is_read_beside_the_simulated_one(file, tmp_path):
     assert "simulated" not in priomon_sim("points", tmp_path / "followed-sweep.db")
     with Store(tmp_path / "followed-lab-runs.db") as store:
         assert store.run(1).summary["slowdown"] == 2
+
+
+@pytest.mark.parametrize("file", FLEETS, ids=lambda file: file.parent.name)
+def test_fleet_keeps_its_groups_and_headlines_through_a_migration(file, tmp_path):
+    unpack(file, tmp_path)
+    database, views = tmp_path / "fleet.db", ("node_groups", "headlines")
+    with Store(database, readonly=True) as store:
+        before = {view: list(store.db[view].rows) for view in views}
+    assert {row["group_name"] for row in before["node_groups"]} == {"office", "shops", "cloud"}
+    with Store(database) as store:  # opening it for writing migrates it
+        for view, rows in before.items():
+            columns = ", ".join(f'"{name}"' for name in rows[0])
+            assert list(store.db[view].rows_where(select=columns)) == rows
+    (tmp_path / "report.html").unlink()
+    priomon_sim("report", database)
+    assert "shops" in (tmp_path / "report.html").read_text("utf-8")
+
+
+@pytest.mark.parametrize("file", FLEETS, ids=lambda file: file.parent.name)
+def test_sweep_over_a_group_keeps_its_points(file, tmp_path):
+    unpack(file, tmp_path)
+    points = priomon_sim("points", database := tmp_path / "fleet-sweep.db")
+    assert "shops" in points
+    Store(database).close()  # opening it for writing migrates it
+    assert priomon_sim("points", database) == points
