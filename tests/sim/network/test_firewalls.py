@@ -1,5 +1,7 @@
 """Clusters in which firewalls keep some pairs of nodes apart."""
 
+from itertools import product
+
 import networkx as nx
 import pytest
 
@@ -36,9 +38,15 @@ def read_majority(cluster, reader):
     return outcome.met
 
 
-@pytest.mark.parametrize("period", [1, 10])
-@pytest.mark.parametrize("rounds", [0, 20], ids=["from the start", "closing later"])
-@pytest.mark.parametrize("shape", SHAPES)
+def list_firewall_cases():
+    """Yield all combinations. The first is essential: no other quick test opens a firewall."""
+    for index, case in enumerate(product(SHAPES, [0, 20], [1, 10])):
+        shape, rounds, period = case
+        name = f"{shape}-{'closing later' if rounds else 'from the start'}-{period}"
+        yield pytest.param(*case, id=name, marks=[] if index else pytest.mark.essential)
+
+
+@pytest.mark.parametrize(("shape", "rounds", "period"), list(list_firewall_cases()))
 def test_nodes_learn_the_firewalls_and_keep_their_promises(shape, rounds, period):
     cluster = settle(shape, rounds=rounds, period=period)
     for node in cluster.paths:
