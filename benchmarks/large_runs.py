@@ -3,7 +3,7 @@
     python -m benchmarks.large_runs [CASE...] [--against CHECKOUT] [--repeats N]
 
 The other checkout must be compiled and have its own .venv. Both use cached bytecode, as an
-installation does.
+installation does. The two runs take turns several times a second, so that they meet the same load.
 """
 
 import argparse
@@ -14,6 +14,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmarks.tables import format_table
+from benchmarks.turns import run_in_turns
 
 ROOT = Path(__file__).parent.parent
 MILLION = "scenarios/million.yaml"
@@ -53,16 +54,19 @@ PUBLISHED_CASES = ("million", "churn", "ten-million", "lean", "loss20", "ten-tho
 Cost = tuple[float, float]  # the processor time (s) and the peak memory (MB)
 
 
-def measure(checkout: Path, arguments: list[str]) -> Cost:
-    """Return the cost of the whole command, on Linux."""
-    python = sys.executable if checkout == ROOT else str(checkout / ".venv/bin/python")
+def measure(checkouts: list[Path], arguments: list[str]) -> list[Cost]:
+    """Return the cost of the whole command in each checkout, on Linux."""
     with TemporaryDirectory() as folder:
-        command = [python, "-m", "priomon_sim", *arguments, "-o", folder, "--quiet"]
-        with subprocess.Popen(command, cwd=checkout) as process:
-            _, status, usage = os.wait4(process.pid, 0)
-    if status:
-        sys.exit("the run failed")
-    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024 / 1e6
+        commands = []
+        for index, checkout in enumerate(checkouts):
+            python = sys.executable if checkout == ROOT else str(checkout / ".venv/bin/python")
+            output = ["-o", f"{folder}/{index}", "--quiet"]
+            commands.append(([python, "-m", "priomon_sim", *arguments, *output], checkout))
+        try:
+            usages = run_in_turns(commands)
+        except subprocess.CalledProcessError as error:
+            sys.exit(f"the run failed with {error.cmd[0]}")
+    return [(each.ru_utime + each.ru_stime, each.ru_maxrss * 1024 / 1e6) for each in usages]
 
 
 def main() -> None:
@@ -73,13 +77,10 @@ def main() -> None:
     parser.add_argument("--repeats", type=int, default=1)
     options = parser.parse_args()
     checkouts = [ROOT, options.against.resolve()] if options.against else [ROOT]
-    for checkout in checkouts:  # fills the cache
-        measure(checkout, [MILLION, "--set=nodes=2", "--set=duration=1s"])
+    measure(checkouts, [MILLION, "--set=nodes=2", "--set=duration=1s"])  # fills the cache
     rows = []
     for case in options.cases or PUBLISHED_CASES:
-        rounds = [
-            [measure(each, CASES[case]) for each in checkouts] for _ in range(options.repeats)
-        ]
+        rounds = [measure(checkouts, CASES[case]) for _ in range(options.repeats)]
         ours, *theirs = map(min, zip(*rounds, strict=True))
         ratios = [f"{a / b:.2f}" for other in theirs for a, b in zip(ours, other, strict=True)]
         rows.append([f"`{case}`", f"{ours[0]:.1f} s", f"{ours[1]:,.0f} MB", *ratios])
