@@ -43,7 +43,8 @@ CASES = {
         nx.balanced_tree(2, 4), [1, 3, 4, *range(7, 11), *range(15, 23)]
     ),
     "24 of 30, with round trips of 0.4 s": mesh(latency="200 ms") | crash(range(24), 50, 60),
-    "24 of 30, one of them at 8 kbit/s": SLOW_LINE | crash(range(24), 50, 150),
+    # The slow line needs two minutes to recover from the cluster's start.
+    "24 of 30, one of them at 8 kbit/s": SLOW_LINE | crash(range(24), 170, 150),
 }
 
 
