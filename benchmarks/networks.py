@@ -272,7 +272,7 @@ HEURISTICS: dict[str, tuple[str, Any]] = {
     "slow-start": ("congestion.symptoms.DetectionTimeouts._start_slowly", nothing),
     "few-links": ("congestion.interface.PAIRS_PER_LINK", 1),
     "path-limits": ("congestion.path_limits.rate_at", lambda delay: 10**9),
-    "blocking": ("congestion.controller.Controller.is_blocked", nothing),
+    "blocking": ("congestion.controller.Controller.is_jammed", nothing),
     "draining": ("congestion.budget.ControlBudget.drain_rate", nothing),
     "jitter-test": ("congestion.controller.MAX_JITTER_NS", 0),
     "capacity": ("congestion.capacity.Capacity._downlink", 10**9),

@@ -94,7 +94,7 @@ class Relays:
             self.deadline = min(self.deadline, opened_at + NAT_TIMEOUT_NS)
         previous = self._keepalive_sent
         self._keepalive_sent = {}
-        if not is_behind_nat or self._replica.pace(own):
+        if not is_behind_nat or self._replica.has_budget(own):
             return []
         due = []
         for relay in self.relays_of(own):

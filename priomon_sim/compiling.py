@@ -166,7 +166,7 @@ class CompileCommand(build_ext):  # type: ignore[misc]
             with TemporaryDirectory() as folder:
                 source = Extension(module.name, module.sources or [f"{folder}/_cython.c"])
                 options = CYTHON_OPTIONS | {"build_dir": folder, "quiet": True}
-                with _interrupts_blocked():
+                with _interrupts_masked():
                     (translated,) = translators.submit(cythonize, [source], **options).result()
                 if self._stopping.is_set():
                     return
@@ -262,7 +262,7 @@ def _locked(path: Path) -> Iterator[None]:
 
 
 @contextmanager
-def _interrupts_blocked() -> Iterator[None]:
+def _interrupts_masked() -> Iterator[None]:
     """Keep Ctrl-C from the processes that this thread starts, which would print tracebacks."""
     previous = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
     try:

@@ -16,5 +16,7 @@ def prefer_permanent_peers(node: GossipNode, directory: Directory, guests: Conta
     """
     if node.replica.key not in guests:
         return
-    staying = {key for key in live_keys(node) if key not in guests and not node.replica.pace(key)}
+    staying = {
+        key for key in live_keys(node) if key not in guests and not node.replica.has_budget(key)
+    }
     node.peers = [peer for peer in node.peers if directory.key_at(peer) in staying] or node.peers

@@ -147,7 +147,9 @@ class NotesBridge:
         # Nodes with a data budget get the pushes, and compare only until they have a copy.
         if self._is_complete and self._replica.metered:
             partners = (
-                [] if self._replica.pace(self._replica.key) else peers.sample(self._unmetered(), 1)
+                []
+                if self._replica.has_budget(self._replica.key)
+                else peers.sample(self._unmetered(), 1)
             )
         table.round(partners, now)
         self._quiet_rounds += 1

@@ -58,7 +58,7 @@ TYPICAL_DATAGRAM = 200  # bytes; waiting behind one of these is not a sign of co
 MAX_JITTER_NS = SECOND * 6 // 5  # the longest delay that varying latency can explain
 LATE_ECHOES = 3  # this many late echoes in a row prove a queue at the node's own network link
 STEADY_ECHOES = 4  # this many late echoes with similar round trips prove a short queue
-BLOCKED_ECHOES = 4  # after this many unanswered echoes in a row, a node sends only essentials
+JAMMED_ECHOES = 4  # after this many unanswered echoes in a row, a node sends only essentials
 MAX_UNCONFIRMED = 32  # late or unanswered echoes that a node remembers
 MAX_SILENCE_NS = 15 * SECOND  # after this long without messages, a node is cut off, not congested
 MAX_CHECK_NS = 30 * SECOND  # an unanswered check ends after this long; a limit would not help
@@ -157,7 +157,7 @@ class Controller:
         """
         if self.state is not State.OPEN or not self.is_enabled:
             return
-        if self._replica.pace(self._replica.key):
+        if self._replica.has_budget(self._replica.key):
             return  # a node with a data budget sends little anyway, and cannot afford echoes
         pause = (
             URGENT_CHECK_PAUSE_NS if is_serious or self._is_queue_likely() else self._check_pause
@@ -328,10 +328,10 @@ class Controller:
     def expire(self, now: int) -> None:
         """Drop stale data and lift an unneeded rate limit. Called each round while `is_active`."""
         self._react_to_late_echoes(now)
-        if self.state is State.CHECKING and self.is_blocked(now) and self._is_full(now):
+        if self.state is State.CHECKING and self.is_jammed(now) and self._is_full(now):
             self._limit(now)  # the first answer may need many more seconds
         has_timed_out = self.state is State.CHECKING and now - self._checked_at > MAX_CHECK_NS
-        if has_timed_out and not self.is_blocked(now):
+        if has_timed_out and not self.is_jammed(now):
             self._open(now)
         if self.state is State.LIMITED and now - self._needed_at > self._hold_time:
             self._hold_time = min(4 * self._hold_time, MAX_HOLD_NS)
@@ -481,13 +481,13 @@ class Controller:
         Without a `peer`, only this node's own network link is considered.
         """
         is_idle = self.sharing.bulk_backlog(peer, now) < MAX_BACKLOG_NS // 4
-        return is_idle and not self.is_blocked(now)
+        return is_idle and not self.is_jammed(now)
 
     def has_congested_paths(self) -> bool:
         """Return whether the node holds back traffic to some peers, for a queue beyond its link."""
         return self.budget.delay > LONG_DELAY_NS or bool(self.sharing.path_limits.rates)
 
-    def is_blocked(self, now: int) -> bool:
+    def is_jammed(self, now: int) -> bool:
         """Return whether the node receives messages while its echoes go unanswered.
 
         That happens behind a long, full queue, where the first answer may take many seconds. Until
@@ -497,7 +497,7 @@ class Controller:
             return False
         if self.capacity.received_at < max(self._unconfirmed[0] + SECOND, now - MAX_SILENCE_NS):
             return False  # the node is cut off altogether
-        needed = 2 * BLOCKED_ECHOES if self._was_clear(now) else BLOCKED_ECHOES
+        needed = 2 * JAMMED_ECHOES if self._was_clear(now) else JAMMED_ECHOES
         jittery = 0 if self.rate else sum(delay <= MAX_JITTER_NS for delay in self._late)
         return self._count_overdue(now) - jittery >= needed
 

@@ -147,9 +147,9 @@ class Congestion(Activity):
         """Return whether the budget for control traffic applies."""
         return self._budget.delay > 0
 
-    def is_blocked(self, now: int) -> bool:
+    def is_jammed(self, now: int) -> bool:
         """Return whether the node's line has room for essential messages only."""
-        return self.controller.is_blocked(now)
+        return self.controller.is_jammed(now)
 
     def has_backlog(self, key: int) -> bool:
         """Return whether updates to or from a node are waiting for room."""

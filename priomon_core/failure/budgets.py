@@ -67,7 +67,7 @@ class BudgetRules:
 
         A leaf calls an unmetered node that a peer considers alive, because it may be the root.
         """
-        if is_contested and self._is_leaf() and not self._replica.pace(key):
+        if is_contested and self._is_leaf() and not self._replica.has_budget(key):
             return self.may_call(now)
         return self.may_ping(key, self._membership.settings.reconnect // RECONNECT_INTERVALS)
 
@@ -128,7 +128,7 @@ class BudgetRules:
         replica = self._replica
         if not isinstance(message, Digest) or message.roster in (None, replica.roster):
             return
-        if replica.pace(message.sender) or replica.pace(replica.key):
+        if replica.has_budget(message.sender) or replica.has_budget(replica.key):
             departed = list(self._membership.departed)
             for key in self._random.sample(departed, min(MAX_REPEATED, len(departed))):
                 self._membership.rebroadcast(key)
@@ -160,7 +160,7 @@ class BudgetRules:
             and not self._relays.needs_relay(key)
         }
         was_cut_off = self._is_cut_off
-        unmetered = [key for key in accused if not replica.pace(key)]
+        unmetered = [key for key in accused if not replica.has_budget(key)]
         has_lost_unmetered = bool(unmetered) and replica.metered == replica.roster_size
         hears_nothing = heard_at < max(accused.values(), default=-NEVER)
         self._is_cut_off = has_lost_unmetered or hears_nothing
@@ -175,5 +175,5 @@ class BudgetRules:
             left = [key for key in membership.departed if membership.state(key) == State.LEFT]
             if hears_nothing:  # only a goodbye that was the last message can explain that
                 left = [key for key in left if membership.peer_states[key].since >= heard_at]
-            keys += [key for key in left if not replica.pace(key)][-len(keys) :]
+            keys += [key for key in left if not replica.has_budget(key)][-len(keys) :]
         return [keys[self._calls % len(keys)]]

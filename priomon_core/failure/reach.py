@@ -10,8 +10,9 @@ Firewalls rarely separate only one pair, so the node is then *wary*, and sorts a
     untested   it was not heard since the firewall showed   through a relay
     closed     it has missed its direct tests               through a relay
 
-Untested and closed peers are *blocked*: they are neither gossip partners nor helpers. When the last
-closed peer answers directly, the node forgets all of this. scout.py sends the tests.
+Untested and closed peers are *relayed*: they are neither gossip partners nor helpers. Only closed
+peers are reported as *blocked*. When the last of them answers directly, the node forgets all of
+this. scout.py sends the tests.
 
 Firewalls filter addresses, so the tables hold addresses, and outlast a peer's restart. They have at
 most one entry for each known node, and are empty on an open network.
@@ -180,10 +181,10 @@ class Reach(Activity):
     # Decisions
 
     def is_wary(self) -> bool:
-        """Return whether to avoid blocked peers. Without a relay, any peer is worth a try."""
+        """Return whether to avoid relayed peers. Without a relay, any peer is worth a try."""
         return bool(self.closed) and any(map(self.is_present, self._relays))
 
-    def is_blocked(self, peer: Peer) -> bool:
+    def needs_relay(self, peer: Peer) -> bool:
         """Return whether a peer must be reached through a relay."""
         return peer not in self.open and self.is_wary()
 
@@ -203,7 +204,7 @@ class Reach(Activity):
         route = self.routes.get(peer)
         if route is not None and self._is_usable(route):
             return route
-        if not self.is_blocked(peer):
+        if not self.needs_relay(peer):
             return None
         relays = self.list_relays()
         self._turn += 1
@@ -219,9 +220,9 @@ class Reach(Activity):
         usable = [peer for peer in helpers if peer not in (None, target) and self._is_usable(peer)]
         return list(dict.fromkeys(usable))
 
-    def replace_blocked(self, keys: list[int]) -> list[int]:
-        """Return the keys of some nodes, with those of relays in place of the blocked ones."""
-        kept = [key for key in keys if not self.is_blocked(self._directory.peer_of(key))]
+    def substitute_relays(self, keys: list[int]) -> list[int]:
+        """Return the keys of some nodes, with those of relays in place of the relayed ones."""
+        kept = [key for key in keys if not self.needs_relay(self._directory.peer_of(key))]
         if kept == keys:
             return keys
         relays = map(self._directory.key_at, self.list_relays()[:RELAYS_PER_NODE])
@@ -238,7 +239,7 @@ class Reach(Activity):
         return key is not None and key not in self._membership.departed
 
     def _is_unheard(self, peer: Peer) -> bool:
-        return peer in self.closed or self.is_blocked(peer)
+        return peer in self.closed or self.needs_relay(peer)
 
     def _is_usable(self, relay: Peer) -> bool:
         return relay not in self.closed and self.is_alive(relay)
@@ -246,6 +247,6 @@ class Reach(Activity):
     def can_relay(self, peer: Peer) -> bool:
         """Return whether a node has no data budget, and is new enough to relay."""
         key = self._directory.key_at(peer)
-        if key is None or self._replica.pace(key):
+        if key is None or self._replica.has_budget(key):
             return False
         return self._replica.format_with(key) >= RELAY_FORMAT

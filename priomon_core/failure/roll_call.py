@@ -1,7 +1,7 @@
 """Finds out quickly which nodes are left after a mass failure.
 
 The usual rules assume that most nodes run. If most have crashed, random helpers and the targets of
-echoes are silent too, so a survivor concludes that it is unhealthy and that its line is blocked. It
+echoes are silent too, so a survivor concludes that it is unhealthy and that its line is jammed. It
 also spends its claims on crashed nodes, and nobody confirms its suspicions.
 
 A *witness* is a node that has been heard since the trouble began. During a *roll call*, a node
@@ -93,7 +93,7 @@ class RollCall:
         reported = [key for key in self._reported if self._is_live_peer(key)]
         self._reported.clear()
         witnesses = self._partners.witnesses = self._find_witnesses(heard_at, now)
-        membership.has_witnesses = bool(witnesses) and not self._congestion.is_blocked(now)
+        membership.has_witnesses = bool(witnesses) and not self._congestion.is_jammed(now)
         if not membership.has_witnesses:
             return reported
         vouching = self._random.sample(list(witnesses), min(WITNESS_PROBES, len(witnesses)))
@@ -130,7 +130,7 @@ class RollCall:
     def _has_cause(self, now: int) -> bool:
         """Return whether many nodes seem to be missing."""
         membership = self._membership
-        if self._congestion.is_blocked(now):
+        if self._congestion.is_jammed(now):
             return True  # its echoes may have gone to crashed nodes, and it accuses none meanwhile
         if membership.suspect_count < MANY_SUSPECTS:
             return False

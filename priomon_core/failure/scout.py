@@ -4,7 +4,7 @@ Every test is a ping request, which never takes a relay and accuses nobody. Its 
 and so proves to be open. The request names a closed peer, so an indirect ack also proves that the
 recipient can relay.
 
-The rotation skips blocked peers, so a node probes one now and then through a relay. That also shows
+The rotation skips relayed peers, so a node probes one now and then through a relay. That also shows
 the way to the peer, and tells the relay that it is a hub.
 """
 
@@ -32,7 +32,7 @@ MISSES_TO_CLOSE = 2
 ROUTINE_PERIODS = 20  # between two tests of closed peers, and between two probes of them
 FIRST_PROBES = 6  # by a node that has found a firewall, so that the other side learns of it too
 PROBES_PER_FAILURE = 2  # the nodes behind a firewall often fail together
-CONFIRMATIONS_PER_ROUND = 2  # by all nodes together, of each blocked suspect
+CONFIRMATIONS_PER_ROUND = 2  # by all nodes together, of each relayed suspect
 LEARNING_PERIODS = 15  # by then, all nodes usually know of a firewall
 MAX_REPORTED = 16
 MAX_DELAY_PERIODS = 40  # see `delay_verdicts`
@@ -116,7 +116,7 @@ class Scout:
         """Return whether an unknown firewall may have kept a dead node from refuting."""
         membership = self._membership
         is_old = now - membership.peer_states[key].since > LEARNING_PERIODS * membership.period
-        return is_old and not self._reach.is_wary() and not self._replica.pace(key)
+        return is_old and not self._reach.is_wary() and not self._replica.has_budget(key)
 
     def _survey(self, now: int) -> None:
         """Test the next untested peers, and close those that have missed their tests."""
@@ -198,7 +198,7 @@ class Scout:
     # Probes
 
     def _watch(self, now: int) -> None:
-        """Probe a random blocked peer, if that is due."""
+        """Probe a random relayed peer, if that is due."""
         if not self._owed_probes:
             return
         self._owed_probes -= 1
@@ -209,13 +209,13 @@ class Scout:
             self._seek_second_relay(now)
 
     def confirm_suspects(self, now: int) -> None:
-        """Probe blocked suspects that lack accusers, as the rotation would. Call once per round."""
+        """Probe relayed suspects that lack accusers, as the rotation would. Call once per round."""
         membership = self._membership
         if self._random.random() * membership.live_count >= CONFIRMATIONS_PER_ROUND:
             return
         for key, suspicion in self._list_suspicions():
-            is_blocked = self._reach.is_blocked(self._directory.peer_of(key))
-            if is_blocked and suspicion.needs(self._replica.key) and self._may_probe(key, now):
+            needs_relay = self._reach.needs_relay(self._directory.peer_of(key))
+            if needs_relay and suspicion.needs(self._replica.key) and self._may_probe(key, now):
                 self._probe(key, now)
 
     def _list_suspicions(self) -> list[tuple[int, Suspicion]]:
@@ -226,7 +226,7 @@ class Scout:
         ]
 
     def _may_probe(self, key: int, now: int) -> bool:
-        is_metered = self._replica.pace(key) or self._replica.pace(self._replica.key)
+        is_metered = self._replica.has_budget(key) or self._replica.has_budget(self._replica.key)
         return not is_metered and self._congestion.has_room_for_extra_ping(key, now)
 
     def note_failure(self, key: int) -> None:
@@ -239,7 +239,7 @@ class Scout:
     def note_report(self, report: Claim, now: int) -> None:
         """Follow up a peer's report of a death that this node does not adopt.
 
-        The rotation would never probe a blocked node. And the reporter may be too far away to tell
+        The rotation would never probe a relayed node. And the reporter may be too far away to tell
         a running node, so the report travels on as a question until that node refutes it.
         """
         reach, membership, key = self._reach, self._membership, report.key
@@ -252,25 +252,26 @@ class Scout:
         if key in self._reported or len(self._reported) == MAX_REPORTED:
             return
         self._reported[key] = now + LEARNING_PERIODS * membership.period
-        is_blocked = reach.is_blocked(peer)
+        needs_relay = reach.needs_relay(peer)
         question = Claim(key, State.DEAD, report.incarnation, key)
-        for hop in reach.list_relays() if is_blocked else [peer]:
+        for hop in reach.list_relays() if needs_relay else [peer]:
             hop_key = self._directory.key_at(hop)
             if hop_key is not None and self._may_probe(hop_key, now):
                 self._outbox.append((hop, Call(self._replica.key, Ask.PING, claims=(question,))))
-        is_affordable = not self._replica.pace(key) and self._congestion.has_room_to_probe(key, now)
-        if is_blocked and is_affordable:
+        has_budget = self._replica.has_budget(key)
+        is_affordable = not has_budget and self._congestion.has_room_to_probe(key, now)
+        if needs_relay and is_affordable:
             self._probe(key, now)
 
     def may_accuse(self, key: int, now: int) -> bool:
         """Return whether a failed probe of a node means anything.
 
-        A blocked peer that no relay has ever reached may be further away, where its neighbours
+        A relayed peer that no relay has ever reached may be further away, where its neighbours
         watch it. They may have died too, so it must have shown a sign of life since the last death.
         """
         reach, replica, membership = self._reach, self._replica, self._membership
         peer, slot = self._directory.peer_of(key), replica.known(key)
-        if slot is None or peer in reach.routes or not reach.is_blocked(peer):
+        if slot is None or peer in reach.routes or not reach.needs_relay(peer):
             return True
         if not reach.is_alive(peer):  # a confirmation, unless the accusers have yet to learn too
             return now - reach.found_at > LEARNING_PERIODS * membership.period
@@ -294,6 +295,6 @@ class Scout:
             if suspicion.deadline > now or suspicion.wait >= MAX_DELAY_PERIODS * period:
                 continue
             peer = self._directory.peer_of(key)
-            if peer not in reach.routes and (reach.doubts or reach.is_blocked(peer)):
+            if peer not in reach.routes and (reach.doubts or reach.needs_relay(peer)):
                 suspicion.wait_for(suspicion.wait + period)
                 suspicion.deadline = max(suspicion.deadline, now + period)

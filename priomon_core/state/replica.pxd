@@ -29,6 +29,7 @@ cdef class Replica:
     cpdef Row present_in(self, Py_ssize_t start, Py_ssize_t count)
 
     cpdef long long pace(self, long long key) except -1
+    cpdef bint has_budget(self, long long key) except -1
     cpdef bint is_spared(self, long long key) except -1
     @cython.locals(budget_owner=cython.longlong)
     cpdef long long rank(self, long long key) except -1

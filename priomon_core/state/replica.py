@@ -167,6 +167,10 @@ class Replica:
             return 0
         return send_interval(self.values.budget[slot], self.roster_size, self.metered)
 
+    def has_budget(self, key: int) -> bool:
+        """Return whether a node is known to have a data budget, however large."""
+        return self.pace(key) > 0
+
     def is_spared(self, key: int) -> bool:
         """Return whether to avoid contacting a node in order to save its monthly data budget."""
         if not self.metered:

@@ -6,7 +6,7 @@ from priomon_core.tree.links cimport Link
 
 cdef class LinkIntervals:
     cdef readonly long long own
-    cdef readonly bint is_leaf
+    cdef readonly bint is_tight, is_leaf
     cdef Replica _replica
     cdef long long _period, _roster_checksum
     cdef Backoff _search_backoff

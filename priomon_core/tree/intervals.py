@@ -13,11 +13,14 @@ class LinkIntervals:
     """The send intervals that data budgets impose on a node's links; see data_budget.py.
 
     Attributes:
-        own: The node's own send interval in ns, or 0 if it has no budget.
-        is_leaf: Whether the node must be a leaf, because it has a budget and some others do not.
+        is_tight: Whether the node's budget is so small that it cannot send in every other round.
+            A node with a larger budget (`Replica.has_budget`) uses its links as if it had none.
+        own: The node's own send interval in ns if its budget is tight, and otherwise 0.
+        is_leaf: Whether the node must be a leaf, because its budget is tight and others have none.
     """
 
     def __init__(self, replica: Replica, period: int) -> None:
+        self.is_tight = False
         self.own = 0
         self.is_leaf = False
         self._replica = replica
@@ -31,7 +34,8 @@ class LinkIntervals:
             return False
         self._roster_checksum = self._replica.roster_checksum
         self.own = self._interval_of(self._replica.key)
-        self.is_leaf = self.own > 0 and self._replica.metered < self._replica.roster_size
+        self.is_tight = self.own > 0
+        self.is_leaf = self.is_tight and self._replica.metered < self._replica.roster_size
         if self.is_leaf:  # a possible parent may have returned
             self._search_backoff = Backoff(self._period)
         for link in links.values():
@@ -49,18 +53,18 @@ class LinkIntervals:
         if link.interval and link.throttle is not None:
             link.throttle = None  # the link keeps the log that it had as a throttled link
             link.invalidate_sync()
-        elif link.interval and link.group is None:
-            link.group = self._replica.add_peer_group()
+        elif link.interval and link.own_log is None:
+            link.own_log = self._replica.add_peer_group()
             link.invalidate_sync()
-        elif not link.interval and link.throttle is None and link.group is not None:
+        elif not link.interval and link.throttle is None and link.own_log is not None:
             self.remove_link(link)
             link.invalidate_sync()
 
     def remove_link(self, link: Link) -> None:
         """Discard a link's own update log, if it has one."""
-        if link.group is not None:
-            self._replica.peer_groups.remove(link.group)
-            link.group = None
+        if link.own_log is not None:
+            self._replica.peer_groups.remove(link.own_log)
+            link.own_log = None
 
     def _interval_of(self, key: int) -> int:
         """Return a node's send interval, or 0 if its budget is too large to matter."""
@@ -69,7 +73,7 @@ class LinkIntervals:
 
     def may_search(self, now: int) -> bool:
         """Return whether the node can afford to contact another peer, and count the attempt."""
-        return not self.own or self._search_backoff.try_now(self.own, now)
+        return not self.is_tight or self._search_backoff.try_now(self.own, now)
 
     def is_due(self, link: Link, now: int) -> bool:
         """Return whether a child with a data budget is due all updates with this heartbeat.
@@ -77,4 +81,4 @@ class LinkIntervals:
         This is always false on an unmetered parent, because its metered leaves poll it instead. The
         margin of a quarter interval allows for pulses that arrive early.
         """
-        return self.own > 0 and now - link.flushed_at >= link.interval * 3 // 4
+        return self.is_tight and now - link.flushed_at >= link.interval * 3 // 4

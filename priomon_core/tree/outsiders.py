@@ -54,7 +54,7 @@ class Outsiders:
         """Return the outsiders to repair with in this tick."""
         for peer, until in list(self.owed.items()):
             key = self.keys[peer]
-            if key in departed or self._replica.pace(key):  # a budget may become known only later
+            if key in departed or self._replica.has_budget(key):  # a budget may be learned late
                 self.remove(peer)
             elif now >= until:
                 self.settle(peer)

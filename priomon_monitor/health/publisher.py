@@ -130,7 +130,7 @@ class HealthPublisher:
             self.inspector.urgent_kinds = self.kinds
         inspect = partial(self.inspector.inspect, measure_usage=False, kinds=self.kinds)
         # A read from a dead disk can block forever.
-        watchdog = asyncio.create_task(self._report_blocked())
+        watchdog = asyncio.create_task(self._report_stuck())
         try:
             self.snapshot = await self._worker.call(inspect)
         except OSError as error:  # no thread can be started now
@@ -152,7 +152,7 @@ class HealthPublisher:
             self._requested_at = None
         await self._on_inspected(self.snapshot._replace(items=items))
 
-    async def _report_blocked(self) -> None:
+    async def _report_stuck(self) -> None:
         """Report a blocked inspection, and repeat that in case the agent's generation changes."""
         await asyncio.sleep(MAX_AGE_SECONDS)
         while True:

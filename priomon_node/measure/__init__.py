@@ -77,7 +77,7 @@ class Collector:
     """True if the collector applies inside a container, not only to the host."""
     linux_only: ClassVar[bool] = False
     """True if the collector has no source on other systems."""
-    guest_file: ClassVar[str] = ""
+    lxcfs_file: ClassVar[str] = ""
     """A file in /proc that enables this collector in a container if the runtime virtualises it."""
 
     def __init__(

@@ -116,7 +116,7 @@ class Machine:
             return True
         if self._limits:
             return False
-        return not self._virtualised or cls.guest_file in self._virtualised
+        return not self._virtualised or cls.lxcfs_file in self._virtualised
 
     @property
     def limited(self) -> tuple[bool, bool]:

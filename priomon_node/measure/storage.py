@@ -324,7 +324,7 @@ class Disks(Collector):
     """The bytes per second read and written by all disks."""
 
     measures = (DISK,)
-    guest_file = "/proc/diskstats"
+    lxcfs_file = "/proc/diskstats"
 
     def prepare(self) -> None:
         self._rate_counter = RateCounter(MAX_BYTES_PER_SECOND)

@@ -76,13 +76,13 @@ class Container:
     """The cgroup limits of this process. The object is false if nothing is limited.
 
     Limits can change at run time, so `cpu` and `memory` read them on every call. Call `refresh` to
-    detect a limit that was added or removed. With `is_whole_guest`, the object describes the
+    detect a limit that was added or removed. With `is_whole_lxc`, the object describes the
     topmost visible cgroup instead, which holds all processes of a system container.
     """
 
-    def __init__(self, root: Path = ROOT, is_whole_guest: bool = False) -> None:
+    def __init__(self, root: Path = ROOT, is_whole_lxc: bool = False) -> None:
         self._root = root
-        groups = {} if is_whole_guest else _read_own_cgroups(root)
+        groups = {} if is_whole_lxc else _read_own_cgroups(root)
         tree = root / "sys/fs/cgroup"
         self._read_cpu: Callable[[Path], CgroupUsage]
         if (tree / "cgroup.controllers").exists():
@@ -213,9 +213,9 @@ class Cpu(Collector):
         self._previous: _CpuCounters | None = None
         self._percent = math.nan
         # lxcfs lists only a guest's cores, but may count the time that other guests spend on them.
-        is_guest = "/proc/stat" in find_virtualised_files(self._root)
-        self._guest = Container(self._root, is_whole_guest=True) if is_guest else None
-        self._next_guest_refresh = 0
+        is_lxc = "/proc/stat" in find_virtualised_files(self._root)
+        self._lxc = Container(self._root, is_whole_lxc=True) if is_lxc else None
+        self._next_lxc_refresh = 0
 
     def read(self, now: int) -> Mapping[str, Value]:
         cores = 0.0
@@ -253,13 +253,13 @@ class Cpu(Collector):
         """Return the CPU seconds and the cores of a container, or None if /proc/stat applies."""
         if self._limits is not None and self._limits.limits_cpu:
             return self._limits.cpu()
-        if self._guest is None:
+        if self._lxc is None:
             return None
-        if now >= self._next_guest_refresh:  # a running guest can gain or lose cores
-            self._next_guest_refresh = now + SLOW_INTERVAL_NS
-            self._guest.refresh()
+        if now >= self._next_lxc_refresh:  # a running guest can gain or lose cores
+            self._next_lxc_refresh = now + SLOW_INTERVAL_NS
+            self._lxc.refresh()
         try:
-            return self._guest.cpu()
+            return self._lxc.cpu()
         except OSError:  # the guest sees no cgroup of its own
             return None
 
@@ -306,7 +306,7 @@ class Memory(Collector):
         self._has_zfs = False
         self._next_zfs_check = 0  # the module may be loaded later
         # With lxcfs, the ZFS cache and the huge pages are still those of the host.
-        self._is_guest = "/proc/meminfo" in find_virtualised_files(self._root)
+        self._is_lxc = "/proc/meminfo" in find_virtualised_files(self._root)
         self._portable_swap = math.nan
         self._next_swap_read = 0
         self.usage: MemoryUsage | None = None
@@ -345,7 +345,7 @@ class Memory(Collector):
         available: int | None = KB * meminfo.get("MemAvailable", 0)
         if not available or available > total:
             available = _estimate_available_bytes(parse_key_values(text))
-        if available is not None and not self._is_guest:
+        if available is not None and not self._is_lxc:
             available += self._reclaimable_zfs_bytes(now)
             # Only programs that ask for huge pages can use them, so they are left out altogether.
             # Whether that pool is full or empty says nothing about running out of memory.

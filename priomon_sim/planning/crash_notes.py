@@ -22,10 +22,10 @@ def note_forwarding_vertices(network: NetworkPlan, timeline: Timeline) -> Iterat
     """Note the first vertex of an underlay that forwards traffic while it is down or cut off."""
     if not network.is_underlay:
         return
-    blocked: set[int] = set()
+    cut_off: set[int] = set()
     for _, planned in timeline.actions:
         if isinstance(planned, DegradeLinks) and drops_everything(planned):
-            blocked |= planned.nodes
+            cut_off |= planned.nodes
     # Churn without replicas is not among the actions, but the first node that it stops is known.
     for action in (*(action for _, action in timeline.actions), *timeline.first_actions.values()):
         match action:
@@ -35,10 +35,10 @@ def note_forwarding_vertices(network: NetworkPlan, timeline: Timeline) -> Iterat
                 nodes = min(sources, targets, key=len)
             case _:
                 continue
-        if nodes <= blocked or not _joins_neighbours(nodes, network.graph.neighbours):
+        if nodes <= cut_off or not _joins_neighbours(nodes, network.graph.neighbours):
             continue
         names = network.names
-        node = max(sorted(nodes - blocked), key=lambda each: len(network.graph.neighbours[each]))
+        node = max(sorted(nodes - cut_off), key=lambda each: len(network.graph.neighbours[each]))
         selector = names[node] if names[node].isidentifier() else f"node{node}"
         yield (
             f"{names[node]} still forwards traffic while it is down or cut off; to stop that, add "

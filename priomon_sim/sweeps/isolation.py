@@ -32,7 +32,7 @@ class IsolatedRunner:
     `work` replaces `run_point`. Set `in_worker` unless the runs happen in the caller's process.
     """
 
-    _latest_guest: ClassVar[IsolatedRunner | None] = None  # see `run_as_guest`
+    _latest_on_worker: ClassVar[IsolatedRunner | None] = None  # see `run_on_worker`
 
     def __init__(
         self, base: BaseScenario, work: Work | None = None, *, in_worker: bool = False
@@ -60,15 +60,15 @@ class IsolatedRunner:
             fork = Fork(partial(self._run_here, point, classes, is_fork=True))
         return fork.wait(timeout)
 
-    def run_as_guest(self, point: Point, timeout: float | None) -> Outcome:
+    def run_on_worker(self, point: Point, timeout: float | None) -> Outcome:
         """Compute a run in a process that outlives the sweep, and may have imported other code."""
         with modules_lock:
-            latest = IsolatedRunner._latest_guest
+            latest = IsolatedRunner._latest_on_worker
             if latest is None or latest._id != self._id:
                 unload(portable_sources({**(latest or self)._code.sources, **self._code.sources}))
                 self._base = self._base.on_this_machine()
                 self._import_code(host_threads=list_other_threads())
-                latest = IsolatedRunner._latest_guest = self
+                latest = IsolatedRunner._latest_on_worker = self
         return latest(point, timeout)
 
     def _import_code(self, host_threads: set[int]) -> None:

@@ -171,7 +171,7 @@ def make_pool(base: BaseScenario, on: str, jobs: int) -> SweepPool:
         return Pool(work)
     if on == "processes":
         return ProcessPool(work, jobs, timeout)
-    return DaskPool(base.code_version, partial(work.run_as_guest, timeout=timeout), on, jobs)
+    return DaskPool(base.code_version, partial(work.run_on_worker, timeout=timeout), on, jobs)
 
 
 def store_plan(plan: Plan, store: Store) -> int:

@@ -15,7 +15,7 @@ from collections.abc import Callable, Sequence
 
 from priomon_core.config import NEVER, NO_LIMIT, SECOND
 from priomon_core.congestion.admission import admit
-from priomon_core.congestion.controller import BLOCKED_ECHOES, LATE_ECHOES, Controller, State
+from priomon_core.congestion.controller import JAMMED_ECHOES, LATE_ECHOES, Controller, State
 from priomon_core.congestion.echoes.message import Echo
 from priomon_core.congestion.echoes.reporter import Reporter
 from priomon_core.congestion.echoes.sender import EchoSender
@@ -76,7 +76,7 @@ class LineMonitor:
             # Once the first echo has failed, send several to reach a decision sooner.
             is_failing = controller.state is State.CHECKING and controller.unanswered > 1
             if is_failing and not controller.is_loss_likely(now):
-                for _ in range(BLOCKED_ECHOES - controller.unanswered):
+                for _ in range(JAMMED_ECHOES - controller.unanswered):
                     self._test_line(now)
         self._watch_paths(now)
         if controller.outlier is not None and not controller.budget.delay:
@@ -214,7 +214,7 @@ class LineMonitor:
     def _has_fast_line(self, now: int) -> bool:
         """Return whether nothing suggests that this node's own network link is congested."""
         controller = self._controller
-        if controller.rate or controller.is_blocked(now):
+        if controller.rate or controller.is_jammed(now):
             return False
         return controller.round_trip(now) < TARGET_DELAY_NS and not self._paths.was_slow(now)
 
@@ -226,7 +226,7 @@ class LineMonitor:
         Returns whether the echo was sent.
         """
         is_explained = self._controller.rate or self._controller.budget.drain_rate(key)
-        if is_explained or self._sender.count_pending(now - MAX_ECHO_INTERVAL_NS) >= BLOCKED_ECHOES:
+        if is_explained or self._sender.count_pending(now - MAX_ECHO_INTERVAL_NS) >= JAMMED_ECHOES:
             return False
         return self._measure_path(key, now)
 
@@ -259,7 +259,11 @@ class LineMonitor:
     def _measure_path(self, key: int, now: int) -> bool:
         """Send an echo to the node `key`. Return False if that is not possible now."""
         peer = self._sender.peer_if_echoing(key)
-        if peer is None or not self._controller.is_enabled or self._replica.pace(self._replica.key):
+        if (
+            peer is None
+            or not self._controller.is_enabled
+            or self._replica.has_budget(self._replica.key)
+        ):
             return False
         if not self._sender.has_room(key, now):
             return False

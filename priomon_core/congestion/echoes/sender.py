@@ -153,7 +153,11 @@ class EchoSender:
     def key_if_echoing(self, peer: Peer) -> int | None:
         """Return a peer's key, or None if the peer has a data budget or cannot answer echoes."""
         key = self._directory.key_at(peer)
-        if key is None or self._replica.format_with(key) < ECHO_FORMAT or self._replica.pace(key):
+        if (
+            key is None
+            or self._replica.format_with(key) < ECHO_FORMAT
+            or self._replica.has_budget(key)
+        ):
             return None
         return key
 

@@ -22,8 +22,8 @@ cdef class MeteredSender(Sender):
     cdef acknowledge(self, Push push, Link link, long long now)
     @cython.locals(silence=cython.longlong, is_unacked=bint, is_silent=bint, has_work=bint)
     cdef bint maintain(self, Link link, long long now) except -1
-    @cython.locals(neighbours=Neighbours, flow=Flow, group=PeerGroup, is_urgent=bint, keyed=bint, parts=list, turn=cython.longlong, pushes=list, last=Push)
+    @cython.locals(neighbours=Neighbours, flow=Flow, log=PeerGroup, is_urgent=bint, keyed=bint, parts=list, turn=cython.longlong, pushes=list, last=Push)
     cdef _push_updates(self, Link link, bint is_due, bint always, long long now)
     cdef bint _try_copy(self, Link link, long long now) except -1
-    @cython.locals(group=PeerGroup, critical=Entries, index=int)
+    @cython.locals(log=PeerGroup, critical=Entries, index=int)
     cdef bint _try_urgent_push(self, Link link, long long now) except -1

@@ -34,7 +34,7 @@ class MeteredSender(Sender):
         """Push from the link's own log. A node with a data budget forwards every pulse."""
         intervals = self._neighbours.intervals
         is_due = has_pulse and intervals.is_due(link, now)
-        self._push_updates(link, is_due, has_pulse and intervals.own > 0, now)
+        self._push_updates(link, is_due, has_pulse and intervals.is_tight, now)
 
     def push_alarms(self, now: int) -> None:
         """Push critical updates over all metered links."""
@@ -45,7 +45,7 @@ class MeteredSender(Sender):
     def acknowledge(self, push: Push, link: Link, now: int) -> None:
         """Answer a push. A leaf pushes only when it can afford the answer, so that is a poll."""
         is_poll = (
-            not self._neighbours.intervals.own
+            not self._neighbours.intervals.is_tight
             and link is not self._neighbours.parent
             and now - link.flushed_at >= link.interval * 3 // 4
         )
@@ -72,7 +72,7 @@ class MeteredSender(Sender):
         elif is_unacked:
             self.retransmit(link, link.acked, link.sent, now)
         # A leaf behind NAT receives nothing between its polls, so only a missing poll counts.
-        if is_silent or (is_unanswered and self._neighbours.intervals.own):
+        if is_silent or (is_unanswered and self._neighbours.intervals.is_tight):
             self._strategy.silent.append(link.key)
             link.probed_at = now
         return True
@@ -80,7 +80,7 @@ class MeteredSender(Sender):
     def _max_pause(self, link: Link, is_unacked: bool) -> int:
         """Return the longest pause between retries. They bring a node back after a dropout."""
         replica = self._neighbours.replica
-        if not (is_unacked and self._neighbours.intervals.own):
+        if not (is_unacked and self._neighbours.intervals.is_tight):
             return link.interval
         return call_interval(replica.values.budget[replica.own]) // RETRIES_PER_CALL
 
@@ -92,10 +92,10 @@ class MeteredSender(Sender):
 
     def _try_urgent_push(self, link: Link, now: int) -> bool:
         """Return whether critical updates are waiting and may leave now. If so, pay for that."""
-        replica, group = self._neighbours.replica, link.group
-        if group is None or link.allowance is None or not group.unsent.count:
+        replica, log = self._neighbours.replica, link.own_log
+        if log is None or link.allowance is None or not log.unsent.count:
             return False
-        critical = group.pending(replica.withheld, _CRITICAL, now, NEVER, True)
+        critical = log.pending(replica.withheld, _CRITICAL, now, NEVER, True)
         updates = []
         for index in range(critical.count):
             if critical.sources[index] != link.index:
@@ -112,10 +112,10 @@ class MeteredSender(Sender):
         """
         neighbours = self._neighbours
         flow = self._flow
-        group = link.group
-        if group is None:
+        log = link.own_log
+        if log is None:
             return
-        group.acknowledge(link.acked)
+        log.acknowledge(link.acked)
         is_urgent = self._try_urgent_push(link, now)
         keyed = not neighbours.shares_roster(link)
         slack = neighbours.choose_slack(link, False)
@@ -123,12 +123,12 @@ class MeteredSender(Sender):
         # An overspending node skips pulses. All nodes skip the same ones, by the pulse's number.
         turn = neighbours.pulses.pulse.number + (link is neighbours.parent)
         if is_due and turn % self._strategy._core_throttle_factor == 0:
-            parts = flow.pending(group, _LOW, now, keyed, NEVER, slack)
+            parts = flow.pending(log, _LOW, now, keyed, NEVER, slack)
         elif is_urgent:
-            parts = flow.pending(group, _CRITICAL, now, keyed, NEVER, slack)
+            parts = flow.pending(log, _CRITICAL, now, keyed, NEVER, slack)
         pushes = flow.build_pushes(parts, link.index, link.sent)
         self._push(link, pushes, is_due or always, now)
-        flow.mark_sent(parts, group)
+        flow.mark_sent(parts, log)
         if is_due:
             link.flushed_at = now
         if not pushes:

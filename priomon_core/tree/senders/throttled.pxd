@@ -27,5 +27,5 @@ cdef class ThrottledSender(Sender):
     cdef retransmit(self, Link link, long long after, long long upto, long long now)
     @cython.locals(pulse=Pulse)
     cdef Pulse _pulse(self)
-    @cython.locals(neighbours=Neighbours, group=PeerGroup, is_parent=bint, has_pulse=bint, is_quiet=bint, is_overdue=bint, is_due=bint)
+    @cython.locals(neighbours=Neighbours, log=PeerGroup, is_parent=bint, has_pulse=bint, is_quiet=bint, is_overdue=bint, is_due=bint)
     cdef _push_if_idle(self, Link link, long long now)

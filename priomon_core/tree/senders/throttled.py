@@ -55,9 +55,9 @@ class ThrottledSender(Sender):
             return
         if link.throttle is None:
             shared = self._flow.parent if link is neighbours.parent else self._flow.children
-            link.group = neighbours.replica.add_peer_group()
+            link.own_log = neighbours.replica.add_peer_group()
             if shared is not None and link.is_open():
-                link.group.split_from(shared, link.index)
+                link.own_log.split_from(shared, link.index)
             settings = self._strategy.settings
             link.throttle = Throttle(
                 neighbours.replica, self._congestion, settings, link.index, link.key, now
@@ -76,8 +76,8 @@ class ThrottledSender(Sender):
         """Push over each throttled link, starting with the link with the oldest critical update."""
         queue = []
         for link in self._neighbours.links.values():
-            if link.throttle is not None and link.group is not None and link.is_open():
-                link.throttle.poll(link.group, now)
+            if link.throttle is not None and link.own_log is not None and link.is_open():
+                link.throttle.poll(link.own_log, now)
                 queue.append((link.throttle.critical_since, link.sent_at, link.index, link))
         queue.sort()
         for _, _, _, link in queue:
@@ -136,8 +136,8 @@ class ThrottledSender(Sender):
         """Push over a link if the network is idle. Retransmissions go first."""
         neighbours = self._neighbours
         throttle = link.throttle
-        group = link.group
-        assert throttle is not None and group is not None
+        log = link.own_log
+        assert throttle is not None and log is not None
         is_parent = link is neighbours.parent
         has_pulse = not is_parent and throttle.pulse is not neighbours.pulses.pulse
         is_quiet = now - link.sent_at >= MAX_PULSE_PAUSE_PERIODS * neighbours.period
@@ -146,7 +146,7 @@ class ThrottledSender(Sender):
             return
 
         start = len(self._strategy.outbox)
-        group.acknowledge(link.acked)
+        log.acknowledge(link.acked)
         if (
             throttle.lost is not None
             and throttle.has_tokens()
@@ -160,12 +160,12 @@ class ThrottledSender(Sender):
             if not is_due and throttle.has_tokens():
                 is_due = throttle.owes_ack or (link.has_gap and throttle.try_again("gap", now))
             slack = neighbours.choose_slack(link, False)
-            updates = throttle.select(group, not neighbours.shares_roster(link), is_due, now, slack)
+            updates = throttle.select(log, not neighbours.shares_roster(link), is_due, now, slack)
             if updates is None and not is_due:
                 return
             parts = [] if updates is None else self._flow.split_into_pushes(updates, now, 0, slack)
             self._push(link, self._flow.build_pushes(parts, link.index, link.sent), is_due, now)
-            self._flow.mark_sent(parts, group)
+            self._flow.mark_sent(parts, log)
         throttle.pulse = neighbours.pulses.pulse
         throttle.owes_ack = False
         for _, message in self._strategy.outbox[start:]:

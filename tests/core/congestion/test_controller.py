@@ -140,7 +140,7 @@ def test_packet_loss_alone_never_sets_a_rate_limit():
     for _ in range(MAX_CHECK_NS // SECOND + 1):
         line.echo(SECOND, lost=True)
         assert line.congestion.rate == 0
-    assert line.congestion.is_blocked(line.now)
+    assert line.congestion.is_jammed(line.now)
     line.congestion.expire(line.now + MAX_CHECK_NS)  # nothing arrives any more
     assert line.congestion.state is State.OPEN
 
@@ -295,7 +295,7 @@ def test_limit_ends_when_the_node_finds_a_first_peer_on_its_local_network(millis
 
 
 @pytest.mark.parametrize(
-    ("was_clear", "lost", "is_blocked", "is_loss_likely"),
+    ("was_clear", "lost", "is_jammed", "is_loss_likely"),
     [
         (False, 3, False, False),
         (False, 4, True, False),
@@ -306,17 +306,17 @@ def test_limit_ends_when_the_node_finds_a_first_peer_on_its_local_network(millis
     ],
 )
 def test_missing_echoes_mean_a_full_queue_later_if_the_last_check_found_none(
-    was_clear, lost, is_blocked, is_loss_likely
+    was_clear, lost, is_jammed, is_loss_likely
 ):
     line = Line()
     if was_clear:
         line.echo(FAST)
         seconds_until_next_check(line)
     line.echo(SECOND, lost, lost=True)
-    assert line.congestion.is_blocked(line.now) is is_blocked
-    assert line.congestion.has_room(None, line.now) is not is_blocked
+    assert line.congestion.is_jammed(line.now) is is_jammed
+    assert line.congestion.has_room(None, line.now) is not is_jammed
     assert line.congestion.is_loss_likely(line.now) is is_loss_likely
-    assert not line.congestion.is_blocked(line.now + 16 * SECOND)  # it is cut off instead
+    assert not line.congestion.is_jammed(line.now + 16 * SECOND)  # it is cut off instead
 
 
 def test_typical_round_trip_is_the_median_of_the_last_three_for_a_minute():

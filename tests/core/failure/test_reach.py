@@ -35,7 +35,7 @@ def find_firewall():
     return node
 
 
-def test_peer_that_answers_only_through_a_helper_makes_all_unheard_peers_blocked():
+def test_peer_that_answers_only_through_a_helper_makes_all_unheard_peers_relayed():
     node = find_firewall()
     assert [relay_to(node, peer) for peer in (HUB, SHOP, OTHER_SHOP)] == [None, HUB, HUB]
     assert relay_to(node, SHOP, Ask.PING_REQUEST) is None

@@ -156,7 +156,7 @@ def test_refutation_of_a_confirmed_suspicion_ends_a_roll_call(accusers, is_calle
     assert bool(called(node)) is is_called
 
 
-def test_witnesses_end_the_extra_time_that_a_blocked_line_gave_to_suspects():
+def test_witnesses_end_the_extra_time_that_a_jammed_line_gave_to_suspects():
     node = prober()
     fail_probes(node, MANY_SUSPECTS)
     usual = node.membership.deadline

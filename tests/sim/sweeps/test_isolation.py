@@ -105,7 +105,7 @@ def open_pool(on="serial"):
 def start_worker():
     """Return a function that computes runs as a worker does, though pytest may have threads."""
     runner = IsolatedRunner(load_plan(Path("study.yaml")).base, in_worker=True)
-    return partial(runner.run_as_guest, timeout=None)
+    return partial(runner.run_on_worker, timeout=None)
 
 
 def answer_of(outcome):
@@ -358,7 +358,7 @@ def test_run_that_hangs_is_killed(user_folder):
     children = set(psutil.Process().children())
     run = IsolatedRunner(load_plan(Path("study.yaml")).base, in_worker=True)
     with pytest.raises(RunTimeoutError):
-        run.run_as_guest(POINT, timeout=0.01)
+        run.run_on_worker(POINT, timeout=0.01)
     assert set(psutil.Process().children()) <= children
 
 

@@ -1,8 +1,8 @@
 """Recognizes the peers that have no other parent than this node, however full it is.
 
 A node without a parent asks all of its peers in turn, and the leaves of a tree always have room. So
-a peer that keeps coming back reaches no such leaf. It becomes a *guest*, which gets a link and
-keeps it. Being a hub therefore needs no setting, and works with peers of any release.
+a peer that keeps coming back reaches no such leaf. It becomes *exempt* from the limit on links.
+Being a hub therefore needs no setting, and works with peers of any release.
 """
 
 from __future__ import annotations
@@ -10,13 +10,13 @@ from __future__ import annotations
 from priomon_core.config import TICK_NS
 from priomon_core.strategy import Peer
 
-REFUSALS = 3  # a peer that asks this often becomes a guest
+REFUSALS = 3  # a peer that asks this often becomes exempt
 MIN_PAUSE_NS = TICK_NS * 3 // 4  # between requests that count, so that the peer has tried others
 MAX_PAUSE_PERIODS = 20  # a later request belongs to another search
 MAX_PEERS = 16384  # the oldest are forgotten first
 
 
-class Guests:
+class ExemptPeers:
     """A container of the peers that a full node accepts all the same. All times are in ns."""
 
     __slots__ = ("_max_pause", "_refusals")
