@@ -8,6 +8,7 @@ from priomon_core.config import SECOND, GossipSettings
 from priomon_core.events import Suspected
 from priomon_core.failure.swim import Swim
 from priomon_core.state.messages import Call, Delta, Push, Summary
+from priomon_core.strategy import Strategy
 from priomon_core.tree import Tree
 from priomon_sim.runner.build import build_simulation
 from tests.support.long_periods import AlarmCluster
@@ -151,6 +152,41 @@ def test_only_the_built_in_tree_ticks_and_only_at_long_periods(strategy, period,
     node = network.living()[0].node
     network.run((node.round_due - network.now) / SECOND + 0.001)
     assert (node.deadline < node.round_due) == has_ticks
+
+
+TICK_METHODS = ("start_ticks", "check_acks", "note_members", "doubts_limits", "mend", "calm_until")
+
+
+class TreeWithOwnMethods(Tree):
+    def fail(self):
+        raise AssertionError("the node has called a user's own method")
+
+    start_ticks = check_acks = note_members = doubts_limits = mend = calm_until = fail
+
+
+class TreeWithOwnAttributes(Tree):
+    def __init__(self, replica, settings):
+        super().__init__(replica, settings)
+        for name in TICK_METHODS:
+            setattr(self, name, 0)
+
+
+@pytest.mark.parametrize("reusing", [TreeWithOwnMethods, TreeWithOwnAttributes])
+def test_subclass_that_reuses_the_names_of_ticks_keeps_its_trace(reusing):
+    assert all(callable(getattr(Tree, name)) for name in TICK_METHODS)
+    assert not any(hasattr(Strategy, name) for name in TICK_METHODS)
+
+    def trace(strategy):
+        return sim.run(
+            quiet=True,
+            nodes=6,
+            duration=120,
+            gossip={"strategy": strategy, "period": 4},
+            network={"loss": "5%"},
+            faults=[{"kind": "crash", "at": 30, "nodes": 2, "back_after": 40}],
+        ).summary["trace_hash"]
+
+    assert trace(reusing) == trace(UsersTree) != trace(Tree)
 
 
 class UsersSwim(Swim):
