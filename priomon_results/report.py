@@ -39,7 +39,9 @@ from priomon_results.measure.entry import Measure, Missing, Summary
 from priomon_results.measure.headlines import read_figures
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import run_saving_findings, with_saving_runs
-from priomon_results.overview import (
+from priomon_results.overview.faults import describe_recovery
+from priomon_results.overview.groups import group_metric_section, group_section
+from priomon_results.overview.run import (
     describe_scope,
     introduce,
     list_details,
@@ -47,10 +49,8 @@ from priomon_results.overview import (
     list_warnings,
     warn_of_seeds,
 )
-from priomon_results.overview import sentences as sentences
-from priomon_results.overview_faults import describe_recovery
-from priomon_results.overview_groups import group_metric_section, group_section
-from priomon_results.overview_tables import error_section, metric_section, overview_rows
+from priomon_results.overview.run import sentences as sentences
+from priomon_results.overview.tables import error_section, metric_section, overview_rows
 from priomon_results.plots.groups import describe_runs, metric_unit
 from priomon_results.plots.render import read_svg_title
 from priomon_results.plots.run import OVERLAY_PLOTS, PLOTS

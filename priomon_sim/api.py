@@ -33,9 +33,9 @@ from priomon_results.files import Frame, to_data_frame
 from priomon_results.formatting import format_count
 from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.measure.custom import RunEvent as RunEvent
-from priomon_results.overview import describe_scope, introduce, list_faults, list_warnings
-from priomon_results.overview_groups import group_section
-from priomon_results.overview_tables import metric_section, overview_rows
+from priomon_results.overview.groups import group_section
+from priomon_results.overview.run import describe_scope, introduce, list_faults, list_warnings
+from priomon_results.overview.tables import metric_section, overview_rows
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.custom import plot_runs, run_plots
 from priomon_results.plots.groups import group_by_scenario

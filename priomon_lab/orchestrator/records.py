@@ -19,9 +19,9 @@ from priomon_results.comparison.trade import weigh_change
 from priomon_results.files import replace_file
 from priomon_results.measure.caveats import OVERLOADED
 from priomon_results.measure.headlines import TRAFFIC, read_figures
-from priomon_results.overview import describe_scope
-from priomon_results.overview_groups import group_section
-from priomon_results.overview_tables import metric_section, overview_rows
+from priomon_results.overview.groups import group_section
+from priomon_results.overview.run import describe_scope
+from priomon_results.overview.tables import metric_section, overview_rows
 from priomon_results.schema import Run
 
 RECORD_FILE = "run.json"

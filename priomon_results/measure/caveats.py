@@ -1,7 +1,7 @@
 """Lists the warnings that runs, sweeps and comparisons all give.
 
 A caveat is something that went wrong in a run, or that limits the meaning of its figures. The
-summary of a single run adds its own numbers to each; see overview.py.
+summary of a single run adds its own numbers to each; see overview/run.py.
 """
 
 from __future__ import annotations

@@ -13,15 +13,23 @@ from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
-from priomon_results import overview
 from priomon_results.comparison.groups import differing_settings
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_less_or_more
 from priomon_results.measure.catalog import describe_warmup, metrics_of, reported_entries
 from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import with_saving_runs
-from priomon_results.overview_groups import group_metric_section, group_section
-from priomon_results.overview_tables import error_section, metric_section, overview_rows
+from priomon_results.overview.groups import group_metric_section, group_section
+from priomon_results.overview.run import (
+    compare_with_cluster,
+    describe_scope,
+    introduce,
+    list_details,
+    list_faults,
+    list_warnings,
+    warn_of_seeds,
+)
+from priomon_results.overview.tables import error_section, metric_section, overview_rows
 from priomon_results.schema import Run
 from priomon_results.slowdown import add_slowdown
 from priomon_results.store import Store
@@ -43,10 +51,10 @@ def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
     from priomon_results.report import seeds_section
 
     run = _read_last_run(summaries)
-    warnings = [*_wrap(overview.list_warnings(run)), *_wrap(overview.warn_of_seeds(summaries))]
+    warnings = [*_wrap(list_warnings(run)), *_wrap(warn_of_seeds(summaries))]
     warnings += _wrap_notes(summaries)
-    lines = _wrap(overview.introduce(run))
-    for sentence in overview.list_faults(run):
+    lines = _wrap(introduce(run))
+    for sentence in list_faults(run):
         lines += _wrap([sentence])
     lines += ["", *_render_grid(overview_rows(run), numbers=[1])]
     metrics = _render_metrics(run, SUMMARY_LINES - len(lines) - len(warnings))
@@ -87,7 +95,7 @@ def _render_metrics(run: Run, room: int) -> list[str]:
     if metrics.rows:
         numbers = range(metrics.text_columns, len(metrics.headings))
         table = _render_grid([metrics.headings, *metrics.rows], numbers)
-    scope = [*overview.describe_scope(run), "--details has all measures."]
+    scope = [*describe_scope(run), "--details has all measures."]
     full, short = table + _wrap([metrics.note, *scope]), table + _wrap(scope)
     if len(full) > room:
         full = [line for line in full if line]
@@ -143,7 +151,7 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
     from priomon_results.report import seeds_section
 
     first = summaries[0]
-    for sentence in overview.compare_with_cluster(first):
+    for sentence in compare_with_cluster(first):
         click.echo(sentence)
     title = (
         f"{first['scenario']}: {first['nodes']:,} nodes, {first['virtual_seconds']:g} s, "
@@ -151,15 +159,15 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
     )
     if len(summaries) > 1:
         print_section(seeds_section(summaries, title))
-        _print_paragraph(overview.warn_of_seeds(summaries))
+        _print_paragraph(warn_of_seeds(summaries))
     else:
         run = _read_last_run(summaries)
         _print_lines(_render_groups(run))
         for create_section in (metric_section, group_metric_section, error_section):
             print_section(create_section(run))
         print_section(_details_section(title, first))
-        _print_paragraph(overview.list_faults(run))
-        _print_paragraph([*overview.list_warnings(run), *overview.list_details(run)])
+        _print_paragraph(list_faults(run))
+        _print_paragraph([*list_warnings(run), *list_details(run)])
         if first["settled"] is False:
             click.echo(describe_warmup(first))
     _print_lines(_wrap_notes(summaries))

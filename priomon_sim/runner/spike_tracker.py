@@ -25,7 +25,7 @@ from priomon_results.measure.intervals import (
     Sample,
 )
 from priomon_results.measure.staleness import Publications
-from priomon_results.overview_spikes import Outcome
+from priomon_results.overview.spikes import Outcome
 from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.faults.spikes import Spike
 from priomon_sim.runner.build import ClusterPlan

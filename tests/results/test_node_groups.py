@@ -11,8 +11,8 @@ from priomon_core.metrics import CPU
 from priomon_results.comparison.agreement import compare_summaries
 from priomon_results.measure.fleet import Fleet, Group, weigh_groups
 from priomon_results.measure.latency import Latencies
-from priomon_results.overview import introduce, list_details
-from priomon_results.overview_groups import group_section
+from priomon_results.overview.groups import group_section
+from priomon_results.overview.run import introduce, list_details
 from priomon_results.plots.by_node import plot_lag_by_node, plot_traffic_by_node
 from priomon_results.plots.distribution import plot_dissemination
 from priomon_results.plots.run import plot_topology

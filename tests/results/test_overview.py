@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from priomon_results.overview import describe_scope, list_warnings, sentences
-from priomon_results.overview_tables import error_section, metric_section, overview_rows
+from priomon_results.overview.run import describe_scope, list_warnings, sentences
+from priomon_results.overview.tables import error_section, metric_section, overview_rows
 
 
 @pytest.fixture

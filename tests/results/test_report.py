@@ -13,8 +13,8 @@ import pytest
 
 from priomon_results.files import OutputError
 from priomon_results.measure.catalog import common_entries
-from priomon_results.overview import list_details
-from priomon_results.overview_tables import overview_rows
+from priomon_results.overview.run import list_details
+from priomon_results.overview.tables import overview_rows
 from priomon_results.plots.run import PLOTS
 from priomon_results.report import sentences, write_report
 from priomon_results.schema import RunRows

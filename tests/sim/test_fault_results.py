@@ -14,8 +14,8 @@ from priomon_results.comparison.tolerances import compared_measures
 from priomon_results.comparison.trade import weigh_change
 from priomon_results.formatting import format_bytes, format_percent, format_seconds
 from priomon_results.measure.built_in import CRASH_ENTRIES
-from priomon_results.overview import list_faults, list_warnings
-from priomon_results.overview_tables import overview_rows
+from priomon_results.overview.run import list_faults, list_warnings
+from priomon_results.overview.tables import overview_rows
 from priomon_sim.cli.main import main
 from priomon_sim.faults.actions import CutLinks, DegradeEdges, StopNode
 from priomon_sim.faults.intervals import FaultInterval

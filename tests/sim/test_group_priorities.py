@@ -7,8 +7,8 @@ import pytest
 import priomon_sim as sim
 from priomon_core.errors import PriomonError
 from priomon_core.metrics import Priority
-from priomon_results.overview_groups import group_metric_section
-from priomon_results.overview_tables import metric_section
+from priomon_results.overview.groups import group_metric_section
+from priomon_results.overview.tables import metric_section
 from priomon_results.plots.values import plot_values
 from priomon_results.recording import unpack
 from priomon_sim.runner.build import build_simulation

@@ -14,7 +14,7 @@ from priomon_results.measure import catalog
 from priomon_results.measure.entry import CatalogEntry, HeadlineRule, Missing, value_or_none
 from priomon_results.measure.headlines import list_headlines
 from priomon_results.measure.names import measure_identifier
-from priomon_results.overview_tables import overview_rows
+from priomon_results.overview.tables import overview_rows
 from priomon_sim.cli.main import main
 from priomon_sim.sweeps.goals import available_measures, find_measure
 from tests.support.reference import random_scenario

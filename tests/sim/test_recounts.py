@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 
 import priomon_sim as sim
-from priomon_results import overview
 from priomon_results.measure.detection import DetectionTracker
 from priomon_results.measure.overtaken import AlarmKey, OvertakenAlarms
+from priomon_results.overview.run import list_warnings
 from priomon_results.plots.distribution import _alarm_curve
 
 pytestmark = pytest.mark.essential
@@ -170,11 +170,11 @@ def test_budget_share_is_that_of_the_steady_rate(faults):
     monthly = (size + 2 * 14 * datagrams) / 800 * 31 * 86_400  # a leaf gets as many as it sends
     assert result.budget_used["max"] == pytest.approx(100 * monthly / 30e6, rel=0.07)
     assert result.budget_basis["start_bytes"] > 1000
-    assert not overview.list_warnings(result._rows.run)
+    assert not list_warnings(result._rows.run)
 
 
 def test_short_run_cannot_predict_a_month():
-    [warning] = overview.list_warnings(run_with_budget(60)._rows.run)
+    [warning] = list_warnings(run_with_budget(60)._rows.run)
     assert warning.startswith("The run is too short to predict a month's data; add at least")
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from priomon_results.comparison.agreement import compare_groups, compare_summaries
 from priomon_results.comparison.runs import Comparison
-from priomon_results.overview import sentences
+from priomon_results.overview.run import sentences
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 import priomon_sim as sim
-from priomon_results.overview import sentences
+from priomon_results.overview.run import sentences
 from priomon_results.store import Store
 from priomon_sim.cli.main import main
 from priomon_sim.sweeps import goals

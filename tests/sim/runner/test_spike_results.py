@@ -6,8 +6,8 @@ from random import Random
 import pytest
 
 import priomon_sim as sim
-from priomon_results.overview import list_faults
-from priomon_results.overview_spikes import describe_spikes
+from priomon_results.overview.run import list_faults
+from priomon_results.overview.spikes import describe_spikes
 from priomon_sim.runner import spike_tracker
 
 CONSTANT = {"model": "constant", "value": 20}

@@ -10,7 +10,7 @@ from priomon_results.formatting import (
     format_seconds,
 )
 from priomon_results.measure.entry import Summary, spreads_metrics
-from priomon_results.overview_tables import METRIC_HEADINGS, format_results
+from priomon_results.overview.tables import METRIC_HEADINGS, format_results
 from priomon_results.schema import Run
 
 # A node is far behind if its mean lag exceeds the others' median by both of these.

@@ -1,6 +1,6 @@
 """Describes a run in sentences: its conditions, its warnings, and the details behind them.
 
-overview_tables.py has the figures. Runs stored by older releases lack some measures, whose
+tables.py has the figures. Runs stored by older releases lack some measures, whose
 sentences are omitted.
 """
 
@@ -48,15 +48,15 @@ from priomon_results.measure.saving import (
     find_saving,
     variants_of,
 )
-from priomon_results.overview_faults import (
+from priomon_results.overview.faults import (
     describe_disagreement,
     describe_faults,
     describe_recovery,
     describe_split,
     describe_unnoticed,
 )
-from priomon_results.overview_groups import describe_worst_lags, name_straggler
-from priomon_results.overview_spikes import describe_spikes
+from priomon_results.overview.groups import describe_worst_lags, name_straggler
+from priomon_results.overview.spikes import describe_spikes
 from priomon_results.priority_report import describe_sharing, format_latency
 from priomon_results.schema import Run
 
