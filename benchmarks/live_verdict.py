@@ -16,7 +16,7 @@ from threading import Event
 import click
 
 from benchmarks.tables import format_table
-from priomon_lab.orchestrator.fleet import start_agents
+from priomon_lab.orchestrator.local_agents import start_agents
 from priomon_lab.orchestrator.validation import RANGE_SEEDS, play, simulate_range, simulate_twin
 from priomon_lab.seeds import with_fixed_inputs
 from priomon_results.comparison.agreement import compare_groups

@@ -118,7 +118,7 @@ def cluster(
     allow_imports_from_current_folder()
     with exiting_on_errors(context, "interrupted" + ("" if hosts else "; all agents were stopped")):
         scenarios = load_scenarios(scenario, overrides, seeds)
-        from priomon_lab.orchestrator.fleet import SMALLEST_BURST, needs_burst
+        from priomon_lab.orchestrator.local_agents import SMALLEST_BURST, needs_burst
         from priomon_lab.orchestrator.slowdown import check_slowdown
         from priomon_lab.orchestrator.validation import expand_seeds, note_ignored_sweep
 
@@ -176,7 +176,7 @@ def _run(
     slowdown: int,
 ) -> int:
     """Run the scenarios live and simulated, print how they compare, and return the exit code."""
-    from priomon_lab.orchestrator.fleet import check_size, start_agents, start_kernel_agents
+    from priomon_lab.orchestrator.local_agents import check_size, start_agents, start_kernel_agents
     from priomon_lab.orchestrator.slowdown import warn_of_size
     from priomon_lab.orchestrator.supported import check_live_scenario
     from priomon_lab.orchestrator.validation import validate

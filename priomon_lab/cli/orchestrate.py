@@ -134,7 +134,7 @@ def orchestrate(
         raise click.UsageError("--tls-certificate and --tls-key must be used together")
     try:
         from priomon_lab.orchestrator.agents import LogLine, Member
-        from priomon_lab.orchestrator.fleet import start_agents
+        from priomon_lab.orchestrator.local_agents import start_agents
         from priomon_lab.orchestrator.pool import AgentPool
         from priomon_lab.orchestrator.runs import RunManager, check_writable
         from priomon_lab.orchestrator.server import create_app, publish_progress

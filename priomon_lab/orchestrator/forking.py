@@ -28,7 +28,7 @@ class Launch(NamedTuple):
 
 
 class ForkedProcess:
-    """A child of the fork server, with the parts of `subprocess.Popen` that a fleet uses."""
+    """A child of the fork server, with the parts of `subprocess.Popen` that `LocalAgents` uses."""
 
     def __init__(self, server: subprocess.Popen[bytes], log: int) -> None:
         self._server = server

@@ -17,7 +17,7 @@ from priomon_lab.orchestrator.agents import (
     survey_agents,
     wait_for_agents,
 )
-from priomon_lab.orchestrator.fleet import check_size
+from priomon_lab.orchestrator.local_agents import check_size
 from priomon_node.network.tokens import read_token
 from priomon_sim.scenario.document import Scenario, load
 from priomon_sim.scenario.errors import ScenarioError

@@ -12,7 +12,7 @@ from typing import Any
 from priomon_core.errors import PriomonError, SettingError
 from priomon_lab.kernel.layout import Layout
 from priomon_lab.orchestrator.agents import LogLine
-from priomon_lab.orchestrator.fleet import SMALLEST_BURST, check_size, needs_burst
+from priomon_lab.orchestrator.local_agents import SMALLEST_BURST, check_size, needs_burst
 from priomon_lab.orchestrator.pool import AgentPool, Overrides
 from priomon_lab.orchestrator.slowdown import check_slowdown
 from priomon_lab.orchestrator.supported import check_live_scenario

@@ -13,7 +13,7 @@ import numpy as np
 
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
-from priomon_lab.orchestrator import fleet
+from priomon_lab.orchestrator import local_agents
 from priomon_lab.orchestrator.agents import AgentError, LogLine, Member
 from priomon_lab.orchestrator.slowdown import check_slowdown, warn_of_size
 from priomon_lab.orchestrator.testbed import Testbed, inspect_testbed
@@ -206,7 +206,9 @@ class LiveSweep:
     def _provide_agents(self, scenario: Scenario) -> AbstractContextManager[Sequence[Member]]:
         if pool := self.placement.pool:
             return pool.provide(scenario, lambda line: self.log(f"  {line}"), self.stop)
-        start = fleet.start_kernel_agents if self.placement.kernel else fleet.start_agents
+        start = (
+            local_agents.start_kernel_agents if self.placement.kernel else local_agents.start_agents
+        )
         return start(scenario)
 
     def _check_surveyed(self, members: Sequence[Member]) -> None:

@@ -20,8 +20,8 @@ from priomon_sim.network.links import Links
 from priomon_sim.network.rng import delay_quantile
 from priomon_sim.network.routes import Pair
 from priomon_sim.network.topology import Graph, hop_counts
-from priomon_sim.planning.fleet import Fleet
-from priomon_sim.planning.node_groups import plan_groups, plan_regions
+from priomon_sim.planning.fleet_network import FleetNetwork
+from priomon_sim.planning.network_groups import plan_groups, plan_regions
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import Link
 
@@ -60,10 +60,10 @@ class NetworkPlan:
         self.names = names
         self.default = scenario.network.model(scenario.locate, scenario.topology.hop_latency, names)
         self.nat_groups = scenario.assign_routers(names)
-        fleet = Fleet(scenario)
-        self.notes = list(fleet.find_notes())
-        self.firewalls = fleet.plan_firewalls()
-        self.regions = fleet.plan_regions(self.default) or plan_regions(
+        fleet_network = FleetNetwork(scenario)
+        self.notes = list(fleet_network.find_notes())
+        self.firewalls = fleet_network.plan_firewalls()
+        self.regions = fleet_network.plan_regions(self.default) or plan_regions(
             scenario, names, self.default, self.notes
         )
         self.lines = {
@@ -71,7 +71,7 @@ class NetworkPlan:
             for line, rate in graph.line_rates.items()
         }
         self.lines |= plan_groups(scenario, names, self.default, self.notes)
-        self.lines |= fleet.plan_lines(self.default)
+        self.lines |= fleet_network.plan_lines(self.default)
         self.overrides: dict[Pair, LinkModel] = {}
         self.paths: dict[Pair, LinkChange] = {}
         for edge, attributes in graph.conditions.items():

@@ -1,6 +1,7 @@
 """The section `groups` of a scenario: the kinds of machines in a fleet.
 
-A group is only a name for some nodes. planning/fleet.py turns its keys into links and firewalls.
+A group is only a name for some nodes. planning/fleet_network.py turns its keys into links and
+firewalls.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 import priomon_sim as sim
 from priomon.command import main
-from priomon_lab.orchestrator import fleet
+from priomon_lab.orchestrator import local_agents
 from tests.journeys.reader import ANY_VERDICT, read_report
 from tests.journeys.small_scenarios import SHIPPED
 
@@ -79,9 +79,11 @@ def command(request, monkeypatch):
     """Return a command. Only `lab cluster` starts agents; the tutorials do that for the others."""
     if ANSWERS[request.param] == AGENTS_REQUESTED:
         for name in ("start_agents", "start_kernel_agents"):
-            monkeypatch.setattr(fleet, name, Mock(side_effect=fleet.StartError(AGENTS_REQUESTED)))
+            monkeypatch.setattr(
+                local_agents, name, Mock(side_effect=local_agents.StartError(AGENTS_REQUESTED))
+            )
         monkeypatch.setattr("priomon_lab.cli.cluster.isolate_process", Mock())
-        stopped = Mock(side_effect=fleet.StartError(AGENTS_REQUESTED))
+        stopped = Mock(side_effect=local_agents.StartError(AGENTS_REQUESTED))
         monkeypatch.setattr("priomon_lab.sweep.run.run_sweep", stopped)
         monkeypatch.setattr("priomon_node.web.server.serve", AsyncMock())
     monkeypatch.setattr("priomon_lab.orchestrator.validation.RANGE_SEEDS", 3)

@@ -243,7 +243,7 @@ def test_invariant_violation_is_reported_and_fails_the_command(
 def test_unsupported_scenario_is_rejected_in_one_line(
     scenario: Path, tmp_path: Path, setting: str, message: str, monkeypatch
 ) -> None:
-    monkeypatch.setattr("priomon_lab.orchestrator.fleet.available_memory", lambda: 0)
+    monkeypatch.setattr("priomon_lab.orchestrator.local_agents.available_memory", lambda: 0)
     result = CliRunner().invoke(
         main, ["cluster", str(scenario), "--set", setting, "-o", str(tmp_path / "out")]
     )

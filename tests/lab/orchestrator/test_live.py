@@ -18,8 +18,8 @@ from priomon_core.errors import SettingError
 from priomon_core.state.identity import Address
 from priomon_lab.orchestrator import live
 from priomon_lab.orchestrator.agents import Member
-from priomon_lab.orchestrator.fleet import Fleet, start_agents
 from priomon_lab.orchestrator.live import LiveError, LiveRun
+from priomon_lab.orchestrator.local_agents import LocalAgents, start_agents
 from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.validation import execute_live, validate
 from priomon_node.client.http_client import Client, ClientError, UnreachableError
@@ -66,12 +66,12 @@ def no_progress(config: Scenario, mode: str) -> Iterator[Callable[[int], None]]:
 
 def run_live(
     config: Scenario,
-    fleet: Fleet,
+    agents: LocalAgents,
     store: Store,
     progress: Callable[[int], None],
     stop: Event | None = None,
 ) -> RunRows:
-    number, _, _ = execute_live(config, fleet.members, store, progress, stop or Event())
+    number, _, _ = execute_live(config, agents.members, store, progress, stop or Event())
     return RunRows(
         store.run(number),
         {table: store.rows(number, table) for table in ("sample", "node_sample")}.__getitem__,
@@ -96,9 +96,9 @@ def test_simulation_replays_the_live_samples(tmp_path: Path) -> None:
 
     @contextmanager
     def agents(config: Scenario) -> Iterator[Sequence[Member]]:
-        with Fleet(config.nodes, config.gossip.sealed) as fleet:
-            yield fleet.members
-            for process in fleet.processes:
+        with LocalAgents(config.nodes, config.gossip.sealed) as started:
+            yield started.members
+            for process in started.processes:
                 # An agent with --once exits by itself.
                 assert process.popen.wait(WAIT_SECONDS) == 0
 
@@ -143,13 +143,13 @@ def test_run_completes_when_an_agent_is_killed(
 ) -> None:
     monkeypatch.setattr(live, "AGENT_TIMEOUT_SECONDS", 5.0)
     config = scenario(tmp_path)
-    with Store(tmp_path / "test.db") as store, Fleet(config.nodes, sealed=False) as fleet:
+    with Store(tmp_path / "test.db") as store, LocalAgents(config.nodes, sealed=False) as agents:
 
         def kill(now: int) -> None:
             if now >= 5e9:
-                fleet.processes[1].popen.kill()
+                agents.processes[1].popen.kill()
 
-        rows = run_live(config, fleet, store, kill)
+        rows = run_live(config, agents, store, kill)
     assert rows.run.status == "complete"
     observed = live_counts(rows)
     assert (observed[2.0], observed[10.0]) == (3, 2)
@@ -162,8 +162,8 @@ def test_run_completes_when_an_agent_is_killed(
 @pytest.mark.verify
 def test_suspended_agent_catches_up(tmp_path: Path) -> None:
     config = scenario(tmp_path, duration="20 s")
-    with Store(tmp_path / "test.db") as store, Fleet(config.nodes, sealed=False) as fleet:
-        process = fleet.processes[1].popen
+    with Store(tmp_path / "test.db") as store, LocalAgents(config.nodes, sealed=False) as agents:
+        process = agents.processes[1].popen
         stopped: list[int] = []
 
         def suspend(now: int) -> None:
@@ -173,7 +173,7 @@ def test_suspended_agent_catches_up(tmp_path: Path) -> None:
                 wake.start()
 
         wake = Timer(7.5, process.send_signal, [signal.SIGCONT])
-        rows = run_live(config, fleet, store, suspend)
+        rows = run_live(config, agents, store, suspend)
     observed = live_counts(rows)
     assert observed[2.0] == 3
     assert 3 <= [*observed.values()].count(2) <= 10  # probes in the 7.5 s
@@ -282,14 +282,14 @@ def test_run_fails_when_all_agents_are_gone(
 ) -> None:
     monkeypatch.setattr(live, "AGENT_TIMEOUT_SECONDS", 0.5)
     config = scenario(tmp_path, nodes="2", duration="60 s")
-    with Store(tmp_path / "test.db") as store, Fleet(config.nodes, sealed=False) as fleet:
+    with Store(tmp_path / "test.db") as store, LocalAgents(config.nodes, sealed=False) as agents:
 
         def kill_all(now: int) -> None:
-            for process in fleet.processes:
+            for process in agents.processes:
                 process.popen.kill()
 
         with pytest.raises(LiveError, match=r"brief: no agent has responded for \d+ s"):
-            run_live(config, fleet, store, kill_all)
+            run_live(config, agents, store, kill_all)
         assert [run.status for run in store.runs()] == ["failed"]
 
 
@@ -302,16 +302,16 @@ def test_stopped_run_keeps_its_results_and_releases_the_agents(tmp_path: Path) -
         if now >= 2e9:
             stop.set()
 
-    with Store(tmp_path / "test.db") as store, Fleet(config.nodes, sealed=False) as fleet:
+    with Store(tmp_path / "test.db") as store, LocalAgents(config.nodes, sealed=False) as agents:
         with pytest.raises(
             InterruptedRunError,
             match=r"brief: interrupted at .* of 60 s; partial results are in .*/test.db as run 1",
         ):
-            run_live(config, fleet, store, stop_after_two_seconds, stop)
+            run_live(config, agents, store, stop_after_two_seconds, stop)
         (run,) = store.runs()
         assert run.status == "interrupted"
         assert len(store.rows(run.id, "sample")["t"]) >= 2
-        for process in fleet.processes:
+        for process in agents.processes:
             assert process.popen.wait(WAIT_SECONDS) == 0
 
 

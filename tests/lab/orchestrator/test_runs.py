@@ -14,7 +14,7 @@ import pytest
 from priomon_core.errors import SettingError
 from priomon_lab.orchestrator import runs as runs_module
 from priomon_lab.orchestrator.agents import AgentError, LogLine, Member
-from priomon_lab.orchestrator.fleet import start_agents
+from priomon_lab.orchestrator.local_agents import start_agents
 from priomon_lab.orchestrator.runs import ConflictError, RunManager
 from priomon_lab.orchestrator.validation import RANGE_SEEDS
 from priomon_results.files import OutputError

@@ -236,7 +236,7 @@ def test_form_shows_the_loss_in_percent(site):
 
 
 def test_form_keeps_its_values_when_one_machine_cannot_run_them(site, monkeypatch):
-    monkeypatch.setattr("priomon_lab.orchestrator.fleet.available_memory", lambda: 0)
+    monkeypatch.setattr("priomon_lab.orchestrator.local_agents.available_memory", lambda: 0)
     status, _, page = submit(site, {"nodes": "201", "gossip.period": "250 ms"})
     assert (status, site.runs.progress.number) == (400, 0)
     assert "at most 200 agents" in page and 'value="250 ms"' in page

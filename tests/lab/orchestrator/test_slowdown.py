@@ -10,7 +10,7 @@ import priomon_sim as sim
 from priomon_core.config import SECOND, DetectionSettings
 from priomon_core.errors import SettingError
 from priomon_lab.cli.main import main
-from priomon_lab.orchestrator import fleet, slowdown
+from priomon_lab.orchestrator import local_agents, slowdown
 from priomon_lab.orchestrator.agents import Member, greet
 from priomon_results.measure.overload import is_overloaded, overload_reason
 from priomon_sim.faults.actions import PauseNode, ResumeNode, SkewClock, StartNode, StopNode
@@ -101,8 +101,8 @@ def test_too_large_a_run_is_warned_of(monkeypatch):
 
 
 def test_free_memory_allows_more_than_200_agents(monkeypatch):
-    monkeypatch.setattr(fleet, "AGENT_BYTES", 1000)
-    monkeypatch.setattr(fleet, "available_memory", lambda: 300_000)
-    fleet.check_size(sim.load(LOSS20, nodes=300))
+    monkeypatch.setattr(local_agents, "AGENT_BYTES", 1000)
+    monkeypatch.setattr(local_agents, "available_memory", lambda: 300_000)
+    local_agents.check_size(sim.load(LOSS20, nodes=300))
     with pytest.raises(SettingError, match="at most 300 agents"):
-        fleet.check_size(sim.load(LOSS20, nodes=301))
+        local_agents.check_size(sim.load(LOSS20, nodes=301))

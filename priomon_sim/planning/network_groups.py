@@ -1,4 +1,4 @@
-"""Assigns the nodes to the bandwidth groups and the regions of a network."""
+"""Assigns the nodes to the bandwidth groups (`network.groups`) and the regions of a network."""
 
 from __future__ import annotations
 

@@ -104,7 +104,7 @@ class AgentProcess:
         self._reader.join()
 
 
-class Fleet:
+class LocalAgents:
     """A context manager that runs `size` agents, on loopback or in the hosts of `network`.
 
     Entering it waits until all agents are ready, and raises `StartError` if one fails.
@@ -118,7 +118,7 @@ class Fleet:
         self.processes: list[AgentProcess] = []
         self.members: list[Member] = []
 
-    def __enter__(self) -> Fleet:
+    def __enter__(self) -> LocalAgents:
         try:
             with TemporaryDirectory(prefix="priomon-") as folder:
                 self._start(Path(folder))
@@ -222,8 +222,8 @@ def needs_burst(scenario: Scenario) -> bool:
 def start_agents(scenario: Scenario) -> Iterator[Sequence[Member]]:
     """Start one local agent per node. Raises `SettingError` or `StartError`."""
     check_size(scenario)
-    with Fleet(scenario.nodes, scenario.gossip.sealed) as fleet:
-        yield fleet.members
+    with LocalAgents(scenario.nodes, scenario.gossip.sealed) as agents:
+        yield agents.members
 
 
 @contextmanager
@@ -232,6 +232,6 @@ def start_kernel_agents(scenario: Scenario) -> Iterator[Sequence[Member]]:
     check_size(scenario)
     with (
         build_network(Layout(plan_cluster(scenario))) as network,
-        Fleet(scenario.nodes, scenario.gossip.sealed, network) as fleet,
+        LocalAgents(scenario.nodes, scenario.gossip.sealed, network) as agents,
     ):
-        yield fleet.members
+        yield agents.members

@@ -15,14 +15,14 @@ import psutil
 import pytest
 
 from priomon_lab.cli.agent import agent
-from priomon_lab.orchestrator import fleet as fleet_module
-from priomon_lab.orchestrator.fleet import AgentProcess, Fleet, StartError
+from priomon_lab.orchestrator import local_agents
+from priomon_lab.orchestrator.local_agents import AgentProcess, LocalAgents, StartError
 from tests.support.waiting import WAIT_SECONDS
 
 
-@pytest.fixture(autouse=True, params={False, fleet_module.CAN_FORK}, ids="forks={}".format)
+@pytest.fixture(autouse=True, params={False, local_agents.CAN_FORK}, ids="forks={}".format)
 def forks(request, monkeypatch):
-    monkeypatch.setattr(fleet_module, "CAN_FORK", request.param)
+    monkeypatch.setattr(local_agents, "CAN_FORK", request.param)
     return request.param
 
 
@@ -35,33 +35,33 @@ def fake_interpreter(monkeypatch: pytest.MonkeyPatch, folder: Path, program: str
 
 
 @pytest.mark.verify
-def test_fleet_starts_all_agents_and_stops_them(
+def test_all_agents_are_started_and_stopped(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, forks: bool
 ) -> None:
     original = AgentProcess.wait_or_kill
 
     def wait_for_all_but_one(process: AgentProcess, timeout: float) -> None:
-        original(process, 0.1 if process is fleet.processes[1] else WAIT_SECONDS)
+        original(process, 0.1 if process is agents.processes[1] else WAIT_SECONDS)
 
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     monkeypatch.setattr(AgentProcess, "wait_or_kill", wait_for_all_but_one)
-    with Fleet(3, sealed=True) as fleet:
+    with LocalAgents(3, sealed=True) as agents:
         assert [*tmp_path.iterdir()] == []  # the key and token files have been deleted
-        statuses = [member.client.request("GET", "/v1/status", "name") for member in fleet.members]
+        statuses = [member.client.request("GET", "/v1/status", "name") for member in agents.members]
         assert [status["name"] for status in statuses] == ["agent0", "agent1", "agent2"]
         assert [status["address"] for status in statuses] == [
-            str(member.gossip) for member in fleet.members
+            str(member.gossip) for member in agents.members
         ]
-        assert len({member.greeting.instance for member in fleet.members}) == 3  # random numbers
-        processes = [psutil.Process(process.popen.pid) for process in fleet.processes]
+        assert len({member.greeting.instance for member in agents.members}) == 3  # random numbers
+        processes = [psutil.Process(process.popen.pid) for process in agents.processes]
         parents = {process.ppid() for process in processes}
         assert len(parents) == 1 and (parents == {os.getpid()}) != forks
-        assert not any("no key" in line for process in fleet.processes for line in process.log)
+        assert not any("no key" in line for process in agents.processes for line in process.log)
         processes[1].send_signal(signal.SIGSTOP)  # a stopped process ignores SIGTERM
         processes[2].kill()
     assert not any(process.is_running() for process in processes)
     assert not forks or not psutil.pid_exists(*parents)
-    assert [process.popen.returncode for process in fleet.processes] == [
+    assert [process.popen.returncode for process in agents.processes] == [
         0,
         -signal.SIGKILL,
         -signal.SIGKILL,
@@ -86,35 +86,35 @@ def test_startup_failure_includes_the_last_log_line(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, program: str, message: str
 ) -> None:
     fake_interpreter(monkeypatch, tmp_path, program)
-    fleet, later = Fleet(2, sealed=False), count(0.0, fleet_module.START_TIMEOUT_SECONDS)
+    agents, later = LocalAgents(2, sealed=False), count(0.0, local_agents.START_TIMEOUT_SECONDS)
 
     def monotonic() -> float:
         """Jump past the deadline once the hanging agent has written its output."""
-        return next(later) if '{"message": 5}' in fleet.processes[0].log else 0.0
+        return next(later) if '{"message": 5}' in agents.processes[0].log else 0.0
 
     monkeypatch.setattr(
-        fleet_module, "time", SimpleNamespace(monotonic=monotonic, sleep=time.sleep)
+        local_agents, "time", SimpleNamespace(monotonic=monotonic, sleep=time.sleep)
     )
-    with pytest.raises(StartError) as caught, fleet:
+    with pytest.raises(StartError) as caught, agents:
         pass
     assert str(caught.value) == message
-    assert len(fleet.processes) == 2
-    assert all(process.popen.returncode is not None for process in fleet.processes)
+    assert len(agents.processes) == 2
+    assert all(process.popen.returncode is not None for process in agents.processes)
 
 
-def test_first_agent_of_a_large_fleet_waits_as_long_as_the_last_may_take_to_start(monkeypatch):
+def test_first_of_many_agents_waits_as_long_as_the_last_may_take_to_start(monkeypatch):
     launches = []
-    monkeypatch.setattr(Fleet, "_launch", lambda _, each: launches.extend(each))
-    with Fleet(300, sealed=False):
+    monkeypatch.setattr(LocalAgents, "_launch", lambda _, each: launches.extend(each))
+    with LocalAgents(300, sealed=False):
         options = agent.make_context("agent", [*launches[0].arguments]).params
-    assert options["extra_seconds"] == 300 * fleet_module.START_SECONDS_PER_AGENT
+    assert options["extra_seconds"] == 300 * local_agents.START_SECONDS_PER_AGENT
 
 
 def test_missing_interpreter_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "executable", "/nowhere/python")
     with (
         pytest.raises(StartError, match=r"cannot start agent0 .No such file.*; use fewer nodes"),
-        Fleet(2, False),
+        LocalAgents(2, False),
     ):
         pass
 
@@ -123,7 +123,7 @@ def test_interrupt_during_startup_stops_all_agents(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     fake_interpreter(monkeypatch, tmp_path, "exec sleep 100")
-    fleet = Fleet(3, sealed=False)
+    agents = LocalAgents(3, sealed=False)
 
     pauses, pause = iter([KeyboardInterrupt]), time.sleep
 
@@ -133,9 +133,9 @@ def test_interrupt_during_startup_stops_all_agents(
         pause(seconds)
 
     monkeypatch.setattr(time, "sleep", interrupted_once)
-    with pytest.raises(KeyboardInterrupt), fleet:
+    with pytest.raises(KeyboardInterrupt), agents:
         pass
-    assert [process.popen.returncode for process in fleet.processes] == [-signal.SIGTERM] * 3
+    assert [process.popen.returncode for process in agents.processes] == [-signal.SIGTERM] * 3
 
 
 @pytest.mark.verify
@@ -149,7 +149,7 @@ def test_deadline_grows_while_agents_become_ready(monkeypatch):
         return original(process, deadline)
 
     slow_time = SimpleNamespace(monotonic=lambda: clock.now, sleep=time.sleep)
-    monkeypatch.setattr(fleet_module, "time", slow_time)
+    monkeypatch.setattr(local_agents, "time", slow_time)
     monkeypatch.setattr(AgentProcess, "wait_until_ready", take_50_seconds)
-    with Fleet(2, sealed=False):
+    with LocalAgents(2, sealed=False):
         assert deadlines == [64, 114]  # with two seconds for each agent

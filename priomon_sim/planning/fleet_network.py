@@ -16,8 +16,8 @@ from priomon_sim.scenario.model import Scenario
 Firewall = tuple[frozenset[int], frozenset[int]]  # no packet passes from the first to the second
 
 
-class Fleet:
-    """The groups of a scenario, and the node indexes of their members. There may be none."""
+class FleetNetwork:
+    """The part of the network that a scenario's groups describe. There may be no groups."""
 
     def __init__(self, scenario: Scenario) -> None:
         self._groups: Mapping[str, NodeGroup] = scenario.groups
