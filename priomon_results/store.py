@@ -13,8 +13,8 @@ machine or of some network file systems, so a log that seems abandoned may still
 
 Tables are read and written through sqlite-utils (`Store.db`). The bulk paths, `RunWriter.flush` and
 `Store.rows`, use plain cursors, which are faster and need no dict per row
-(benchmarks/store_paths.py). The schema is plain SQL, because a released migration must never
-change.
+(benchmarks/simulator/store_paths.py). The schema is plain SQL, because a released migration must
+never change.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import open_alerts
+from benchmarks.alerts import open_alerts
 from benchmarks.figures import __main__ as figures
 from benchmarks.figures import live_scale, pages
 from priomon_results.plots.chart import Chart

@@ -9,9 +9,9 @@ from typing import Any
 import yaml
 
 import priomon_sim as sim
-from benchmarks.accuracy import RefreshesOnly
 from benchmarks.figures.filters import NEZHA_DAY, find_nezha
 from benchmarks.figures.pages import ROOT
+from benchmarks.gossip.accuracy import RefreshesOnly
 from benchmarks.tables import format_table
 from priomon_results.formatting import format_factor, format_number, format_percent
 from priomon_results.measure.entry import Summary

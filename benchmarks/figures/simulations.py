@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import priomon_sim as sim
-from benchmarks import detection
+from benchmarks.failures import detection
 from benchmarks.figures.commands import simulate, sweep
 from benchmarks.figures.pages import publish_picture
 from benchmarks.tables import format_table

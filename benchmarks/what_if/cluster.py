@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from random import random, randrange, uniform
 
+from benchmarks.live.tun import address_of, carry_packets
 from benchmarks.peers.monitors import get_json
 from benchmarks.peers.testbed import Machine, Testbed
 from benchmarks.peers.workload import Usage, read_trace
-from benchmarks.tun import address_of, carry_packets
 from priomon_node.settings.values import GOSSIP_PORT, HTTP_PORT
 
 PRIOMON = (sys.executable, "-m", "priomon")

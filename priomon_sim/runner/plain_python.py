@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
 
 # The loops over all nodes gain most from compilation, so the slowdown grows with the cluster.
-NODES_PER_ADDED_FACTOR = 33  # fitted to benchmarks/plain_python.py
+NODES_PER_ADDED_FACTOR = 33  # fitted to benchmarks/simulator/plain_python.py
 LONG_RUN_NODE_ROUNDS = 2000  # several seconds as plain Python
 # Processor times on one machine.
 COMPILE_SECONDS = 120

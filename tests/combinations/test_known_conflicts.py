@@ -5,7 +5,7 @@ from statistics import median_high
 import networkx as nx
 import pytest
 
-from benchmarks.alarm_priority import measure_spending, time_alarms_after_jobs
+from benchmarks.gossip.alarm_priority import measure_spending, time_alarms_after_jobs
 from priomon_core.config import SECOND
 from priomon_core.congestion.echoes import Echo
 from priomon_core.data_budget import MONTH

@@ -23,7 +23,9 @@ def test_detection_script_offers_its_modes_at_the_old_path():
 @pytest.mark.verify
 def test_small_detection_experiments_run():
     """tests/truth/test_swim.py runs the mode `blocked`."""
-    program = "from benchmarks import detection as it; it.loss(5); it.split(6, 40); it.churn(20)"
+    program = (
+        "from benchmarks.failures import detection as it; it.loss(5); it.split(6, 40); it.churn(20)"
+    )
     done = run_python("-c", program)
     assert done.returncode == 0, done.stderr
     for result in ("seed 2:", "healed", "20 events"):

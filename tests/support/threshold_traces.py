@@ -2,7 +2,7 @@
 
 The reference sees only the raw samples, and shares no code with the product. As a script, this
 module prints the outcomes of the seeds FIRST to LAST, optionally at another gossip period; see
-benchmarks/threshold_alerts.py.
+benchmarks/alerts/threshold_alerts.py.
 """
 
 import json

@@ -375,12 +375,12 @@ def test_failure_detection_traffic_per_node_is_independent_of_cluster_size(nodes
 
 @pytest.mark.verify
 def test_lifeguard_prevents_most_false_deaths_when_nodes_stall() -> None:
-    """Run a small version of benchmarks/detection.py, which patches uncompiled nodes."""
+    """Run a small version of benchmarks/failures/detection.py, which patches uncompiled nodes."""
     program = "import detection as it; it.ANOMALIES = ((4, 8192, 256),); it.blocked(size=16)"
     plain = os.environ | {"PRIOMON_PURE": "1"}
     output = subprocess.run(
         [sys.executable, "-c", program],
-        cwd=Path(__file__).parents[2] / "benchmarks",
+        cwd=Path(__file__).parents[2] / "benchmarks/failures",
         env=plain,
         capture_output=True,
         text=True,

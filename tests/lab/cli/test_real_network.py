@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from benchmarks.hosts import Hosts
+from benchmarks.live.hosts import Hosts
 from priomon_results.store import Store
 from tests.journeys.reader import ANY_VERDICT
 

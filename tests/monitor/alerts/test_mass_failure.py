@@ -11,7 +11,7 @@ from tests.support.notifying_cluster import settled
 
 pytestmark = pytest.mark.verify
 
-BENCHMARK = Path(__file__).parents[3] / "benchmarks" / "mass_failure.py"
+BENCHMARK = Path(__file__).parents[3] / "benchmarks/alerts/mass_failure.py"
 
 
 def test_failure_and_recovery_of_245_of_500_machines_each_send_one_message():

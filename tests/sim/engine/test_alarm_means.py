@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from benchmarks.alarm_means import (
+from benchmarks.gossip.alarm_means import (
     PERIODS,
     ROWS_PER_SECOND,
     Load,

@@ -1,4 +1,4 @@
-"""`network.tcp` against calculated times. benchmarks/kernel_tcp.py compares it with Linux."""
+"""`network.tcp` against calculated times. benchmarks/live/kernel_tcp.py compares it with Linux."""
 
 import math
 

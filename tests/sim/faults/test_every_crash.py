@@ -5,7 +5,7 @@ from random import Random
 import networkx as nx
 import pytest
 
-from benchmarks.crash_networks import CASES, measure
+from benchmarks.failures.crash_networks import CASES, measure
 from priomon_core.congestion.echoes import Echo
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.messages import Call
