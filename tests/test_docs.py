@@ -35,7 +35,15 @@ from tools import generate_reference as generator
 pytestmark = pytest.mark.usefixtures("empty_pictures")
 
 ROOT = Path(__file__).parent.parent
-FOLDERS = (".", "docs/**", "results", "results/reference", "scenarios/traces")
+FOLDERS = (
+    ".",
+    "docs/**",
+    "results",
+    "results/reference",
+    "scenarios/traces",
+    "benchmarks",
+    "tests",
+)
 PAGES = sorted(page for folder in FOLDERS for page in ROOT.glob(f"{folder}/*.md"))
 CLIS: dict[str, click.Group] = {
     "priomon": main,
