@@ -112,6 +112,7 @@ nav:
       - Measurements:
           - reference/simulator-performance.md
           - reference/agent-performance.md
+      - reference/earlier-releases.md
   - Design:
       - design/architecture.md
       - Protocol:
