@@ -1,13 +1,11 @@
 """Compares two sweeps over the same parameter points, and finds significant differences.
 
-The headlines are judged as those of any two groups of runs are; see trade.py. In addition, all
-measures are searched for differences, which decides the exit code.
+The headlines are judged over all points, as those of any two groups of runs are (trade.py), and at
+each point (points.py). In addition, all measures are searched for differences, which decides the
+exit code.
 
-Runs are paired by point and seed, because such runs had the same network and workload. Each pair's
-difference is relative to the pair's mean, and a paired t test is applied to these differences: once
-over all points, and once at each point. A single point has few seeds, so its variance is blended
-with the pooled variance of all points. The pooled variance counts only as much as `POOLED_WEIGHT`
-seeds, because some points are several times noisier than others.
+Runs are paired by point and seed, because such runs had the same network and workload. The paired
+t test of points.py is applied to each measure: once over all points, and once at each point.
 
 A comparison makes hundreds of tests, so the p-values are adjusted with Holm's method. If the sweeps
 behave alike, the probability of reporting any difference is at most `SIGNIFICANCE_LEVEL`, even
@@ -19,18 +17,38 @@ from __future__ import annotations
 
 import json
 import math
-from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, replace
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from statistics import fmean
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from priomon_results.comparison.corrections import find_corrections
 from priomon_results.comparison.groups import CompareError
-from priomon_results.comparison.trade import Side, Trade, judge_difference
+from priomon_results.comparison.point_names import name_points
+from priomon_results.comparison.points import (
+    HEADINGS,
+    PointRow,
+    RunKey,
+    find_p_values,
+    format_p_value,
+    judge_points,
+    pair_headlines,
+)
+from priomon_results.comparison.trade import (
+    DIRECTIONS,
+    Effect,
+    Side,
+    Trade,
+    format_change,
+    judge_difference,
+    state_verdict,
+)
 from priomon_results.formatting import Findings, Section, format_count, format_percent
 from priomon_results.measure.catalog import (
     custom_entries,
+    find_built_in,
     measures_in,
     subjects_of,
     warmup_mismatch_warning,
@@ -44,7 +62,6 @@ from priomon_results.stats.significance import (
     holm_correction,
     paired_p_value,
     relative_difference,
-    sum_of_squares,
 )
 from priomon_results.store import Store
 from priomon_results.sweep.store import (
@@ -54,16 +71,12 @@ from priomon_results.sweep.store import (
     list_sweeps_with_results,
     parse_axes,
 )
-from priomon_results.sweep.table import format_level
 
-# Tuned on sweeps that differed only in their seeds: a higher weight flags noisy points too often.
-POOLED_WEIGHT = 3
 ALL_POINTS = "all points"
 MAX_LISTED = 20  # the maximum number of per-point differences in the table
 
 # One measure in a pair of runs. None means that the run has no value.
 Pair = tuple[float | None, float | None]
-RunKey = tuple[str, int]  # the settings of a point as JSON, and the seed
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,26 +107,20 @@ class Difference:
 
     def cells(self, point: str) -> list[str]:
         """Return the difference as table cells, with a readable name of its `point`."""
-        relative = f"{self.relative * 100:+.3g}%"
+        is_share = self.measure in SHARE_MEASURES
+        scale = 100 if is_share else 1
+        change = format_change(scale * self.a, scale * self.b, is_share)
         if self.never:
-            relative += f" ({self.never} only on one side)"
-        if self.chance is None:
-            p_value = "unknown"
-        elif self.chance < 1e-4:
-            p_value = "< 0.01%"
-        else:
-            p_value = f"{self.chance * 100:.2g}%"
-        means = [
-            format_percent(mean) if self.measure in SHARE_MEASURES else f"{mean:.4g}"
-            for mean in (self.a, self.b)
-        ]
-        return [
-            measure_label(self.measure),
-            point,
-            *means,
-            relative,
-            p_value,
-        ]
+            change = f"{change} ({self.never} only on one side)".lstrip()
+        means = [format_percent(mean) if is_share else f"{mean:.4g}" for mean in (self.a, self.b)]
+        return [measure_label(self.measure), point, *means, change, format_p_value(self.chance)]
+
+    @property
+    def is_gain(self) -> bool:
+        """Whether a built-in measure has moved in the direction that is usually wanted."""
+        measure = find_built_in(self.measure)
+        entry = measure.entry if measure else None
+        return entry is not None and (self.relative > 0) == entry.higher_is_better
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,7 +129,9 @@ class SweepComparison:
 
     The fields `points` and `runs` count the parameter combinations and runs that both sweeps have.
     `true_differences` has the measures against the true values, which do not decide the verdict.
-    `trade` has what differs between the sweeps, and its effect on the headlines.
+    `trade` has what differs between the sweeps, and its effect on the headlines, and `by_point`
+    the headlines that are better or worse at single points. `corrected` names the measures that a
+    release between the sweeps has corrected. `names` has the label of each point.
     """
 
     a: Sweep
@@ -133,6 +142,9 @@ class SweepComparison:
     trade: Trade
     warning: str = ""
     true_differences: Sequence[Difference] = ()
+    by_point: Sequence[PointRow] = ()
+    corrected: Collection[str] = ()
+    names: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def significant(self) -> list[Difference]:
@@ -147,11 +159,12 @@ class SweepComparison:
             f"B: {self.b.scenario}, PrioMon {self.b.code_version}",
             f"the sweeps share {format_count(self.points, 'point')} and "
             + format_count(self.runs, "run"),
-            *trade.sentences,
+            *map(self._state_verdict, DIRECTIONS),
+            *self.trade.notes,
             *filter(None, [self.warning]),
         ]
         found = [each for each in (*self.differences, *self.true_differences) if self._counts(each)]
-        if not found:
+        if not found and not self.by_point:
             sentences.append("no measure differs significantly")
 
         rows = []
@@ -166,9 +179,56 @@ class SweepComparison:
             "points": self.points,
             "runs": self.runs,
             "differences": rows,
-            "trade": trade.document,
+            "trade": trade.document | {"points": [row.document() for row in self.by_point]},
         }
-        return Findings(sentences, [*trade.sections, *self._sections(found)], document)
+        sections = [self._point_section("worse"), self._trade_section()]
+        sections += [self._point_section("better"), *self._sections(found)]
+        return Findings(sentences, sections, document)
+
+    def _list_points(self, effect: Effect) -> dict[str, list[str]]:
+        """Return the points at which each headline has an effect, by the headline's label."""
+        points = defaultdict(list)
+        for row in self.by_point:
+            if row.effect == effect:
+                points[row.label].append(row.point)
+        return points
+
+    def _state_verdict(self, effect: Effect) -> str:
+        """Name each headline that has an effect over all points, or at any one of them."""
+        opposite = self._list_points("worse" if effect == "better" else "better")
+        places = {
+            label: " (on average)" if label in opposite else ""
+            for label in self.trade.labels(effect)
+        }
+        for label, points in self._list_points(effect).items():
+            if places.get(label) != "":
+                where = self.names[points[0]] if len(points) == 1 else ""
+                places[label] = f" (at {where or format_count(len(points), 'point')})"
+        return state_verdict(effect, [label + place for label, place in places.items()])
+
+    def _trade_section(self) -> Section:
+        """Return the headlines over all points, and say which are worse at some of them."""
+        section, worse = self.trade.section(), self._list_points("worse")
+        rows = []
+        for row, (*cells, effect) in zip(self.trade.rows, section.rows, strict=True):
+            if row.effect != "worse" and (points := worse.get(row.headline.label)):
+                effect = f"worse at {len(points):,} of {self.points:,} points"
+            rows.append([*cells, effect])
+        return section._replace(rows=rows)
+
+    def _point_section(self, effect: Effect) -> Section:
+        """Return the largest effects at single points, with at least one row for each headline."""
+        rows = [row for row in self.by_point if row.effect == effect]
+        ranked = []
+        seen: Counter[str] = Counter()
+        for row in sorted(rows, key=lambda row: -abs(fmean(row.differences))):
+            ranked.append((seen[row.label], row.cells(self.names[row.point])))
+            seen[row.label] += 1
+        listed = sorted(ranked, key=lambda each: each[0])[: max(MAX_LISTED, len(seen))]
+        title = f"Points that got {effect}"
+        if len(listed) < len(rows):
+            title += f" ({len(listed)} of {len(rows):,}; --json has all)"
+        return Section(title, HEADINGS, [cells for _, cells in listed], text_columns=2)
 
     def _effect_on(self, difference: Difference) -> str:
         """Return the trade's label if a difference is that of a headline over all points."""
@@ -180,29 +240,30 @@ class SweepComparison:
 
     def _is_comparable(self, difference: Difference) -> bool:
         paths = [change.path for change in self.trade.causes.settings]
-        return not find_redefining(difference.measure, paths)
+        return not (
+            find_redefining(difference.measure, paths) or difference.measure in self.corrected
+        )
 
     def _sections(self, found: Sequence[Difference]) -> list[Section]:
-        """Return tables of the differences that the trade does not show, the largest first."""
+        """Return tables of the differences that no table of headlines shows, the gains last."""
+        shown = {(row.criterion.measure.name, row.point) for row in self.by_point}
         overall, by_point = [], []
-        for each in sorted(found, key=lambda difference: -abs(difference.relative)):
+        for each in sorted(found, key=lambda each: (each.is_gain, -abs(each.relative))):
             remark = "" if self._is_comparable(each) else "not comparable"
+            if (each.measure, each.point) in shown:
+                continue
             if each.point != ALL_POINTS:
-                by_point.append([*each.cells(self._name_point(each.point)), remark])
+                by_point.append([*each.cells(self.names.get(each.point, each.point)), remark])
             elif not self._effect_on(each):
                 overall.append([*each.cells(ALL_POINTS), remark])
         headings = ("measure", "point", "mean of A", "mean of B", "difference", "p-value", "")
-        title = f"Largest of {len(by_point):,} differences at single points (--json has all)"
+        title = "Other differences at single points"
+        if len(by_point) > MAX_LISTED:
+            title += f" ({MAX_LISTED} of {len(by_point):,}; --json has all)"
         return [
             Section("Other differences over all points", headings, overall, text_columns=2),
             Section(title, headings, by_point[:MAX_LISTED], text_columns=2),
         ]
-
-    def _name_point(self, point: str) -> str:
-        return ", ".join(
-            f"{path}={format_level(value)} {self.a.units.get(path, '')}".rstrip()
-            for path, value in json.loads(point).items()
-        )
 
 
 def is_sweep_store(store: Store) -> bool:
@@ -262,16 +323,33 @@ def compare_sweeps(
     metrics = {name: "" for summary in summaries for name in subjects_of([summary]).metrics}
     true = {each.name for each in measures_in(truth_entries_for(metrics))}
     true -= {each.name for each in measures_in(custom_entries(summaries))}
+    before, after = _to_side(a, runs_a, keys), _to_side(b, runs_b, keys)
+    # With a single point, the trade over all points says everything.
+    has_points = len({point for point, _ in keys}) > 1
+    by_point = judge_points(pair_headlines(before, after)) if has_points else []
+    corrections = find_corrections(
+        *((side.source.code_version, side.summaries) for side in (before, after))
+    )
     return SweepComparison(
         a,
         b,
         len({key[1] for key in shared}),
         len({key[1:] for key in shared}),
         find_differences({name: points for name, points in pairs.items() if name not in true}),
-        judge_difference(_to_side(a, runs_a, keys), _to_side(b, runs_b, keys)),
+        judge_difference(before, after),
         warning,
         find_differences({name: points for name, points in pairs.items() if name in true}),
+        [row for row in by_point if row.effect in DIRECTIONS],
+        {name for correction in corrections for name in correction.incomparable},
+        name_points({point: run.values for (point, _), run in runs_a.items()}, a.parameters),
     )
+
+
+def read_side(store: Store) -> Side:
+    """Return the complete runs of a store's latest sweep, keyed by `RunKey`."""
+    sweep = find_sweep(store)
+    runs = _load_runs(store, sweep.id)
+    return _to_side(sweep, runs, [*runs])
 
 
 def find_differences(pairs: Mapping[str, Mapping[str, Sequence[Pair]]]) -> list[Difference]:
@@ -308,6 +386,7 @@ def _load_values(store: Store, sweep: int) -> dict[tuple[str, str, int], float |
 
 class _SweepRun(NamedTuple):
     is_baseline: bool
+    values: Mapping[str, Any]  # of the varied settings, as written in a scenario
     inputs: Mapping[str, str]  # the hashes of the files and classes that its point names
     summary: Summary
 
@@ -318,12 +397,13 @@ def _load_runs(store: Store, sweep: int) -> dict[RunKey, _SweepRun]:
         " WHERE sweep = ? AND status = 'complete' AND number IS NOT NULL ORDER BY number, seed",
         sweep,
     )
-    return {
-        (json.dumps(parse_axes(axes)), seed): _SweepRun(
-            is_baseline, json.loads(parameters).get(FILE_HASHES_KEY, {}), json.loads(summary)
-        )
-        for axes, seed, is_baseline, parameters, summary in rows
-    }
+    runs = {}
+    for axes, seed, is_baseline, parameters, summary in rows:
+        plain, written = parse_axes(axes), json.loads(parameters)
+        values = {path: written.get(path, value) for path, value in plain.items()}
+        inputs = written.get(FILE_HASHES_KEY, {})
+        runs[json.dumps(plain), seed] = _SweepRun(is_baseline, values, inputs, json.loads(summary))
+    return runs
 
 
 def _to_side(sweep: Sweep, runs: Mapping[RunKey, _SweepRun], keys: Sequence[RunKey]) -> Side:
@@ -338,27 +418,17 @@ def _measure_differences(
 ) -> Iterator[Difference]:
     """Yield one measure's difference overall and at each point, with unadjusted p-values."""
     relative = [[relative_difference(*pair) for pair in pairs] for pairs in points.values()]
-    freedom = sum(len(point_differences) - 1 for point_differences in relative)
-    pooled_variance = sum(map(sum_of_squares, relative)) / freedom if freedom else None
-    yield _test_difference(
-        measure, ALL_POINTS, [pair for pairs in points.values() for pair in pairs], 0, 0.0
-    )
-    for point, pairs in points.items():
-        yield _test_difference(measure, point, pairs, POOLED_WEIGHT, pooled_variance)
+    overall = paired_p_value([each for differences in relative for each in differences])
+    all_pairs = [pair for pairs in points.values() for pair in pairs]
+    yield _to_difference(measure, ALL_POINTS, all_pairs, overall)
+    for (point, pairs), chance in zip(points.items(), find_p_values(relative), strict=True):
+        yield _to_difference(measure, point, pairs, chance)
 
 
-def _test_difference(
-    measure: str,
-    point: str,
-    pairs: Sequence[Pair],
-    pooled_weight: int,
-    pooled_variance: float | None,
+def _to_difference(
+    measure: str, point: str, pairs: Sequence[Pair], chance: float | None
 ) -> Difference:
-    """Run a paired t test, unless the variance is unknown."""
     relative = [relative_difference(*pair) for pair in pairs]
-    chance = None
-    if pooled_variance is not None:
-        chance = paired_p_value(relative, pooled_variance, pooled_weight)
     a, b = ([value for value in side if value is not None] for side in zip(*pairs, strict=True))
     never = sum(pair.count(None) == 1 for pair in pairs)
     return Difference(

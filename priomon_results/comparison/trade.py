@@ -41,6 +41,7 @@ from priomon_results.sweep.store import Sweep
 from priomon_results.workload_speed import note_different_speeds
 
 Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
+DIRECTIONS: tuple[Effect, Effect] = ("better", "worse")
 
 # Smaller differences count as none.
 SAME_SHARE = 0.001
@@ -79,19 +80,14 @@ class TradeRow(NamedTuple):
         priority = " to ".join(dict.fromkeys(side.priority for side in sides if side))
         label = self.headline.label + (f" ({priority})" if priority else "")
         values = map(_format_side, sides)
-        return [label, *values, self._format_change(), self.effect]
-
-    def _format_change(self) -> str:
         if not self.before or not self.after or self.effect == "same":
-            return ""
-        pairs = self.pairs or [(self.before.median, self.after.median)]
-        if self.headline.is_percent:
-            return f"{fmean(after - before for before, after in pairs):+z.1f} points"
-        relative = _mean_difference(pairs)
-        if relative == 2 or any(math.inf in pair for pair in pairs):
-            return ""
-        ratio = (2 + relative) / (2 - relative)
-        return format_factor(ratio) if ratio >= 2 else f"{ratio - 1:+z.0%}"
+            return [label, *values, "", self.effect]
+        medians = self.before.median, self.after.median
+        effect: str = self.effect
+        if effect in DIRECTIONS and not misses_differ(self.before, self.after):
+            shown, tested = _mean_difference([medians]), _mean_difference(self.pairs or [medians])
+            effect += "" if shown * tested > 0 else " in the mean"
+        return [label, *values, format_change(*medians, self.headline.is_percent), effect]
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,14 +114,14 @@ class Trade:
         headings = ["measure", "before", "after", "change", "effect"]
         return Section(title, headings, [row.cells() for row in self.rows], " ".join(self.notes))
 
+    def labels(self, effect: Effect) -> list[str]:
+        """Return the names of the headlines that have an effect beyond doubt."""
+        rows = [row for row in self.rows if row.headline not in self.doubtful]
+        return [row.headline.label for row in rows if row.effect == effect]
+
     def sentences(self) -> list[str]:
         """Return one sentence about the gains, and one about the costs."""
-        sentences = []
-        rows = [row for row in self.rows if row.headline not in self.doubtful]
-        for effect in ("better", "worse"):
-            labels = ", ".join(row.headline.label for row in rows if row.effect == effect)
-            sentences.append(f"{effect.capitalize()}: {labels or 'nothing beyond chance'}.")
-        return sentences
+        return [state_verdict(effect, self.labels(effect)) for effect in DIRECTIONS]
 
     def findings(self) -> Findings:
         """Return the trade as sentences, a table and a JSON document."""
@@ -146,6 +142,25 @@ class Trade:
             "notes": self.notes,
         }
         return Findings([*self.sentences(), *self.notes], [self.section()], document)
+
+
+def state_verdict(effect: Effect, labels: Sequence[str]) -> str:
+    """Return a sentence such as "Worse: traffic, delivery rate."."""
+    return f"{effect.capitalize()}: {', '.join(labels) or 'nothing beyond chance'}."
+
+
+def format_change(before: float, after: float, is_percent: bool) -> str:
+    """Format the change between two figures, such as "-16%", "3.1x" or "+2.5 points"."""
+    if not (math.isfinite(before) and math.isfinite(after)):
+        return ""
+    if is_percent:
+        return f"{after - before:+z.1f} points"
+    if before <= 0 or after < 0:
+        return ""
+    ratio = after / before
+    if ratio >= 2:
+        return format_factor(ratio)
+    return f"{ratio - 1:+z.1%}" if 0 < abs(ratio - 1) < 0.01 else f"{ratio - 1:+z.0%}"
 
 
 def weigh_change(before: Sequence[Run], after: Sequence[Run]) -> Trade:
@@ -231,7 +246,7 @@ def _find_doubtful(rows: Sequence[TradeRow], same_seed: bool) -> list[Headline]:
         if not before or not after or effect in ("same", "not comparable"):
             continue
         if (p_value := _find_p_value(before, after, pairs)) is not None:
-            is_large = _misses_differ(before, after) or not _is_small(before, after, same_seed)
+            is_large = misses_differ(before, after) or not _is_small(before, after, same_seed)
             tests.append((p_value, headline, effect != "may be chance" and not is_large))
     corrected = holm_correction([p_value for p_value, _, _ in tests])
     return [
@@ -263,7 +278,9 @@ def _describe_method(before: Side, after: Side, is_paired: bool) -> str:
         return SINGLE_RUN_NOTE
     noun = "runs" if isinstance(before.source, Sweep) else "seeds"
     text = f"The figures are medians of {len(before.keys):,} and {len(after.keys):,} {noun}"
-    return f"{text}; the change is the mean over equal seeds." if is_paired else f"{text}."
+    return (
+        f"{text}; the effect is judged by the mean over equal seeds." if is_paired else f"{text}."
+    )
 
 
 def _explain_redefined(headline: Headline, path: str, *sides: Side) -> list[str]:
@@ -289,7 +306,7 @@ def _format_side(figure: Figure | None) -> str:
 
 
 def _judge(before: Figure, after: Figure, pairs: Pairs, same_seed: bool) -> Effect:
-    if _misses_differ(before, after):
+    if misses_differ(before, after):
         return "worse" if after.missed > before.missed else "better"
     headline, compared = before.headline, pairs or [(before.median, after.median)]
     if all(_are_same(headline, *pair) for pair in compared):
@@ -300,7 +317,8 @@ def _judge(before: Figure, after: Figure, pairs: Pairs, same_seed: bool) -> Effe
     return "better" if has_risen == headline.entry.higher_is_better else "worse"
 
 
-def _misses_differ(before: Figure, after: Figure) -> bool:
+def misses_differ(before: Figure, after: Figure) -> bool:
+    """Return whether the share of missed changes differs enough to outweigh a reaction time."""
     is_scarce = before.is_scarce and after.is_scarce
     return abs(after.missed - before.missed) > CHANCE_MISSED_SHARE and not is_scarce
 
