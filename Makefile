@@ -2,6 +2,7 @@
 # make test           install, then run the linters and the quick tests
 # make check          run the linters and the tests of the modified files, or of FILE=path
 # make verify         run the slow tests and cases: theory, reference figures, fuzzing, clusters of real agents
+# make scoreboard     say what got better and worse than in the last release; takes AGAINST=COMMIT, CASES=... and JOBS=1
 # make mutants IN=priomon_core   plant faults, and show those that no test catches; see CONTRIBUTING.md
 # make test-node      run the quick tests of the node while the monitor is hidden
 # make test-plain     test the core as plain Python
@@ -40,7 +41,7 @@ export UV_SYSTEM_CERTS = true
 unexport PYTHONDONTWRITEBYTECODE
 
 .DELETE_ON_ERROR:
-.PHONY: help demo test test-quick check verify verify-computing verify-waiting mutants docs figures packages lint lint-macos lint-page node-tools compile compiler clean
+.PHONY: help demo test test-quick check verify verify-computing verify-waiting scoreboard mutants docs figures packages lint lint-macos lint-page node-tools compile compiler clean
 .PHONY: test-node test-plain test-journeys test-browser test-containers test-packages test-lowest release-check $(RELEASE_CHECKS)
 
 help:
@@ -79,6 +80,9 @@ test-node: compile
 
 check: lint compile
 	$(PYTEST) $(ON_ALL_CORES) $$($(BIN)/python -m tests.concerning $(FILE))
+
+scoreboard: .venv/test.stamp compiler
+	$(BIN)/python -m benchmarks.scoreboard $(addprefix --against=,$(AGAINST)) $(addprefix --jobs=,$(JOBS)) $(OPTIONS) $(CASES)
 
 mutants: compile
 	$(BIN)/python -m tests.mutants $(IN) $(OPTIONS)

@@ -132,7 +132,7 @@ class CompileCommand(build_ext):  # type: ignore[misc]
 
     def build_extensions(self) -> None:
         """Put all modules into the build folder, and stop at the first that does not compile."""
-        self._cache = _open_cache(fallback=Path(self.build_temp))
+        self._cache = open_cache("compiled", fallback=Path(self.build_temp))
         self._inputs = _find_inputs(self.extensions)
         self._stopping = Event()
         # Cython holds the GIL, so each thread hands the translation to a process.
@@ -158,7 +158,7 @@ class CompileCommand(build_ext):  # type: ignore[misc]
         cached = self._cache / f"{module.name}-{key}.so"
         built = Path(self.get_ext_fullpath(module.name))
         built.parent.mkdir(parents=True, exist_ok=True)
-        with _locked(cached.with_suffix(".lock")):  # another process may be compiling it
+        with locked(cached.with_suffix(".lock")):  # another process may be compiling it
             if cached.exists():
                 cached.touch()
                 shutil.copy(cached, built)
@@ -234,11 +234,11 @@ def _find_inputs(modules: list[Extension]) -> dict[str, list[Path]]:
     }
 
 
-def _open_cache(fallback: Path) -> Path:
-    """Return the cache folder without its old files, or `fallback` if it cannot be written."""
+def open_cache(name: str, fallback: Path) -> Path:
+    """Return a folder of the user's cache without its old files, or else `fallback`."""
     try:
         folder = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-        folder /= "priomon/compiled"
+        folder /= f"priomon/{name}"
         folder.mkdir(parents=True, exist_ok=True)
         os.utime(folder)
     except (OSError, RuntimeError):  # the user has no home folder, or a read-only one
@@ -252,7 +252,8 @@ def _open_cache(fallback: Path) -> Path:
 
 
 @contextmanager
-def _locked(path: Path) -> Iterator[None]:
+def locked(path: Path) -> Iterator[None]:
+    """Wait for a lock on a file, and hold it. The lock also ends if the process dies."""
     import fcntl  # Windows lacks it, and cannot compile
 
     with ExitStack() as stack:

@@ -119,7 +119,9 @@ def test_failed_build_says_why_and_installs_nothing(installation, capfd, command
 
 @pytest.mark.verify
 def test_full_cache_does_not_fail_the_build(installation, monkeypatch):
-    monkeypatch.setattr(compiling, "_open_cache", lambda fallback: installation.root / "unwritable")
+    monkeypatch.setattr(
+        compiling, "open_cache", lambda _, fallback: installation.root / "unwritable"
+    )
     installation.compile()
     assert installation.run() == "42 so\n"
 
@@ -141,13 +143,15 @@ def test_build_uses_only_its_cores_and_ctrl_c_prints_one_line(installation):
 
 def test_cache_forgets_unused_modules_and_needs_no_home_folder(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    cache = compiling._open_cache(tmp_path / "fallback")
+    cache = compiling.open_cache("compiled", tmp_path / "fallback")
     (cache / "old.so").touch()
     (cache / "new.so").touch()
     os.utime(cache / "old.so", (0, 0))
-    assert list(compiling._open_cache(tmp_path / "fallback").iterdir()) == [cache / "new.so"]
+    assert list(compiling.open_cache("compiled", tmp_path / "fallback").iterdir()) == [
+        cache / "new.so"
+    ]
     monkeypatch.setenv("XDG_CACHE_HOME", os.devnull)
-    assert compiling._open_cache(tmp_path / "fallback").samefile(tmp_path / "fallback")
+    assert compiling.open_cache("compiled", tmp_path / "fallback").samefile(tmp_path / "fallback")
 
 
 def test_zig_stands_in_for_a_missing_compiler_and_other_gaps_are_explained(tmp_path, monkeypatch):
