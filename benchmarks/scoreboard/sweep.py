@@ -9,6 +9,7 @@ be an old release, so this script uses only what releases have too.
 from __future__ import annotations
 
 import json
+import re
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -37,7 +38,8 @@ def run_cases(
             plans.append(load_plan(Path(board), [("sweep.list", json.dumps([case]))]))
         except ScenarioError as error:
             problem = error.problems[0]
-            refused[name] = f"{problem.path}: {problem.message.partition(' (in the point')[0]}"
+            reason = re.split(r";| \(in the point", problem.message)[0]  # without the advice
+            refused[name] = f"{problem.path}: {reason}"
     if plans:
         points = [replace(plan.points[0], number=number) for number, plan in enumerate(plans, 1)]
         plan = replace(plans[0], paths=("description",), points=points, seeds=range(*seeds))
