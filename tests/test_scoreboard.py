@@ -79,6 +79,11 @@ def test_crash_that_is_no_longer_detected_is_worse():
     assert sentences[-1] == "Worse: last crash (a)."
 
 
+def test_measure_that_only_one_build_has_is_listed():
+    _, sentences = judge(fake_build("0.2.0"), fake_build("0.1.0", crashes(7)))
+    assert sentences[0].startswith("Not compared: mean crash (a), last crash (a). Only one side")
+
+
 @pytest.mark.parametrize(("release", "is_worse"), [("0.2.0", False), ("0.1.0", True)])
 def test_measure_that_was_corrected_between_the_builds_is_not_worse(monkeypatch, release, is_worse):
     correction = corrections.Correction(release, "it was too low", bool, ["all hold it dead"])

@@ -38,7 +38,8 @@ from priomon_results.stats.significance import (
 
 # Tuned on sweeps that differed only in their seeds: a higher weight flags noisy points too often.
 POOLED_WEIGHT = 3
-NOT_STORED_NOTE = "Only one side has stored it."
+UNMEASURED = {Missing.NOTHING_TO_TIME, Missing.NOT_STORED}
+ONE_SIDED = "Only one side has measured it."
 HEADINGS = ("measure", "point", "mean before", "mean after", "change", "p-value")
 
 RunKey = tuple[str, int]  # a point, and a seed
@@ -115,7 +116,7 @@ def pair_headlines(before: Side, after: Side) -> Iterator[PointRow]:
 def pair_measures(before: Side, after: Side, criteria: Sequence[Criterion]) -> Iterator[PointRow]:
     """Yield a row for each of the chosen measures at each point that has it.
 
-    A measure is not comparable if only one side stored it, or if a release has corrected it.
+    A measure is not comparable if only one side has it, or if a release has corrected it.
     """
     for point, first, second in _split_by_point(before, after):
         corrections = find_corrections(
@@ -126,13 +127,13 @@ def pair_measures(before: Side, after: Side, criteria: Sequence[Criterion]) -> I
             pairs = [
                 (_to_number(a), _to_number(b))
                 for a, b in zip(old, new, strict=True)
-                if not {a, b} & {Missing.NOTHING_TO_TIME, Missing.NOT_STORED}
+                if not {a, b} & UNMEASURED
             ]
-            if (Missing.NOT_STORED in old) != (Missing.NOT_STORED in new):
-                yield PointRow(criterion, point, [], "not comparable", None, NOT_STORED_NOTE)
-            elif pairs and (found := _find_correction(criterion.measure, corrections)):
-                yield PointRow(criterion, point, pairs, "not comparable", None, str(found))
-            elif pairs:
+            if {*old, *new} <= UNMEASURED:
+                continue
+            if remark := _find_correction(criterion.measure, corrections) if pairs else ONE_SIDED:
+                yield PointRow(criterion, point, pairs, "not comparable", None, str(remark))
+            else:
                 yield PointRow(criterion, point, pairs)
 
 
