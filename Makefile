@@ -81,7 +81,7 @@ test-node: compile
 check: lint compile
 	$(PYTEST) $(ON_ALL_CORES) $$($(BIN)/python -m tests.concerning $(FILE))
 
-scoreboard: .venv/test.stamp compiler
+scoreboard: compile
 	$(BIN)/python -m benchmarks.scoreboard $(addprefix --against=,$(AGAINST)) $(addprefix --jobs=,$(JOBS)) $(OPTIONS) $(CASES)
 
 mutants: compile
