@@ -69,6 +69,7 @@ nav:
           - guides/protocol-library.md
           - guides/sweeps.md
           - guides/values.md
+          - guides/explain.md
           - guides/plots.md
           - guides/experiment.md
           - guides/filters.md

@@ -523,6 +523,17 @@ MIGRATIONS += (
             FROM run AS r, json_each(r.summary, '$.node_groups') AS g""",
     ),
 )
+# Schema 15 is that of 0.12.0. Until that is released, a feature appends its statements here, and
+# describes its tables and views in `TABLES` and `VIEWS`. A run from before has no rows in them.
+_TRAFFIC_BY_PURPOSE: tuple[str, ...] = ()
+
+_TREE: tuple[str, ...] = ()
+
+_ALERTS: tuple[str, ...] = ()
+
+_OTHER_ADDITIONS: tuple[str, ...] = ()
+
+MIGRATIONS += ((*_TRAFFIC_BY_PURPOSE, *_TREE, *_ALERTS, *_OTHER_ADDITIONS),)
 
 TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",
