@@ -9,7 +9,7 @@
 # make test-journeys  follow the README and the tutorials; needs root, iproute2, nftables, curl, chromium and chromedriver
 # make test-browser   test the web pages; needs chromium, chromedriver and npm
 # make test-containers   test Compose, Swarm and container alerts; needs a Docker engine and port 4000
-# make release-check  verify, test other compilers, Pythons and systems, and compare with the last release; see CONTRIBUTING.md
+# make release-check  verify, test other compilers, Pythons and systems, and compare with the last release; see docs/development/releases.md
 # make docs           build the documentation as a searchable site in build/site
 # make figures        regenerate the published tables and pictures, or only PARTS=...; PARTS=--help lists them
 # make packages       build a plain and a compiled wheel, a source distribution and Debian packages in dist/

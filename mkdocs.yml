@@ -130,6 +130,9 @@ nav:
           - design/threat-model.md
       - design/validation.md
       - design/decisions.md
+      - Development:
+          - development/recipes.md
+          - development/releases.md
   - Results:  # tools/docs_site.py adds these pages from results/
       - Overview: repository/results/README.md
       - repository/results/saving.md

@@ -1,4 +1,4 @@
-"""Imports follow the layers in setup.cfg, and an agent loads no heavy library.
+"""Imports follow the layers in .importlinter, and an agent loads no heavy library.
 
 Each rule between packages is also run against code that breaks it, to show that it can fail.
 """
@@ -94,7 +94,7 @@ def test_packages_obey_the_import_rules() -> None:
 def test_forbidden_import_is_reported(
     tmp_path: Path, package: str, line: str, contract: str
 ) -> None:
-    (tmp_path / "setup.cfg").write_text((ROOT / "setup.cfg").read_text())
+    (tmp_path / ".importlinter").write_text((ROOT / ".importlinter").read_text())
     for name in (*PACKAGES, "priomon_core/new", "priomon_core/new/compat"):
         (tmp_path / name).mkdir()
         (tmp_path / name / "__init__.py").touch()
