@@ -161,7 +161,11 @@ class BudgetRules:
         }
         was_cut_off = self._is_cut_off
         unmetered = [key for key in accused if not replica.has_budget(key)]
-        has_lost_unmetered = bool(unmetered) and replica.metered == replica.roster_size
+        is_left_alone = replica.metered == replica.roster_size
+        if is_left_alone and not unmetered:  # a server that said goodbye may only be restarting
+            gone = [key for key in membership.departed if key not in membership.removed]
+            unmetered = [key for key in gone if not replica.has_budget(key) and key not in skipped]
+        has_lost_unmetered = is_left_alone and bool(unmetered)
         hears_nothing = heard_at < max(accused.values(), default=-NEVER)
         self._is_cut_off = has_lost_unmetered or hears_nothing
         if not self._is_cut_off:

@@ -44,6 +44,7 @@ class Stores(Receiver):
     """The stores of the node that owns `replica`.
 
     `locate` maps a node's key to its peer address, or to None unless the node is alive.
+    `list_neighbours` returns the keys of the node's neighbours in the tree.
     """
 
     def __init__(
@@ -53,6 +54,7 @@ class Stores(Receiver):
         locate: Callable[[int], Peer | None],
         settings: GossipSettings,
         random: Random,
+        list_neighbours: Callable[[], list[int]] = list,
     ) -> None:
         self._writer = Writer(lambda: replica.key, self._on_write)
         self.config = ConfigStore(self._writer)
@@ -72,7 +74,7 @@ class Stores(Receiver):
             self.pings,
         )
         """Every store, at the position that is its number on the wire."""
-        self.peers = PeerSampler(replica, locate, random)
+        self.peers = PeerSampler(replica, locate, random, list_neighbours)
         self.replicator = Replicator(
             self.all,
             (self.leases,),

@@ -1,12 +1,14 @@
 """How a node of the tree chooses its parent, and accepts, probes and drops links."""
 
+from itertools import cycle
+
 import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.state.messages import Pulse
 from priomon_core.tree.links import NO_FREE_LINK_HOPS, NO_ROOT, RUNNING_PULSES
 from tests.support.lone_node import METRICS, MS, identity_of, introduce
-from tests.support.lone_tree import CRITICAL, ROOT, LoneTree
+from tests.support.lone_tree import CRITICAL, ROOT, LoneTree, kind_of
 
 PARENT, CHILD, OTHER, PARTNER = 0, 1, 2, 7
 
@@ -289,6 +291,16 @@ def test_lone_node_does_not_yield_to_a_root_that_may_have_a_data_budget(is_root_
         root = introduce(node.replica, identity_of(20, METRICS, budget=10**7))
     pulse = Pulse(root, RUNNING_PULSES, 3)
     assert node.offer(OTHER, pulse) == []
+
+
+@pytest.mark.parametrize("budget", [0, 10**7, 2 * 10**9, 10**12])
+def test_newcomer_with_any_data_budget_does_not_offer_to_be_the_root(budget):
+    node = LoneTree(peers=0, budget=budget)
+    seeds = cycle([0, 1])  # it knows nothing about them yet
+    node.tree.choose = lambda: [next(seeds)]
+    node.run(3)
+    roots = {message.pulse.root for *_, message in node.log if kind_of(message) == "offer"}
+    assert roots == {NO_ROOT if budget else node.replica.key}
 
 
 @pytest.mark.parametrize(("number", "reaction"), [(0, "answer"), (1, "graft")])
