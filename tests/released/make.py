@@ -22,7 +22,7 @@ libraries, and writes tests/released/v0.2.0. That takes a few minutes, and needs
     *.rules.yml     the alerting rules for Prometheus
     recording.csv   a few seconds of recorded metrics
     datagrams.txt   captured gossip: the sender's name and the datagram in hexadecimal
-    scenarios/      the shipped scenarios, and those in the docs with their modules
+    scenarios/      the shipped scenarios, and those in the docs with their modules and traces
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from hashlib import sha256
@@ -67,6 +67,9 @@ EVENTS = "GET /v1/events"  # this stream is silent until something happens
 DATAGRAMS = 30  # how many are kept per agent
 BLOCK = re.compile(r"^```yaml(?: run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 MODULE = re.compile(r"^```python run\n(# (\w+)\.py\n.*?)^```$", re.MULTILINE | re.DOTALL)
+WRITER = re.compile(
+    r'^```python run\n(with open\("([\w.]+)", "w"\).*?)^```$', re.MULTILINE | re.DOTALL
+)
 # Runs an agent whose clock is argv[2] seconds behind, and logs its datagrams to the file argv[1].
 AGENT = """
 import runpy, socket, sys, time
@@ -290,7 +293,7 @@ def _save_inputs(release: Release, settings: Collection[str]) -> None:
                 (folder / "documented.rules.yml").write_text(text)
             elif example.keys() & {"nodes", "groups"} and text.startswith("# "):
                 (scenarios / f"{page.stem}-{text.splitlines()[0][2:]}").write_text(text)
-                _save_modules(page, text, scenarios)
+                _save_named_files(page, text, scenarios)
     shutil.copy(source / "deploy/prometheus/priomon.rules.yml", folder)
     written = yaml.load((HERE / "agent.yaml").read_text("utf-8"), yaml.BaseLoader)
     (folder / "agent.yaml").write_text(
@@ -304,11 +307,15 @@ def _save_inputs(release: Release, settings: Collection[str]) -> None:
     )
 
 
-def _save_modules(page: Path, scenario: str, folder: Path) -> None:
-    """Save the modules of a page whose classes a scenario names."""
-    for code, name in MODULE.findall(page.read_text("utf-8")):
+def _save_named_files(page: Path, scenario: str, folder: Path) -> None:
+    """Save the modules and the traces of a page that a scenario names."""
+    text = page.read_text("utf-8")
+    for code, name in MODULE.findall(text):
         if re.search(rf"\b{name}:\w", scenario):
             (folder / f"{name}.py").write_text(code)
+    for code, name in WRITER.findall(text):
+        if name in scenario:
+            subprocess.run([sys.executable, "-c", code], cwd=folder, check=True)
 
 
 def _lab(release: Release) -> str:
@@ -413,7 +420,7 @@ def _export_scenario(release: Release, port: int) -> None:
 
 
 def observe_agents(
-    release: Release, port: int, commands: Collection[str], paths: Iterable[str], late: int = 0
+    release: Release, port: int, commands: Collection[str], paths: Collection[str], late: int = 0
 ) -> offer.Json:
     """Return the API keys, event keys and Prometheus series that an agent produces.
 
@@ -444,6 +451,8 @@ def observe_agents(
             )
         with release.agent("web-1", port + 4, port, late=late) as victim:
             _wait_for_states(port + 1, {"db-1": "alive", "db-2": "alive", "web-1": "alive"})
+            if "GET /v1/overview" in paths:  # an alert from a stored outage would not fire again
+                until(lambda: not _alert_fires(url, "web-1"))
             victim.kill()
         _wait_for_states(port + 1, {"db-1": "alive", "db-2": "alive", "web-1": "dead"})
         if "GET /v1/overview" in (asked := [path for path in paths if path != EVENTS]):

@@ -99,8 +99,8 @@ def test_released_scenarios_are_valid(release: Path, tmp_path: Path, monkeypatch
     monkeypatch.syspath_prepend(tmp_path)
     for folder in ("scenarios", "scenarios/traces"):
         (tmp_path / Path(folder).name).symlink_to(ROOT / folder)
-    for module in release.glob("scenarios/*.py"):
-        shutil.copy(module, tmp_path)
+    for named in (*release.glob("scenarios/*.py"), *release.glob("scenarios/*.csv")):
+        shutil.copy(named, tmp_path)
     refused = {}
     # The current scenarios are tested elsewhere.
     current = {file.read_bytes() for file in ROOT.glob("scenarios/*.yaml")}
