@@ -527,7 +527,20 @@ MIGRATIONS += (
 # describes its tables and views in `TABLES` and `VIEWS`. A run from before has no rows in them.
 _TRAFFIC_BY_PURPOSE: tuple[str, ...] = ()
 
-_TREE: tuple[str, ...] = ()
+_TREE: tuple[str, ...] = (
+    """CREATE TABLE tree_sample (
+            run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
+            t REAL NOT NULL, roots INTEGER NOT NULL, depth INTEGER NOT NULL,
+            PRIMARY KEY (run, t)) WITHOUT ROWID""",
+    """CREATE TABLE tree_node (
+            run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
+            node INTEGER NOT NULL, parent INTEGER NOT NULL, root INTEGER NOT NULL, depth INTEGER NOT NULL,
+            PRIMARY KEY (run, node)) WITHOUT ROWID""",
+    """CREATE VIEW node_parents AS
+            SELECT t.run, n.name, CASE WHEN t.depth THEN p.name END AS parent, r.name AS root, t.depth
+            FROM tree_node AS t JOIN node AS n ON (n.run, n.node) = (t.run, t.node)
+            JOIN node AS p ON (p.run, p.node) = (t.run, t.parent) JOIN node AS r ON (r.run, r.node) = (t.run, t.root)""",
+)
 
 _ALERTS: tuple[str, ...] = ()
 
@@ -555,6 +568,11 @@ TABLES = {
     "distribution": "a histogram bin of lag, age, error or dissemination, without the warm-up",
     "node": "a node: its number in the other tables, its name, and its position in the plot",
     "edge": "an edge of the topology; omitted for a complete graph of more than 200 nodes",
+    "tree_sample": "a change of the tree, seen once per gossip period: its roots and its depth",
+    "tree_node": (
+        "a node that runs at the end: its parent, root and depth in the tree; "
+        "a root is its own parent"
+    ),
     "fault": "a fault: its kind, its nodes, and its start and end",
     "detection": (
         "a stopped node: seconds until it was suspected, and until one, 50%, "
@@ -601,6 +619,10 @@ VIEWS = {
     "node_groups": (
         "a run and group of nodes: its traffic, monthly data, budget, lag and alarms, "
         "and how often a running member was called dead"
+    ),
+    "node_parents": (
+        "a node that runs at the end: the names of its parent (NULL for a root) and its root, "
+        "and its depth in the tree"
     ),
     "updates": (
         "a tracked update: its origin's name, and the seconds until half, "

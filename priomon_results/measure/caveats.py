@@ -16,6 +16,9 @@ from priomon_results.measure.pending import count_pending_crashes, is_pending
 
 MIN_COVERAGE = 0.5  # below this, most nodes have not even received each other's first update
 ROUNDING_SECONDS = 2  # a warm-up of half a run is rounded up to a probe
+# Many nodes imagine a firewall if this share of them, and this number, do so at the same time.
+MISTAKEN_SHARE = 0.1
+MIN_MISTAKEN_NODES = 3
 VERDICT_KEY = "against_simulation"  # of a live run in a sweep; None until that is simulated
 
 
@@ -95,6 +98,23 @@ def _is_short_for_budget(summary: Summary) -> bool:
     return bool(basis and basis["seconds"] < basis["needed_seconds"])
 
 
+def _imagines_firewalls(summary: Summary) -> bool:
+    if not (imagined := summary.get("imagined_firewalls")):
+        return False
+    many = max(MIN_MISTAKEN_NODES, MISTAKEN_SHARE * summary["nodes"])
+    return bool(imagined["most_at_once"] >= many)
+
+
+SPLIT_TREE = Caveat(
+    "split tree",
+    "the protocol left a connected cluster split into several trees",
+    lambda summary: bool((summary.get("tree") or {}).get("split")),
+)
+IMAGINED_FIREWALLS = Caveat(
+    "imagined firewalls",
+    "many nodes believed in a firewall that the scenario does not have",
+    _imagines_firewalls,
+)
 NOT_CONVERGED = Caveat("not converged", "the cluster did not converge", _lacks_convergence)
 UNDELIVERED = Caveat(
     "undelivered", "most updates never arrived, so there is no saving", _loses_most_updates
@@ -160,7 +180,9 @@ AGENT_LOST = Caveat(
 )
 LIVE_CAVEATS = (VIOLATION, NOT_COMPARED, OVERLOADED, DISAGREES)  # the first names a run's outcome
 FAULT_CAVEATS = (FALSE_DEATHS, UNNOTICED, NOT_RECOVERED, DELAYED_AGREEMENT, SPLIT)
+PROTOCOL_CAVEATS = (SPLIT_TREE, IMAGINED_FIREWALLS)  # wrong states, which explain other caveats
 CAVEATS = (
+    *PROTOCOL_CAVEATS,
     NOT_CONVERGED,
     UNDELIVERED,
     *FAULT_CAVEATS,

@@ -28,12 +28,14 @@ from priomon_results.measure.built_in import (
 from priomon_results.measure.catalog import describe_warmup, spreads_metrics
 from priomon_results.measure.caveats import (
     FALSE_DEATHS,
+    IMAGINED_FIREWALLS,
     NOT_CONVERGED,
     NOT_RECOVERED,
     OVERLOADED,
     ROUGH_BUDGET,
     SATURATED,
     SPLIT,
+    SPLIT_TREE,
     TOO_SHORT,
     UNNOTICED,
     Caveat,
@@ -57,6 +59,11 @@ from priomon_results.overview.faults import (
 )
 from priomon_results.overview.groups import describe_worst_lags, name_straggler
 from priomon_results.overview.spikes import describe_spikes
+from priomon_results.overview.tree import (
+    describe_imagined_firewalls,
+    describe_split_tree,
+    describe_tree,
+)
 from priomon_results.priority_report import describe_sharing, format_latency
 from priomon_results.schema import Run
 
@@ -137,6 +144,10 @@ def _explain_caveat(caveat: Caveat, summary: Summary) -> list[str]:
         return [describe_disagreement(summary)]
     if caveat is SPLIT:
         return [describe_split(summary)]
+    if caveat is SPLIT_TREE:
+        return [describe_split_tree(summary)]
+    if caveat is IMAGINED_FIREWALLS:
+        return [describe_imagined_firewalls(summary)]
     if caveat is SATURATED:
         return _bottleneck_sentences(summary) if spreads_metrics(summary) else []
     if caveat is OVERLOADED:
@@ -158,6 +169,7 @@ def warn_of_seeds(summaries: Sequence[Summary]) -> list[str]:
 def list_details(run: Run) -> list[str]:
     """Return the counts and explanations that the short summary leaves out."""
     notes = [*_count_sentences(run), *describe_worst_lags(run.summary).values()]
+    notes.append(describe_tree(run))
     if spreads_metrics(run.summary):
         notes.append(describe_sharing(run))
     if saving := find_saving(run.strategy, variants_of(run)):

@@ -20,7 +20,7 @@ from priomon_results.formatting import (
 )
 from priomon_results.measure.built_in import MESSAGES_KEY, PRIORITIES
 from priomon_results.measure.catalog import custom_entries, headline_parts, spreads_metrics
-from priomon_results.measure.caveats import allows_saving
+from priomon_results.measure.caveats import PROTOCOL_CAVEATS, allows_saving
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import (
     AGREEMENT,
@@ -93,7 +93,7 @@ def metric_section(run: Run, limit: int | None = None) -> Section:
     notes = [
         "Reaction time is the median until another node knows.",
         *explain_reaction_order(run, shown),
-        _describe_accuracy(truth),
+        _describe_accuracy(run.summary),
     ]
     if (alarms := truth["alarms"]) and alarms["count"]:
         cells = format_results(alarms, alarms["count"], alarms["in_time"])
@@ -123,7 +123,8 @@ def error_section(run: Run) -> Section:
         for name, each in (truth["metrics"] if truth else {}).items()
         if each["accuracy"] is not None
     ]
-    headings = ["Metric", "Unit", "Mean", "RMS", "p99", *(f"Lost to\n{cause}" for cause in CAUSES)]
+    causes = (*CAUSES[:-1], "delivery") if _find_wrong_states(run.summary) else CAUSES
+    headings = ["Metric", "Unit", "Mean", "RMS", "p99", *(f"Lost to\n{cause}" for cause in causes)]
     note = "The last three columns and the metric's accuracy add up to 100%."
     return Section("Error, and lost accuracy by cause", headings, rows, note, text_columns=2)
 
@@ -138,13 +139,22 @@ def format_results(results: Summary, changes: int, accuracy: float | None) -> li
     ]
 
 
-def _describe_accuracy(truth: Summary) -> str:
+def _find_wrong_states(summary: Summary) -> list[str]:
+    """Return the marks of the protocol's faults that share the blame for late updates."""
+    return [caveat.mark for caveat in PROTOCOL_CAVEATS if caveat.applies(summary)]
+
+
+def _describe_accuracy(summary: Summary) -> str:
+    truth = summary["truth"]
     text = f"Values are within their bound {format_percent(truth['accuracy'])} of the time"
     lost = truth["beyond_bound"]
     if total := sum(lost.values()):
         sampling, by_filter, network = (f"{lost[cause] / total:.0%}" for cause in CAUSES)
         text += f"; sampling causes {sampling} of the rest, the filter {by_filter}"
-        text += f" and the network {network}"
+        if states := _find_wrong_states(summary):
+            text += f" and delivery {network} (with the {format_names(states)})"
+        else:
+            text += f" and the network {network}"
     return f"{text}."
 
 

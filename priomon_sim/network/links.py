@@ -50,6 +50,7 @@ UNREACHABLE = 65535  # the hop count of two nodes without a path between them
 # How long a NAT router lets replies in. Linux uses this timeout for a new UDP flow, and a longer
 # one for an established flow.
 NAT_TIMEOUT_NS = 30_000_000_000
+MAX_USABLE_LOSS = 0.5  # two nodes that lose more in one direction do not count as connected
 MIN_TABLE_ENTRIES = 1 << 10  # a power of 2
 _HASH_MULTIPLIER = 0x2545F491  # odd; only the low 63 bits of its product with a link ID are used
 _MTU = MTU  # a private copy, which becomes a C integer when this module is compiled
@@ -226,6 +227,40 @@ class Links:
         is_behind_nat = groups is not None and groups[target] not in (0, groups[source])
         has_path = self.routes.distance(source, target) != UNREACHABLE
         return has_path and not is_behind_nat and not self._is_cut(source, target)
+
+    def can_talk(self, node: int, peer: int) -> bool:
+        """Return whether most datagrams pass in both directions, once either node has called."""
+        if self._is_cut(node, peer) or self._is_cut(peer, node):
+            return False
+        if not (self.can_connect(node, peer) or self.can_connect(peer, node)):
+            return False
+        for hops in (self._list_hops(node, peer), self._list_hops(peer, node)):
+            survival = 1.0
+            for hop in hops:
+                loss = 1.0 if hop.is_cut else hop.model.loss.mean_loss(*hop.ends)
+                survival *= (1 - loss) ** hop.count
+            if 1 - survival > MAX_USABLE_LOSS:
+                return False
+        return True
+
+    def is_in_burst(self, node: int, peer: int, now: int) -> bool:
+        """Return whether a burst drops most datagrams between two nodes, in either direction."""
+        for hop in self._list_hops(node, peer) + self._list_hops(peer, node):
+            loss, (source, target) = hop.model.loss, hop.ends
+            is_timed = loss.apart and not loss.counted
+            if is_timed and 1 - self._burst_survival(source, target, loss, now) > MAX_USABLE_LOSS:
+                return True
+        return False
+
+    def _list_hops(self, source: int, target: int) -> list[Hop]:
+        hops = [self.routes.next_hop(source, target, source)]
+        while hops[-1].position != target:
+            hops.append(self.routes.next_hop(source, target, hops[-1].position))
+        return hops
+
+    def list_faults(self) -> list[int]:
+        """Return the IDs of the cuts and changes that are in effect."""
+        return [*self._cuts, *self.routes.list_faults()]
 
     def _is_cut(self, source: int, target: int) -> bool:
         for sources, targets in self._cuts.values():  # a generator is slow

@@ -117,6 +117,10 @@ class Routes:
         del self._faults[number]
         self._refresh()
 
+    def list_faults(self) -> list[int]:
+        """Return the IDs of the faults that are in effect."""
+        return list(self._faults)
+
     def plan_fault(self, at: int, number: int, fault: ActiveFault | None) -> None:
         """Announce that a fault starts at the time `at` (ns), or ends if `fault` is None."""
         self._planned.append((at, number, fault))

@@ -35,7 +35,9 @@ from priomon_sim.runner.arrivals import ArrivalLogs, ChangingOriginLog
 from priomon_sim.runner.build import ClusterPlan, Simulation
 from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.runner.fault_summary import summarise_faults
+from priomon_sim.runner.firewall_watch import FirewallWatch
 from priomon_sim.runner.spike_tracker import SpikeTracker
+from priomon_sim.runner.tree_watch import TreeWatch
 from priomon_sim.scenario.document import Scenario
 
 MILLISECOND = 1_000_000  # ns
@@ -92,6 +94,8 @@ class Prober:
             Observer, scenario, plan, simulation.dispatcher, writer, driver.workload
         )
         self.observer.batch_size = choose_batch_size(scenario.nodes)
+        self._tree = TreeWatch(simulation)
+        self._firewalls = FirewallWatch(simulation)
         self._simulation = simulation
         self._writer = writer
         self._progress = progress
@@ -119,7 +123,7 @@ class Prober:
             if isinstance(action, StopNode | StartNode | PauseNode | ResumeNode):
                 driver.clock.call_at(when, self._on_membership_change)
         driver.clock.process(_repeat(simulation, scenario.measure.every, self._probe))
-        driver.clock.process(_repeat(simulation, plan.gossip.period, self._record_bytes_sent))
+        driver.clock.process(_repeat(simulation, plan.gossip.period, self._on_period))
         driver.clock.process(self._await_convergence())
         for start in sorted({*plan.timeline.joins.values()}):
             driver.clock.process(self._await_joins(start))
@@ -157,8 +161,18 @@ class Prober:
         self._writer.add("custom_sample", driver.measures.take_rows(driver.now))
         self._progress()
 
-    def _record_bytes_sent(self) -> None:
+    def finish_watching(self) -> dict[str, Any]:
+        """Store the tree, and return the summary's entries on it and on imagined firewalls."""
+        self._tree.look()
+        self._firewalls.look()
+        self._tree.history.write(self._writer)
+        return {"tree": self._tree.summarise(), "imagined_firewalls": self._firewalls.summarise()}
+
+    def _on_period(self) -> None:
+        """Note what changes with the rounds, so that `measure.every` does not affect it."""
         driver = self._simulation.driver
+        self._tree.look()
+        self._firewalls.look()
         self.observer.windows.record_bytes_sent(driver.now, sum(driver.traffic.bytes_sent))
 
     def _track_updates(self, believed_alive: Integers | None = None) -> ClusterSnapshot:

@@ -103,6 +103,8 @@ def tables(
     first = random.gamma(9, 0.5, 200)
     rows["alarm"] = [(0, 1.5, 1, "cpu", "delivered", 0.7), (1, 2.5, 1, "cpu", "missed", None)]
     rows["true_error"] = [("error", "cpu", 1.0, 1.02, 500)]
+    rows["tree_sample"] = [(1.0, nodes, 0), (2.0, 1, 1)]
+    rows["tree_node"] = [(node, 0, 0, min(node, 1)) for node in range(nodes)]
     rows["update_spread"] = [
         (
             index % 8,

@@ -1,0 +1,47 @@
+"""Describes a run's tree, and the wrong states of the protocol that the run has found."""
+
+from __future__ import annotations
+
+from priomon_results.formatting import format_count, format_seconds
+from priomon_results.measure.entry import Summary
+from priomon_results.schema import Run
+
+
+def describe_tree(run: Run) -> str:
+    """Say what the tree was at the end, or that the run did not store that; "" without a tree."""
+    if "tree" not in run.summary:
+        is_lacking = run.summary and run.strategy == "tree" and run.mode == "sim"
+        return "The tree was not stored before 0.12.0." if is_lacking else ""
+    tree = run.summary["tree"]
+    if not tree or not tree["roots"]:
+        return ""
+    depth = format_count(tree["depth"], "hop")
+    if tree["roots"] == 1:
+        return f"At the end, the tree had the root {tree['root']}, and was {depth} deep."
+    return f"At the end, there were {tree['roots']:,} trees, up to {depth} deep."
+
+
+def describe_split_tree(summary: Summary) -> str:
+    """Name two peers that stayed in different trees, and say what that means for the results."""
+    tree = summary["tree"]
+    split = tree["split"]
+    node, peer = split["peers"]
+    end = format_seconds(split["to"]) if split["ended"] else "the end"
+    count = f" At the end, there were {tree['roots']:,} trees." if tree["roots"] > 1 else ""
+    return (
+        f"The tree stayed split: {node} and {peer} could reach each other, but were in different "
+        f"trees from {format_seconds(split['from'])} to {end}.{count} Updates between trees are "
+        "late because of the protocol, and not the network."
+    )
+
+
+def describe_imagined_firewalls(summary: Summary) -> str:
+    """Say how many nodes believed in a firewall that did not exist, and give an example."""
+    imagined = summary["imagined_firewalls"]
+    longest = imagined["longest"]
+    return (
+        f"{imagined['nodes']:,} of {summary['nodes']:,} nodes believed in a firewall that the "
+        f"scenario does not have, up to {imagined['most_at_once']:,} at once, such as "
+        f"{longest['node']} towards {longest['peer']} at {format_seconds(longest['from'])}. "
+        "Their tests and detours add traffic, which the protocol causes, and not the network."
+    )
