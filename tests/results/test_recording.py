@@ -194,3 +194,23 @@ def test_lag_in_a_large_cluster_is_the_mean_over_evenly_spaced_origins(monkeypat
     versions = [[3, 1, 3], [1, 3, 2], [2, 1, 3]]
     recorder.record_snapshot(snapshot(5 * SECOND, versions, [True] * 3), np.zeros((3, 1)))
     assert (finish(recorder)[1]["lag"] / 20).tolist() == [[0, 2.5, 2]]
+
+
+@pytest.mark.parametrize("tracks", [1, 8, 100])
+def test_table_keeps_the_first_tracks_without_being_copied_for_each_of_the_others(
+    monkeypatch, tracks
+):
+    monkeypatch.setattr(recording, "MAX_ARRIVALS", 2600)
+    rows = np.random.default_rng(tracks).integers(0, tracks, (20_000, 5))
+    rows[:, 0] = np.arange(len(rows))
+    table, copies = recording.DeliveryTable(tracks), []
+    remove = table._remove_dropped_rows
+    table._remove_dropped_rows = lambda: copies.append(remove())
+    for batch in np.split(rows, 1000):
+        table.add(batch)
+    fitting = [n for n in range(1, tracks + 1) if (rows[:, 4] < n).sum() <= 2600]
+    assert table.tracks == max(fitting, default=1)
+    assert len(table) == (rows[:, 4] < table.tracks).sum()
+    for track in range(table.tracks):
+        assert table.of_track(track).tolist() == rows[rows[:, 4] == track, :4].tolist()
+    assert len(copies) <= 6
