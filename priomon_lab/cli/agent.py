@@ -54,5 +54,10 @@ def agent(file: Path | None, once: bool, extra_seconds: float, **options: object
             "the orchestrator only supports plain HTTP; remove --http-tls-certificate"
         )
     from priomon_lab.experiment.api import ExperimentApi
+    from priomon_lab.experiment.precise_loop import create_precise_loop
 
-    serve(load_settings, lambda program: ExperimentApi(program, once, extra_seconds).routes)
+    serve(
+        load_settings,
+        lambda program: ExperimentApi(program, once, extra_seconds).routes,
+        create_loop=create_precise_loop,
+    )

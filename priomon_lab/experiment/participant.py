@@ -222,15 +222,10 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
             self.assignment.node, target, len(data) + UDP_IPV4_HEADERS, now
         ):
             due = max(now, arrival - real_delays[target]) if real_delays else arrival
-            wake_at = due - self._processing.timer_lead
-            if wake_at > now:
-                self.clock.call_at(wake_at, self._end_delay, data, addr, due, wake_at)
+            if due > now:
+                self.clock.call_at(due, self._transmit, data, addr, due)
             else:
                 self._transmit(data, addr, due)
-
-    def _end_delay(self, data: Any, addr: Any, due: int, wake_at: int) -> None:
-        self._processing.note_timer(self.now() - wake_at)
-        self._transmit(data, addr, due)
 
     def _transmit(self, data: Any, addr: Any, due: int) -> None:
         if not self._closed:

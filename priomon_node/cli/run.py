@@ -251,6 +251,7 @@ def serve(
     read: Callable[[], AgentSettings],
     extend: Extension = lambda _: (),
     ready: Callable[[Program], None] = lambda _: None,
+    create_loop: event_loop.LoopFactory | None = None,
 ) -> None:
     """Run an agent in this process, then exit. See `priomon_node.run.run` for the arguments.
 
@@ -275,7 +276,7 @@ def serve(
 
     exit_code = 1
     try:
-        event_loop.run(run_with_exit_timeout())
+        event_loop.run(run_with_exit_timeout(), create_loop)
         exit_code = 0
     except (PriomonError, OSError) as error:
         click.ClickException(str(error)).show()

@@ -18,6 +18,7 @@ from typing import Any, TypeVar
 from priomon_node.platform import IS_WINDOWS
 
 Result = TypeVar("Result")
+LoopFactory = Callable[[], asyncio.AbstractEventLoop]
 
 
 def select_clock() -> Callable[[], int]:
@@ -29,9 +30,10 @@ def select_clock() -> Callable[[], int]:
     return lambda: time.clock_gettime_ns(clock)  # looked up late, so that tests can replace it
 
 
-def run(main: Coroutine[Any, Any, Result]) -> Result:
-    """Run a coroutine like `asyncio.run`, on a loop that supports `add_reader`."""
-    with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop if IS_WINDOWS else None) as runner:
+def run(main: Coroutine[Any, Any, Result], create_loop: LoopFactory | None = None) -> Result:
+    """Run a coroutine like `asyncio.run`, by default on a loop that supports `add_reader`."""
+    default = asyncio.SelectorEventLoop if IS_WINDOWS else None
+    with asyncio.Runner(loop_factory=create_loop or default) as runner:
         return runner.run(main)
 
 

@@ -654,10 +654,21 @@ def test_measurement_delayed_by_a_stall_is_recorded_as_late(virtual_loop, stall,
     assert max(delays, default=0.0) == pytest.approx(stall, abs=0.1)
 
 
-def test_emulated_delay_makes_up_for_timers_that_fire_late(virtual_loop):
-    exact = virtual_loop.call_later
-    virtual_loop.call_later = lambda delay, *call: exact(delay + 0.001, *call)
-    cluster = Cluster(virtual_loop, assignments(2, LinkModel(constant(5_000_000)))).run()
-    for participant in cluster.participants:
-        [(_, ending)] = entries(participant, "ending")
-        assert ending["hop_delay"] < 0.0001  # only the first datagram was late
+def test_no_datagram_is_faster_than_its_link_if_timers_are_rounded_up(virtual_loop):
+    exact, delay = virtual_loop.call_later, 1_000_000
+    virtual_loop.call_later = lambda seconds, *call: exact(
+        math.ceil(seconds * 1000) / 1000 + 0.0003, *call
+    )
+    sender, receiver = (
+        Cluster(virtual_loop, assignments(2, LinkModel(constant(delay)))).run().participants
+    )
+    key = sender.assignment.create_identity(1).key
+    published = {version: at for version, at, _ in entries(sender, "published")}
+    latencies = [
+        at - published[version]
+        for at, versions, _ in entries(receiver, "arrived")
+        for origin, version in versions
+        if origin == key and version
+    ]
+    assert len(latencies) > 5 and min(latencies) >= delay
+    assert min(sender._processing.sending) >= 0
