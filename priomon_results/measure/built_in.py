@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 
 from priomon_core.metrics import Priority
-from priomon_results.measure import conditions, headline_texts
+from priomon_results.measure import conditions, event_times, headline_texts
 from priomon_results.measure.conditions import only_with
 from priomon_results.measure.entry import (
     CatalogEntry,
@@ -35,6 +35,7 @@ from priomon_results.measure.readers import (
     percent_reader,
     published_percent,
     ratio,
+    skipped_percent,
     worst_metric_reader,
     worst_true_error_reader,
 )
@@ -518,6 +519,43 @@ CHURN_ENTRY = CatalogEntry(
     needs_metrics=False,
 )
 
+JOIN_ENTRY = CatalogEntry(
+    event_times.read_join_time,
+    "join time",
+    "s",
+    "Time until the slowest new node knows everybody, and everybody knows it.",
+    is_pending=event_times.is_join_pending,
+    applies=conditions.JOINS,
+    headline=HeadlineRule(8.4, chance=3, is_in_sentence=True),
+)
+SPIKE_ENTRY = CatalogEntry(
+    event_times.read_spike_time,
+    "spike time",
+    "s",
+    "Time from the start of the slowest spike until all nodes know of it.",
+    count_key=event_times.has_timed_spikes,
+    is_pending=event_times.is_spike_pending,
+    applies=conditions.SPIKES,
+    headline=HeadlineRule(8.5, chance=5, is_in_sentence=True),
+    defined_by=f"{ANY_BOUND}|{ANY_THRESHOLD}",
+)
+
+SKIPPED_ENTRY = CatalogEntry(skipped_percent, "samples skipped", "%", higher_is_better=True)
+FILTER_SAVING_ENTRY = CatalogEntry(
+    lambda summary: ratio(100, published_percent(summary)),
+    "filter saving",
+    "times",
+    applies=conditions.VALUES_DELIVERED,
+    higher_is_better=True,
+    # It comes first, so that nobody takes the much larger bandwidth saving for the filter's work.
+    headline=HeadlineRule(
+        6.5,
+        "fewer values published than sampled",
+        chance=1.3,
+        same_seed_chance=1.15,
+        is_shown=skipped_percent,
+    ),
+)
 COMPUTED_SAVING_ENTRY = CatalogEntry(
     lambda summary: ratio(summary["prototype_bytes_per_node_per_second"], summary[BYTES_KEY]),
     "saving over the prototype",
@@ -550,5 +588,9 @@ CLOSING_ENTRIES = (
     OUTDATED_ENTRY,
     COMPUTED_SAVING_ENTRY,
     CHURN_ENTRY,
+    JOIN_ENTRY,
+    SPIKE_ENTRY,
+    FILTER_SAVING_ENTRY,
+    SKIPPED_ENTRY,
 )
 """The entries that reports list last, each with a condition of its own."""

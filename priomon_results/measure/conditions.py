@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.entry import CatalogEntry, Condition, Missing, Settings
+from priomon_results.measure.event_times import list_joins
 
 
 def only_with(condition: Condition, *entries: CatalogEntry) -> tuple[CatalogEntry, ...]:
@@ -82,6 +83,17 @@ FAULTS = Condition(
     lambda scenario: any(fault["kind"] != "spike" for fault in scenario["faults"]),
 )
 CHURN = Condition(lambda run: run.get("churn"), lambda scenario: has_fault(scenario, "churn"))
+JOINS = Condition(
+    lambda run: "fault_groups" in run and list_joins(run),
+    lambda scenario: has_fault(scenario, "join"),
+)
+SPIKES = Condition(
+    lambda run: run.get("spike_groups"), lambda scenario: has_fault(scenario, "spike")
+)
+VALUES_DELIVERED = Condition(
+    lambda run: any(run.get("published", {}).values()) and allows_saving(run),
+    otherwise=Missing.NEVER,
+)
 JOB_DONE = Condition(
     lambda run: (
         run.get("prototype_bytes_per_node_per_second")

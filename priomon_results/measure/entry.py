@@ -78,6 +78,7 @@ class HeadlineRule:
     group: str = ""  # if it covers only one group of nodes
     is_alarm: bool = False  # if it covers only the alarms
     is_about_faults: bool = False  # a run's summary begins with these
+    is_in_sentence: bool = False  # a run's summary gives it with its event, and not in a row
     is_fallback: bool = False  # only for runs from before 0.7.0, which lack those by metric
     is_shown: Callable[[Summary], object] = lambda _: True
 

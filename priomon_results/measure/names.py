@@ -29,6 +29,7 @@ LABELS = {
     DETECTION_TIME: "detection time",
     "bytes per node": "traffic",
     "saving over the prototype": "bandwidth saving",
+    "filter saving": "filter's saving",
     "within bound": "accuracy against the samples",
     "all hold it dead": "crash detected by all",
     "error p50": "error p50 in bounds",

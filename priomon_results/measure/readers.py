@@ -20,6 +20,12 @@ def published_percent(summary: Summary) -> float | None:
     return ratio(100 * published, published + filtered)
 
 
+def skipped_percent(summary: Summary) -> float | None:
+    """Return the percentage of all samples that the filter skipped."""
+    published = published_percent(summary)
+    return None if published is None else 100 - published
+
+
 def worst_metric_reader(errors: str) -> Callable[[Summary], Any]:
     """Return a function that reads the worst p50, p99 and maximum error from a run's summary.
 

@@ -18,16 +18,21 @@ from priomon_results.formatting import (
     format_percent,
     format_seconds,
 )
-from priomon_results.measure.built_in import MESSAGES_KEY, PRIORITIES
+from priomon_results.measure.built_in import (
+    FILTER_SAVING_ENTRY,
+    MESSAGES_KEY,
+    PRIORITIES,
+    SKIPPED_ENTRY,
+)
 from priomon_results.measure.catalog import custom_entries, headline_parts, spreads_metrics
 from priomon_results.measure.caveats import PROTOCOL_CAVEATS, allows_saving
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import (
     AGREEMENT,
+    Headline,
     list_headlines,
     read_figures,
 )
-from priomon_results.measure.readers import published_percent
 from priomon_results.measure.saving import find_saving, variants_of
 from priomon_results.priority_report import explain_reaction_order, format_latency
 from priomon_results.schema import Run
@@ -53,19 +58,18 @@ def overview_rows(run: Run) -> list[OverviewRow]:
     figures = read_figures([summary])
     rows = [
         OverviewRow(
-            each.label.capitalize(), str(figures.get(each, PLACEHOLDER)), each.explain(summary)
+            each.label.capitalize(), str(figures.get(each, PLACEHOLDER)), _explain(each, run)
         )
         for each in headlines
         if (each in figures or each.rule.is_about_faults)
-        and not (each.metric or each.is_alarm or each.rule.group)
+        and not (each.metric or each.is_alarm or each.rule.group or each.rule.is_in_sentence)
     ]
     if not spreads_metrics(summary):
         return [*rows, *_message_rows(summary), *_custom_rows(summary)]
     if summary.get("faults") and "agreement" not in summary:
         rows.append(OverviewRow(AGREEMENT.capitalize(), PLACEHOLDER, "not measured before 0.9.0"))
-    # The filter comes first, so that nobody takes the much larger bandwidth saving for its work.
-    after_traffic = next((i + 1 for i, row in enumerate(rows) if row.name == "Traffic"), len(rows))
-    rows[after_traffic:after_traffic] = _filter_rows(run)
+    if not any(each.entry is FILTER_SAVING_ENTRY for each in figures):
+        rows += _skipped_rows(summary)
     return [*rows, *_baseline_rows(summary), *_custom_rows(summary)]
 
 
@@ -189,19 +193,21 @@ def _custom_rows(summary: Summary) -> list[OverviewRow]:
     return rows
 
 
-def _filter_rows(run: Run) -> list[OverviewRow]:
-    """Return how many times fewer values the filter publishes, and what that saves in traffic."""
-    published = published_percent(run.summary)
-    if published is None:
+def _skipped_rows(summary: Summary) -> list[OverviewRow]:
+    """Return the share of skipped samples, for a run whose filter has no saving to show."""
+    if SKIPPED_ENTRY.value(summary) is None:
         return []
-    if not 0 < published < 100 or not allows_saving(run.summary):
-        skipped = format_percent(1 - published / 100)
-        return [OverviewRow("Samples skipped", skipped, "by the priority filter")]
-    meaning = "fewer values published than sampled"
-    saving = find_saving(run.strategy, variants_of(run))
-    has_budget = bool(run.summary.get("budget_used"))  # the command refuses a data budget
-    if saving and run.mode == "sim" and not has_budget:
-        meaning = "fewer values published (see `priomon sim saving`)"
-        if saving.by_filter is not None:
-            meaning = f"fewer values published; {format_less_or_more(saving.by_filter)} traffic"
-    return [OverviewRow("Filter's saving", format_factor(100 / published), meaning)]
+    name, value = SKIPPED_ENTRY.name.capitalize(), SKIPPED_ENTRY.format(summary)
+    return [OverviewRow(name, value, "by the priority filter")]
+
+
+def _explain(headline: Headline, run: Run) -> str:
+    """Return a headline's text. That of the filter says what it saves in traffic, if known."""
+    has_budget = bool(run.summary.get("budget_used"))  # the command `saving` refuses a data budget
+    if headline.entry is FILTER_SAVING_ENTRY and run.mode == "sim" and not has_budget:
+        saving = find_saving(run.strategy, variants_of(run))
+        if saving and saving.by_filter is not None:
+            return f"fewer values published; {format_less_or_more(saving.by_filter)} traffic"
+        if saving:
+            return "fewer values published (see `priomon sim saving`)"
+    return headline.explain(run.summary)

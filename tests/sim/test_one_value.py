@@ -1,6 +1,7 @@
 """Tests that a measure's single declaration gives it one value in every view."""
 
 import math
+import re
 from dataclasses import replace
 
 import pytest
@@ -10,13 +11,21 @@ from click.testing import CliRunner
 import priomon_sim as sim
 from priomon_results.comparison.agreement import compare_summaries
 from priomon_results.comparison.trade import weigh_change
+from priomon_results.formatting import format_factor
 from priomon_results.measure import catalog
-from priomon_results.measure.entry import CatalogEntry, HeadlineRule, Missing, value_or_none
+from priomon_results.measure.entry import (
+    CatalogEntry,
+    Goal,
+    HeadlineRule,
+    Missing,
+    format_value,
+    value_or_none,
+)
 from priomon_results.measure.headlines import list_headlines
 from priomon_results.measure.names import measure_identifier
 from priomon_results.overview.tables import overview_rows
 from priomon_sim.cli.main import main
-from priomon_sim.sweeps.goals import available_measures, find_measure
+from priomon_sim.sweeps.goals import available_measures, find_measure, parse_goals
 from tests.support.reference import random_scenario
 
 pytestmark = pytest.mark.essential
@@ -63,7 +72,7 @@ def test_every_measure_has_one_value_in_all_views(seed):
         value = swept.get(headline.name)
         if value is not None:
             value *= 100 if headline.name == "query success" else 1
-            if not (headline.metric or headline.is_alarm):
+            if not (headline.metric or headline.is_alarm or headline.rule.is_in_sentence):
                 assert printed[headline.label] == headline.format(value)
         assert viewed.pop(headline.label) == value
     assert not viewed
@@ -72,6 +81,79 @@ def test_every_measure_has_one_value_in_all_views(seed):
     result.db.execute("DELETE FROM headline")
     old = [*result.db.execute("SELECT * FROM headlines")]
     assert [row for row in rows if row[1] in {each[1] for each in old}] == old
+
+
+JOIN = {"kind": "join", "at": 6, "nodes": "node3"}
+SPIKE = {"kind": "spike", "at": 8, "lasts": 3, "nodes": "node1", "metric": "cpu", "value": 98}
+BLIP = SPIKE | {"at": 5, "lasts": "1 ms", "nodes": "node2", "exact": True}
+EVENTS = {"joined": "Join time", "rose": "Spike time", "crashed": "Crash detected by all"}
+LOSSY = {"network": {"loss": "10%", "latency": "30 ms"}, "duration": 20}
+
+
+@pytest.mark.parametrize(
+    ("settings", "count"),
+    [
+        (LOSSY | {"faults": [JOIN, SPIKE]}, 8),
+        (BUDGET | {"filter": "none", "queries": {"rate": 2}}, 7),
+        ({"faults": [{"kind": "crash", "at": 6, "nodes": 1}], "duration": 25}, 8),
+    ],
+)
+def test_every_figure_that_a_summary_leads_with_is_in_its_sweep_and_can_be_a_goal(
+    tmp_path, monkeypatch, settings, count
+):
+    monkeypatch.setattr("priomon_sim.runner.outputs.write_outputs", lambda *_: tmp_path)
+    settings = SMALL | settings
+    (tmp_path / "it.yaml").write_text(yaml.safe_dump(settings))
+    words = [str(tmp_path / "it.yaml"), "-o", str(tmp_path)]
+    lead, table, *_ = CliRunner().invoke(main, words, catch_exceptions=False).stdout.split("\n\n")
+    printed = dict(re.split(r"\s{3,}", line)[:2] for line in table.splitlines())
+    for sentence in re.split(r"\. ", " ".join(lead.split())):
+        if times := re.findall(r"within ([\d.]+) s", sentence):
+            (label,) = (label for verb, label in EVENTS.items() if verb in sentence)
+            printed[label] = f"{max(times, key=float)} s"
+    assert len(printed) == count
+
+    swept = read_sweep(sim.sweep(**settings, grid={"nodes": [4]}, seeds=1, quiet=True))
+    goals = available_measures(sim.load(**settings))
+    for label, text in printed.items():
+        measure = find_measure(label, goals)
+        value, unit = swept[measure.name], measure.for_display().unit
+        assert parse_goals([str(Goal(measure, "<=", value))], goals)[0].limit == pytest.approx(
+            value
+        )
+        value *= 1 if unit == measure.unit else 100
+        assert text == (format_factor(value) if unit == "times" else format_value(value, unit))
+
+
+@pytest.mark.parametrize(
+    ("name", "settings", "reason"),
+    [
+        ("spike time", {"faults": [BLIP]}, Missing.NEVER),
+        ("spike time", {"faults": [BLIP, SPIKE]}, Missing.NEVER),  # the other one does not hide it
+        ("spike time", {"faults": [SPIKE | {"at": 11.9999}]}, Missing.NOT_YET),
+        ("spike time", {"faults": [BLIP, SPIKE | {"at": 11.9999}]}, Missing.NEVER),
+        ("join time", {"faults": [JOIN | {"at": 11.9999}]}, Missing.NOT_YET),
+        (
+            "join time",
+            {"faults": [JOIN], "network": {"loss": "100%"}, "duration": 30},
+            Missing.NEVER,
+        ),
+    ],
+)
+def test_event_that_did_not_get_through_has_no_time(name, settings, reason):
+    settings = SMALL | settings
+    query = "SELECT value, missing FROM headline WHERE measure = ?"
+    assert [*run(**settings).db.execute(query, [name])] == [(None, reason)]
+    assert catalog.find_built_in(name).reading(run(**SMALL).summary) is Missing.NOTHING_TO_TIME
+
+
+def test_spike_within_the_bound_has_nothing_to_time():
+    groups = [{"outcomes": {"unchanged": 1}, "seconds": None}]
+    measure = catalog.find_built_in("spike time")
+    assert measure.reading({"spike_groups": groups}) is Missing.NOTHING_TO_TIME
+    groups.append({"outcomes": {"known": 2, "overridden": 1}, "seconds": 0.0})
+    assert measure.reading({"spike_groups": groups}) == 0
+    assert measure.reading({}) is Missing.NOT_STORED  # as before 0.10.0
 
 
 def test_reader_says_why_a_value_is_missing():
