@@ -49,6 +49,9 @@ def replace_file(path: Path, content: bytes) -> None:
                 temporary.unlink()
 
 
+NODE_COLUMNS = frozenset({"node", "origin", "observer", "subject", "target", "peer", "a", "b"})
+"""The columns that hold the numbers of nodes. A node's number is not the one in its name."""
+
 Format = Literal["csv", "json", "parquet"]
 Columns = dict[str, list[Any]]
 Frame = Any  # a data frame of whichever library is installed
@@ -70,8 +73,25 @@ def export_table(store: Store, run: int, table: str, form: Format, target: str) 
     order = ", ".join(store.db.table(table).pks) if table in TABLES else None
     rows = store.select(table, "run = ?", run_id, order_by=order)
     names = [column.name for column in store.db[table].columns if column.name != "run"]
-    write_columns({name: [row[name] for row in rows] for name in names}, form, target)
+    columns = {name: [row[name] for row in rows] for name in names}
+    write_columns(columns | _name_nodes(store, run_id, table, columns), form, target)
     return len(rows)
+
+
+def _name_nodes(store: Store, run: int, table: str, columns: Columns) -> Columns:
+    """Return a column of names for each column of node numbers that has none beside it."""
+    types = store.db[table].columns_dict  # `node_values` has a name in its `peer`
+    numbered = [
+        column
+        for column in columns
+        if column in NODE_COLUMNS
+        and types[column] is not str
+        and f"{column}_name" not in columns
+        and not (column == "node" and "name" in columns)
+    ]
+    query = "SELECT node, name FROM node WHERE run = ?"
+    names = dict(store.query(query, run)) if numbered else {}
+    return {f"{column}_name": [*map(names.get, columns[column])] for column in numbered}
 
 
 def write_columns(columns: Columns, form: Format, target: str) -> None:

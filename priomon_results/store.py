@@ -20,6 +20,7 @@ never change.
 from __future__ import annotations
 
 import json
+import shlex
 import sqlite3
 import time
 import warnings
@@ -330,10 +331,24 @@ class Store:
             # As text, because SQLite refuses an integer of more than 64 bits.
             matches = self._select_runs("id = ?", str(number))
             wanted = f"run {number}"
-        if not matches:
-            available = ", ".join(f"{run.id} ({run.status})" for run in self.runs()) or "none"
-            raise StoreError(f"{self.path}: the store has no {wanted}; its runs are: {available}")
-        return matches[0]
+        if matches:
+            return matches[0]
+        available = ", ".join(f"{run.id} ({run.status})" for run in self.runs())
+        if not available and self.query("SELECT 1 FROM sweep"):
+            raise StoreError(
+                f"{self.path}: the store has a sweep, and no single runs; {self.advise_on_sweeps()}"
+            )
+        raise StoreError(
+            f"{self.path}: the store has no {wanted}; its runs are: {available or 'none'}"
+        )
+
+    def advise_on_sweeps(self) -> str:
+        """Return the part of a sentence that names the commands for this store's sweeps."""
+        path = shlex.quote(str(self.path))
+        return (
+            f"print or export it with `python -m priomon_sim points {path}`, "
+            f"and plot it with `python -m priomon_sim sweep-plot {path}`"
+        )
 
     def columns(self, table: str) -> dict[str, str]:
         """Return the SQL type of each column of a table in `TABLES`, except the column `run`.

@@ -67,7 +67,8 @@ STORED = """\
 # Result tables
 
 A results database has these tables and views. Read them with `priomon sim export`, `run.table(...)`
-or `run.db`. Times are seconds since the start of the run.
+or `run.db`. Times are seconds since the start of the run. A node's number is not the one in its
+name: join it with the table `node`, or use `export`, which adds columns such as `node_name`.
 """
 AGENTS = """\
 # Agent settings

@@ -7,6 +7,7 @@ missing. Each result is committed immediately, so a killed sweep loses only its 
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, fields
 from datetime import UTC, datetime
@@ -348,6 +349,17 @@ def find_sweep(store: Store, number: int | None = None) -> Sweep:
     for name in ("units", "parameters", "machine", "inputs"):
         values[name] = json.loads(values[name])
     return Sweep(**values)
+
+
+def list_sweeps(store: Store) -> list[Sweep]:
+    """Return all sweeps, the most recently started last."""
+    return [find_sweep(store, row["id"]) for row in store.select("sweep", order_by="started, id")]
+
+
+def count_runs(store: Store, sweep: int) -> Counter[str]:
+    """Return the number of a sweep's planned runs, by their status."""
+    query = "SELECT status FROM point WHERE sweep = ? AND number IS NOT NULL"
+    return Counter(status for (status,) in store.each(query, sweep))
 
 
 def list_sweeps_with_results(store: Store) -> list[int]:

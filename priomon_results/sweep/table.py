@@ -76,7 +76,7 @@ class SweepRow:
 
     `axes` has the point's settings, as text or as numbers in the sweep's units. `low`, `median` and
     `high` are the quartiles, or None if too many runs had no value. `interval` is the confidence
-    interval of the median.
+    interval of the median. `extremes` are the smallest and the largest value; None means never.
 
     These statistics cover `seeds` runs. Of the point's `runs`, which include the failed ones,
     `finished` have a value. `caveats` has the warnings about any of them.
@@ -99,6 +99,7 @@ class SweepRow:
     caveats: Sequence[Caveat] = ()
     lacks_changes: bool = False
     missing: str = "never"
+    extremes: tuple[float | None, float | None] = (None, None)
 
     @property
     def is_live(self) -> bool:
@@ -267,7 +268,7 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
         if text not in axes:
             axes[text] = parse_axes(text)
         # `seeds` does not count the runs that had nothing to time, whose values are None.
-        by_seed = sorted(values[point, measure], key=lambda value: value is None)[:seeds]
+        by_seed = sorted(values[point, measure], key=lambda each: (each is None, each))[:seeds]
         row = SweepRow(
             point,
             bool(is_baseline),
@@ -284,6 +285,7 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
             caveats=caveats[point],
             lacks_changes=bool(lacks),
             missing=words.get((point, measure), "never"),
+            extremes=(by_seed[0], by_seed[-1]) if by_seed else (None, None),
         )
         rows.append(row)
     custom = custom_measure_names(store, sweep.id)
@@ -346,6 +348,8 @@ def table_columns(table: SweepTable) -> dict[str, list[Any]]:
             for row in table.rows
         ]
     result["finished"] = [row.finished for row in table.rows]
+    for end, name in enumerate(("min", "max")):
+        result[name] = [row.extremes[end] for row in table.rows]
     return result
 
 

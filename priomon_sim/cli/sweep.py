@@ -369,8 +369,8 @@ def _dry_run(plan: Plan, jobs: int, as_json: bool) -> None:
 def points(database: Path, sweep_id: int | None, file_format: Any, output: str) -> None:
     """Print or export the results of a sweep.
 
-    An export has one row per point and measure, with the median, the quartiles and the confidence
-    interval over the seeds.
+    An export has one row per point and measure, with the median over the seeds, the quartiles
+    (`low`, `high`), the confidence interval (from six seeds on) and the range (`min`, `max`).
 
     \b
     python -m priomon_sim points results/fanout-loss/fanout-loss-sweep.db

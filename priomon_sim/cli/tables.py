@@ -244,6 +244,25 @@ def print_runs(runs: Sequence[Run]) -> None:
     print_section(Section("", headings, rows, text_columns=len(headings)))
 
 
+def print_sweeps(store: Store) -> None:
+    """Print one table row per sweep, with the settings that it varies and its progress."""
+    from priomon_results.sweep.store import count_runs, list_sweeps
+
+    headings = ("sweep", "scenario", "varies", "runs", "started", "code")
+    rows = [
+        [
+            str(sweep.id),
+            sweep.scenario,
+            ", ".join(sweep.units) or "only the seed",
+            ", ".join(f"{n:,} {status}" for status, n in count_runs(store, sweep.id).items()),
+            sweep.started[: len("2000-01-01T00:00:00")],
+            sweep.code_version,
+        ]
+        for sweep in list_sweeps(store)
+    ]
+    print_section(Section("", headings, rows, text_columns=len(headings)))
+
+
 def print_findings(findings: Findings, as_json: bool = False) -> None:
     """Print findings as tables followed by sentences, or as one JSON document."""
     if as_json:

@@ -51,7 +51,7 @@ def test_export_to_dash_writes_to_stdout(
     store: Store, capfdbinary: pytest.CaptureFixture[bytes]
 ) -> None:
     assert export_table(store, 1, "edge", "csv", "-") == 0
-    assert capfdbinary.readouterr().out == b"a,b\n"
+    assert capfdbinary.readouterr().out == b"a,b,a_name,b_name\n"
 
 
 def test_parquet_without_pyarrow_says_what_to_install(

@@ -161,6 +161,8 @@ def test_exports_contain_the_whole_table(table: SweepTable, tmp_path: Path) -> N
         "ci95_low",
         "ci95_high",
         "finished",
+        "min",
+        "max",
     ]
     assert len(rows) == len(table.rows)
     assert {row["median"] for row in rows if row["measure"] == "dissemination to 100 %"} == {""}
