@@ -10,6 +10,7 @@ import yaml
 
 from priomon_core.deprecation import renamed_keyword
 from priomon_results.comparison.runs import Comparison
+from priomon_results.comparison.verdict import judge_live_runs
 from priomon_results.files import replace_file
 from priomon_results.formatting import (
     NO_CHANGES,
@@ -115,6 +116,7 @@ def write_report(
         footnotes=describe_scope(run),
         details=list_details(run),
         comparison=comparison,
+        verdict=judge_live_runs(comparison.groups[1], comparison) if comparison else None,
         testbed=describe_testbed(run.summary),
         priorities=priority_section(run) if spreads_metrics(run.summary) else None,
         seeds=seeds_section(summaries) if len(summaries) > 1 else None,

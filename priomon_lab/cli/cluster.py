@@ -247,10 +247,12 @@ def _run(
             )
         )
     elif not quiet:
+        from priomon_results.overview.run import describe_checks
+
         print_findings(comparison.findings(details).with_notes(notes))
         for live, _ in pairs:
             if has_agents:
-                click.echo(f"checkers, seed {live['seed']}: {live['examination']['verdict']}")
+                click.echo(f"checkers, seed {live['seed']}: {describe_checks(live['examination'])}")
             else:
                 click.echo(sockets.describe_socket_run(live))
         click.echo(f"report: {report}")

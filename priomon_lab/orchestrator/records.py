@@ -16,11 +16,12 @@ from pydantic import TypeAdapter, ValidationError
 from priomon_core.errors import PriomonError
 from priomon_results.comparison.runs import Comparison
 from priomon_results.comparison.trade import weigh_change
+from priomon_results.comparison.verdict import Outcome, judge_live_runs
 from priomon_results.files import replace_file
 from priomon_results.measure.caveats import OVERLOADED
 from priomon_results.measure.headlines import TRAFFIC, read_figures
 from priomon_results.overview.groups import group_section
-from priomon_results.overview.run import describe_scope
+from priomon_results.overview.run import describe_scope, list_warnings
 from priomon_results.overview.tables import metric_section, overview_rows
 from priomon_results.schema import Run
 
@@ -38,7 +39,7 @@ class Record:
 
     number: int
     runs: Sequence[Run]
-    outcome: Literal["agrees", "differs", "inconclusive", "failed"]
+    outcome: Outcome
     verdict: str
     format: Literal[1] = 1
 
@@ -67,15 +68,7 @@ def write_record(folder: Path, target: Path, runs: Sequence[Run], comparison: Co
     for name in KEPT_FILES:
         if (folder / name).exists():
             replace_file(target / name, (folder / name).read_bytes())
-    checks = [run.summary.get("examination") or {} for run in runs]
-    violations = [check["verdict"] for check in checks if check.get("finding")]
-    number, verdict = int(target.name), comparison.verdict
-    if violations:
-        record = Record(number, runs, "failed", violations[0])
-    elif comparison.inconclusive:
-        record = Record(number, runs, "inconclusive", verdict)
-    else:
-        record = Record(number, runs, "agrees" if comparison.inside else "differs", verdict)
+    record = Record(int(target.name), runs, *judge_live_runs(runs, comparison))
     replace_file(target / RECORD_FILE, json.dumps(asdict(record)).encode())
 
 
@@ -122,7 +115,7 @@ def describe_latest(folder: Path) -> dict[str, Any]:
         "overview": overview_rows(run),
         "groups": group_section(run)._asdict(),
         "metrics": metric_section(run)._asdict(),
-        "notes": [*describe_scope(run), *run.notes],
+        "notes": [*list_warnings(run), *describe_scope(run), *run.notes],
         "trade": trade,
         "effects": effects,
     }

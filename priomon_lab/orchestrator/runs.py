@@ -31,6 +31,7 @@ from priomon_lab.orchestrator.validation import (
     validate,
 )
 from priomon_results.files import OutputError
+from priomon_results.overview.run import describe_checks
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario, load
 
@@ -185,7 +186,7 @@ class RunManager:
                 final: dict[str, Any] = {key: live.get(key) for key in ("priorities", "truth")}
                 self.progress = replace(self.progress, **final)
                 check_result = live["examination"]
-                self._log(f"checkers: {check_result['verdict']}")
+                self._log(f"checkers: {describe_checks(check_result)}")
                 if check_result["finding"] is not None:
                     violation = check_result["verdict"]
             self.progress = replace(

@@ -127,8 +127,19 @@ def list_warnings(run: Run) -> list[str]:
             "each agent's previous snapshot was used instead."
         )
     if examination := summary.get("examination"):
-        result.append(f"Checkers: {examination['verdict']}.")
+        result.append(f"Checkers: {describe_checks(examination)}.")
     return result
+
+
+def describe_checks(examination: Summary) -> str:
+    """Return the result of a live run's checkers, without their own time of agreement.
+
+    They look only at full snapshots, and also wait for suspicions to end. Their time would seem
+    to contradict the convergence time or the agreement time beside it.
+    """
+    if examination.get("finding") or examination.get("converged_after") is None:
+        return str(examination["verdict"])
+    return f"ok: {examination['messages']:,} messages"
 
 
 def _explain_caveat(caveat: Caveat, summary: Summary) -> list[str]:

@@ -7,10 +7,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from html.parser import HTMLParser
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from priomon_results.comparison.verdict import judge_live_runs
 from priomon_results.files import OutputError
 from priomon_results.measure.catalog import common_entries
 from priomon_results.overview.run import list_details
@@ -19,6 +21,7 @@ from priomon_results.plots.run import PLOTS
 from priomon_results.report import sentences, write_report
 from priomon_results.schema import RunRows
 from priomon_results.store import Store
+from priomon_sim.invariants.check import CheckResult
 
 MakeRun = Callable[..., RunRows]
 COMMAND = "python -m priomon_sim scenarios/fake.yaml --seed 1"
@@ -251,6 +254,31 @@ def test_summary_includes_the_result_of_the_invariant_checks(make_run: MakeRun) 
     assert "Checkers: VersionsGrow at 3 s: a version went back." in sentences(
         replace(run, summary=examined)
     )
+
+
+@pytest.mark.parametrize(
+    ("seconds", "ending"), [(3.6, "messages."), (None, "the run ended before it converged.")]
+)
+def test_checkers_give_no_second_time_of_agreement(make_run, seconds, ending):
+    run = make_run().run
+    examined = {**run.summary, "examination": CheckResult(None, seconds, 9700).to_dict()}
+    (text,) = (each for each in sentences(replace(run, summary=examined)) if "Checkers" in each)
+    assert text.startswith("Checkers: ok: 9,700 messages") and text.endswith(ending)
+
+
+@pytest.mark.parametrize(
+    ("finding", "overload", "inside", "opening"),
+    [
+        (None, None, True, "live and simulated agree; as compared"),
+        (None, None, False, "live and simulated differ; as compared"),
+        (None, "busy", True, "as compared"),
+        ({"at": 3}, "busy", True, "failed, because an invariant was violated; as checked"),
+    ],
+)
+def test_verdict_begins_with_the_gravest_outcome(finding, overload, inside, opening):
+    run = SimpleNamespace(summary={"examination": {"finding": finding, "verdict": "as checked"}})
+    comparison = SimpleNamespace(inconclusive=overload, inside=inside, verdict="as compared")
+    assert str(judge_live_runs([run], comparison)) == opening
 
 
 def test_a_report_that_cannot_be_written_leaves_nothing(make_run: MakeRun, tmp_path: Path) -> None:

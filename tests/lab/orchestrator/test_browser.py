@@ -221,5 +221,6 @@ def test_page_shows_each_group_with_its_own_priority(user: Visitor) -> None:
     assert "kiosks" in user.read("#by-group")
     assert "high cpu of kiosks" in user.read("#samples")
     user.until("#phase", "Complete")
+    assert "db-0" in user.read("#tree .names") and "kiosks" in user.read("#tree-groups")
     user.keep("groups")
     assert user.complaints() == []

@@ -54,6 +54,10 @@ def test_agents_keep_to_firewalls_and_join_on_time(scenario, tmp_path, monkeypat
         assert 0 < join["join_seconds"]["knew_all"] < 5
 
 
+def test_shipped_fleet_fits_the_agents_that_compose_starts():
+    assert f"${{AGENTS:-{sim.load(FILE).nodes}}}" in (ROOT / "docker-compose.yml").read_text()
+
+
 def test_the_kernel_drops_what_the_firewalls_block(scenario):
     plan = plan_cluster(scenario)
     drops = [each for each in Layout(plan).timeline[0].drops if each.cause == "unreachable"]

@@ -43,7 +43,8 @@ def test_live_run_stays_in_front_of_its_extra_seeds(tmp_path, monkeypatch):
     report.unlink()
     invoke("report three.db")
     for html in (written, report.read_text("utf-8")):
-        assert "Verdict:" in html and "3 real agents" in html
+        assert html.index("Verdict:") < html.index("3 real agents")
+        assert "Checkers: ok" in html and "all nodes agreed" not in html
         assert (tmp_path / "compare/coverage.svg").read_text("utf-8") in html
     plot.unlink()
     invoke("plot three.db")

@@ -1,6 +1,6 @@
 // Draws the gossip tree with the replay's `Stage`, and plays recent alarms on it in slow motion.
 
-import { create, onRestyle, setText } from "./dom.js";
+import { byId, create, onRestyle, setText } from "./dom.js";
 import { formatLatency, orderByName } from "./format.js";
 import { findNeighbours, placeNodes } from "./layout.js";
 import { formatCount, formatValue, reducedMotion, Stage, UNKNOWN } from "./replay.js";
@@ -13,9 +13,23 @@ const GLOW_SECONDS = 1;
 const SETTLE_SECONDS = 3; // after this long, an alarm is shown even if some nodes lack it
 const MIN_NUMBERED_RADIUS_PX = 10;
 const MAX_LABELLED_NODES = 16;
+const RING_PX = 3;
+const LABEL_GAP_PX = 13; // from the edge of a node to the middle of its label
 
 const screenSeconds = () => performance.now() / 1000;
 const isSameAlarm = (a, b) => a.node === b.node && a.at_seconds === b.at_seconds;
+const overlaps = (a, b) =>
+  Math.abs(a.x - b.x) < (a.width + b.width) / 2 && Math.abs(a.y - b.y) < a.height;
+
+function listGroups(nodes) {
+  const colours = new Map(nodes.filter(({ group }) => group).map((n) => [n.group, n.colour]));
+  const items = [...colours.keys()].sort().map((group) => {
+    const item = create("li", "", group);
+    item.style.setProperty("--tone", colours.get(group));
+    return item;
+  });
+  byId("tree-groups").replaceChildren(...items);
+}
 
 export class TreeView {
   #state;
@@ -27,7 +41,7 @@ export class TreeView {
   #frame = 0;
 
   constructor(container) {
-    [this.canvas, this.labels] = container.children;
+    [this.canvas, this.labels, this.names] = container.children;
     onRestyle(container, () => {
       if (!this.#stage) return;
       this.#stage.resize();
@@ -39,7 +53,7 @@ export class TreeView {
     this.#stage = this.#scene = this.#awaited = null;
     this.#sceneStart = -Infinity;
     this.canvas.width = 0;
-    this.labels.replaceChildren();
+    for (const list of [this.labels, this.names, byId("tree-groups")]) list.replaceChildren();
     setText("alarm", "");
   }
 
@@ -73,6 +87,8 @@ export class TreeView {
   #createStage(nodes) {
     const labelled = nodes.length > MAX_LABELLED_NODES ? [] : nodes;
     this.labels.replaceChildren(...labelled.map(() => create("span")));
+    this.names.replaceChildren(...labelled.map(({ name }) => create("span", "", name)));
+    listGroups(nodes);
     const recording = {
       nodeCount: nodes.length,
       columns: { edges: new Uint16Array(), places: new Int16Array(2 * nodes.length) },
@@ -140,9 +156,43 @@ export class TreeView {
     const elapsed = reducedMotion.matches || !scene ? SCENE_SECONDS : now - this.#sceneStart;
     const speed = (scene?.duration ?? 1) / SPREAD_SECONDS;
     this.#stage.draw({ time: elapsed * speed, scene, speed, now, colouring: null, labels: [] });
+    this.#drawGroups();
     this.#drawNumbers();
+    this.#placeNames();
     this.#placeLabels(elapsed * speed);
     if (elapsed < SPREAD_SECONDS + GLOW_SECONDS || !this.#stage.isAtRest) this.#requestFrame();
+  }
+
+  // A node's fill shows the alarm, so its group is a ring around it.
+  #drawGroups() {
+    const stage = this.#stage;
+    const { context } = stage;
+    Object.assign(context, { lineWidth: RING_PX, globalAlpha: 1 });
+    this.#state.nodes.forEach(({ colour }, node) => {
+      if (!colour) return;
+      context.strokeStyle = colour;
+      context.beginPath();
+      context.arc(stage.x(node), stage.y(node), stage.nodeRadius + RING_PX, 0, 2 * Math.PI);
+      context.stroke();
+    });
+  }
+
+  // Put each name below its node, or one line lower if it would cover the name to its left.
+  #placeNames() {
+    const stage = this.#stage;
+    const boxes = [...this.names.children].map((label, node) => ({
+      label,
+      x: stage.x(node),
+      y: stage.y(node) + stage.nodeRadius + LABEL_GAP_PX,
+      width: label.offsetWidth,
+      height: label.offsetHeight,
+    }));
+    boxes.sort((a, b) => a.x - b.x);
+    boxes.forEach((box, index) => {
+      if (boxes.slice(0, index).some((other) => overlaps(box, other))) box.y += box.height;
+      box.label.style.left = `${box.x}px`;
+      box.label.style.top = `${box.y}px`;
+    });
   }
 
   #drawNumbers() {
@@ -164,9 +214,8 @@ export class TreeView {
       if (this.#faults.states[node]) role = "stopped";
       label.className = role;
       setText(label, role || (arrival <= time ? formatLatency(arrival) : ""));
-      const side = stage.y(node) < stage.height / 2 - 0.9 * stage.radius ? -1 : 1;
       label.style.left = `${stage.x(node)}px`;
-      label.style.top = `${stage.y(node) + side * (stage.nodeRadius + 11)}px`;
+      label.style.top = `${stage.y(node) - stage.nodeRadius - LABEL_GAP_PX}px`;
     });
   }
 }
