@@ -18,5 +18,6 @@ Each line below imports only from the lines under it:
     sync            the message that carries entries and hashes, and its encoding
     entry           one version of one key
     health_state    the states of the items in `health`
+    pauses          tells a pause of this machine from a correction of the time
     ranges          hashes of ranges of a store
 """

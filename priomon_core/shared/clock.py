@@ -20,15 +20,17 @@ from typing import NamedTuple
 
 from priomon_core.config import SECOND
 from priomon_core.shared.entry import Entry
+from priomon_core.shared.pauses import STEADY_NS as STEADY_NS
+from priomon_core.shared.pauses import TOLERANCE_NS as TOLERANCE_NS
+from priomon_core.shared.pauses import PauseDetector
 
 EPOCH_NS = 1_577_836_800 * SECOND  # the start of 2020; a clock that shows less has not been set
 MAX_UNIX_DIGITS = 10  # of a time in seconds
-TOLERANCE_NS = 30 * SECOND  # clocks that differ by no more than this agree
 MAX_LEAP_NS = 7 * 24 * 3600 * SECOND  # a longer downtime or step forward makes a clock suspect
 # How long a suspect clock is in doubt. A long downtime is possible, but time never goes back.
 DOUBT_IF_AHEAD_NS = 300 * SECOND
 DOUBT_IF_BEHIND_NS = 3600 * SECOND
-STEADY_NS = 3600 * SECOND  # by then, NTP has usually corrected a clock that was wrong at the start
+JUST_STEPPED_NS = 60 * SECOND  # peers are told of a step for this long, even if they agree with it
 MAX_PEERS = 4  # the number of peers whose latest readings count
 MAX_READING_AGE_NS = 2 * 24 * 3600 * SECOND
 # After a pause, the datagrams that have waited in the socket carry old readings.
@@ -97,7 +99,9 @@ class ClusterClock:
         self._earliest = self._saved_offset  # the last one that was steady, or was saved
         self._peers: dict[str, Reading] = {}  # the oldest first
         self._own = self._judge_step(self.offset, now)
-        self._stepped_at = self._listens_at = now
+        self._stepped_at = self._listens_at = self._is_new_until = now
+        self.pauses = PauseDetector(self.offset, now)
+        """Tells whether `offset` has last jumped because this machine was paused."""
         self._decide(now)
 
     @property
@@ -124,7 +128,8 @@ class ClusterClock:
 
     def reading(self, name: str, now: int) -> Reading:
         """Return the system clock of this machine, which is called `name`."""
-        return self._own._replace(name=name, at=now)
+        limit = Trust.NEW if now < self._is_new_until else Trust.STEADY
+        return self._own._replace(name=name, trust=min(self._own.trust, limit), at=now)
 
     def tick(self, unix_ns: int, now: int, members: Container[str] | None = None) -> bool:
         """Read the system clock, and return whether it was stepped. Call this once a second.
@@ -136,6 +141,8 @@ class ClusterClock:
         was_stepped = not self._own.agrees_with(unix_ns - now)
         if was_stepped:
             self._own, self._stepped_at = self._judge_step(unix_ns - now, now), now
+            self._is_new_until = now + JUST_STEPPED_NS
+            self.pauses.note_step(self._own.offset, now)
         else:
             self._own = self._own._replace(offset=unix_ns - now, at=now)
         self._peers = {
@@ -155,6 +162,8 @@ class ClusterClock:
         contradicts = reading.trust > Trust.SUSPECT and not reading.agrees_with(self.offset)
         if reading.is_set:
             self._peers[reading.name] = reading
+            is_steady = reading.trust == Trust.STEADY
+            self.pauses.note_peer(reading.name, reading.offset, is_steady, reading.at)
         if len(self._peers) > MAX_PEERS:
             del self._peers[next(iter(self._peers))]
         self._decide(reading.at)
@@ -195,6 +204,7 @@ class ClusterClock:
             self._believed = self.offset
         elif self._believed is not None:
             self._fall_back(self._believed, now)
+        self.pauses.follow(self.offset, now)
 
     def _fall_back(self, believed: int, now: int) -> None:
         """Count on from the last time that was believed, for as long as the clock is in doubt."""

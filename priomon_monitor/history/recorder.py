@@ -8,11 +8,14 @@ new track. Checks and heartbeats have tracks too, as if they were nodes.
 Machines without a hardware clock can start with a time that is wrong by hours. When the clock is
 corrected, the open tracks are shifted to the correct time.
 
-An agent that is suspended or frozen knows nothing of that time, so no value is held across it.
+An agent that is suspended or frozen knows nothing of that time, so no value is held across it. If
+its boot clock stood still too, the time jumps, and only the peers' clocks tell that from a
+correction (priomon_core/shared/pauses.py).
 """
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 
@@ -42,6 +45,7 @@ MAX_TRACK_BYTES = 16_384
 MAX_TRACKS_PER_NODE = 8
 MAX_DELAY_ROUNDS = 10  # gossip rounds that an update may take to arrive
 MIN_SLEEP_NS = 5 * SECOND  # a busy machine can delay an agent for less than this
+MAX_PAUSES = 64  # older ones no longer matter for dating anything
 SPAN_NS = EXACT.span * SECOND
 
 
@@ -73,6 +77,7 @@ class Recorder:
         self.on_wake: Callable[[float, float], None] = lambda *_: None
         """Called with the start and end (Unix seconds) of a time in which the agent did not run."""
         self._awake_at = NEVER  # when the agent runs next, unless it is suspended
+        self._pauses: deque[tuple[int, int]] = deque(maxlen=MAX_PAUSES)  # (time, length) in ns
         latest = agent.replica.latest
         for slot, version in enumerate(agent.replica.versions):
             times = latest.sampled(slot, version)
@@ -121,6 +126,24 @@ class Recorder:
         """Note that the agent is awake, and calls again `within` ns unless it is suspended."""
         self.rotate()
         self._awake_at = self._agent.now_ns() + within
+
+    def paused_since(self, at: int) -> int:
+        """Return how long (ns) the agent's clock has stood still since it showed `at`."""
+        return sum(length for paused_at, length in self._pauses if at < paused_at)
+
+    def _skip_pause(self, paused_at: int, length: int) -> None:
+        """Leave a gap for a pause that the agent's clock has not counted, and shift the rest."""
+        until = (paused_at + self._clock_offset) // TICK_NS * TICK_NS / SECOND
+        since = until - length / SECOND
+        end = (self._start + SPAN_NS) / SECOND
+        self._finish_copies()
+        earlier = [SilentPeriod(it.node, since, end).erase_from(it) for it in self.finished]
+        for node in self._tracks:
+            self._erase_open_blocks(SilentPeriod(node, self._start / SECOND, since))
+        self._shift_tracks(length)
+        self.finished[:0] = earlier
+        self._pauses.append((paused_at, length))
+        self.on_wake(since, until)
 
     def _erase_sleep(self, since: float, until: float) -> None:
         self.finished[:] = [
@@ -178,7 +201,11 @@ class Recorder:
         jump = offset - self._clock_offset
         self._clock_offset = offset
         if abs(jump) > MAX_CLOCK_SKEW_SECONDS * SECOND:
-            self._shift_tracks(jump)
+            clock = self._agent.cluster_clock
+            if clock is None or clock.pauses.paused_at is None:
+                self._shift_tracks(jump)
+            else:
+                self._skip_pause(clock.pauses.paused_at, jump)
         self._attribution.release()
         if not 0 <= now - self._start < SPAN_NS:
             self._begin_span(now // SPAN_NS * SPAN_NS)
@@ -296,9 +323,12 @@ class Recorder:
         return self._current_tick() - (self._agent.now_ns() - time) // TICK_NS
 
     def _finish(self) -> None:
+        self._finish_copies()
+        self._tracks = {}
+
+    def _finish_copies(self) -> None:
         for node in self._tracks:
             self.finished += [block for block in self.open_blocks(node) if block.track]
-        self._tracks = {}
 
     def _block(self, node: str, track: NodeTrack, data: bytes | bytearray) -> Block:
         return Block(EXACT, self._start // SECOND, node, encode_metrics(track.metrics), bytes(data))

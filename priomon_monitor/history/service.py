@@ -321,7 +321,8 @@ class History:
         return self._to_unix(self._agent.started_ns)
 
     def _to_unix(self, at_ns: int) -> float:
-        return self.now() - (self._agent.now_ns() - at_ns) / SECOND
+        elapsed = self._agent.now_ns() - at_ns + self._recorder.paused_since(at_ns)
+        return self.now() - elapsed / SECOND
 
     def now(self) -> float:
         """Return Unix time in seconds."""
@@ -647,7 +648,11 @@ class History:
     def _unsaved_events(self) -> list[HistoryEvent]:
         """Return the events that are not on disk, with their times converted to Unix seconds."""
         offset = self.now() - self._agent.now_ns() / SECOND
-        return [event._replace(at=round(event.at + offset, 3)) for event in self._unsaved]
+
+        def to_unix(at: float) -> float:
+            return round(at + offset - self._recorder.paused_since(round(at * SECOND)) / SECOND, 3)
+
+        return [event._replace(at=to_unix(event.at)) for event in self._unsaved]
 
     async def _save(self, with_open_block: bool = False) -> None:
         """Write the finished blocks and the events, and optionally this machine's open block.

@@ -6,6 +6,7 @@ from itertools import permutations
 
 import pytest
 
+from priomon_core.config import SECOND
 from priomon_core.metrics import CPU
 from priomon_monitor.history.archive import Archive
 from priomon_monitor.history.blocks import EXACT, Block, TrackWriter, build_chart, encode_metrics
@@ -93,3 +94,72 @@ def test_suspended_machine_has_no_history_and_fetches_that_of_its_peer(period, s
             assert set(values[2 * period : asleep] + values[awake + 2 * period :]) == {10}, observer
         values = cluster.chart("laptop", "web")["metrics"]["cpu"]["mean"]
         assert set(values[asleep + period + 2 : awake]) == {60}
+
+
+def start_comparing_clocks(cluster, *names):
+    """Start agents. Their clocks travel with the comparisons of stores that are not empty."""
+    cluster.start(*names)
+    agent = cluster[names[0]].agent
+    cluster[names[0]].call(
+        lambda: agent.node.stores.incidents.put({"any": "entry"}, agent.now_ns(), 9000 * SECOND)
+    )
+
+
+def pause(cluster, name, seconds, wall_clock_stops=False):
+    """Pause a virtual machine whose boot clock stands still meanwhile."""
+    host = cluster[name]
+    cluster.isolate(name)
+    host.suspend()
+    cluster.wait(seconds)
+    host.boot_time += seconds
+    host.clock_error -= seconds * wall_clock_stops
+    cluster.isolate()
+    host.resume()
+
+
+@pytest.mark.parametrize(
+    ("peers", "seconds", "block_age", "wall_clock_stops"),
+    [
+        pytest.param(1, 70, 100, False, marks=pytest.mark.essential),
+        *(
+            pytest.param(*each, marks=pytest.mark.verify)
+            for each in [(1, 400, 240, False), (2, 70, 258, True), (6, 1300, 0, False)]
+        ),
+    ],
+)
+def test_paused_virtual_machine_has_a_gap(peers, seconds, block_age, wall_clock_stops):
+    with RecordedCluster(("history",)) as cluster:
+        cluster.start_time += block_age
+        start_comparing_clocks(cluster, *(f"n{number}" for number in range(peers)), "guest")
+        cluster.wait(paused := 40)
+        pause(cluster, "guest", seconds, wall_clock_stops)
+        cluster.cpu["guest"] = 60
+        cluster.wait(70)
+        resumed = paused + seconds
+        for observer in ("guest", "n0"):
+            values = cluster.chart(observer, "guest")["metrics"]["cpu"]["mean"]
+            assert set(values[2:paused]) == {10}, observer
+            assert set(values[paused + 3 : resumed - 1]) == {None}, observer
+            assert set(values[resumed + 4 :]) == {60}, observer
+        assert cluster["guest"].call(cluster["guest"].history.started_at) == pytest.approx(
+            cluster.start_time, abs=2
+        )
+
+
+@pytest.mark.parametrize(
+    ("machines", "stagger"),
+    [(2, 0), *(pytest.param(*each, marks=pytest.mark.verify) for each in [(2, 9), (7, 0), (7, 2)])],
+)
+def test_clocks_that_were_wrong_together_are_corrected_without_a_gap(machines, stagger):
+    with RecordedCluster(("history",)) as cluster:
+        names = [f"n{number}" for number in range(machines)]
+        for name in names:
+            cluster[name].clock_error = -3000
+        start_comparing_clocks(cluster, *names)
+        cluster.wait(30)
+        for name in names:
+            cluster[name].clock_error = 0
+            cluster.wait(stagger)
+        cluster.wait(20)
+        for name in names:
+            assert set(cluster.chart(name, name)["metrics"]["cpu"]["mean"][3:]) == {10}, name
