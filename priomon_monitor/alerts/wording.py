@@ -109,13 +109,27 @@ def describe_absence(machine: Machine) -> tuple[Reason, Statement]:
 
 
 def describe_cut_off(
-    own_name: str, unreachable: Sequence[str], peer_count: int, likely_cause: str
+    own_name: str,
+    unreachable: Sequence[str],
+    peer_count: int,
+    likely_cause: str,
+    hubs: Sequence[str] = (),
 ) -> Statement:
-    """Return the alert text for a machine that cannot reach most of its `peer_count` peers."""
+    """Return the alert text for a machine that cannot reach most of its `peer_count` peers.
+
+    `hubs` are those of the unreachable machines through which it has reached the others.
+    """
     targets = f"{len(unreachable)} of the other {peer_count} machines"
     if 0 < len(unreachable) <= MAX_NAMED_MACHINES:
         targets = format_names(unreachable, MAX_NAMED_MACHINES)
     details = f"Either they are down or {own_name} is offline."
+    if hubs:
+        names = format_names(hubs, MAX_NAMED_MACHINES)
+        ways, they_are = ("way", f"{names} is") if len(hubs) == 1 else ("ways", "those are")
+        details = (
+            f"It has lost {names}, its only {ways} to the others. "
+            f"Either {they_are} down or {own_name} is offline."
+        )
     if likely_cause:
         details += f" Likely cause: {likely_cause}."
     return Statement("", f"cannot reach {targets}", details)

@@ -13,6 +13,7 @@ from priomon_core.errors import PriomonError
 from priomon_core.formatting import format_names
 from priomon_node.agent import Agent
 from priomon_node.network.errors import BOUNCED, FROM_FORMER_MEMBER, UNREADABLE, Problem
+from priomon_node.network.firewalls import list_relayed
 from priomon_node.network.other_releases import TOO_OLD, upgrade_advice
 from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.runtime.logs import Log
@@ -59,7 +60,9 @@ async def raise_when_broken(get_agent: Callable[[], Agent]) -> None:
 def find_problems(agent: Agent) -> list[Problem]:
     """Return the problems that currently prevent the agent from talking to its peers."""
     now = agent.now_ns()
-    errors = [each for each in agent.datagram_errors.recent(now) if each.what != FROM_FORMER_MEMBER]
+    blocked = set(map(str, list_relayed(agent))) if agent.datagram_errors.active else set()
+    recent = agent.datagram_errors.recent(now, blocked)
+    errors = [each for each in recent if each.what != FROM_FORMER_MEMBER]
     # An ICMP error on its own means that a peer died, not that this agent has a problem.
     problems = [error for error in errors if error.what != BOUNCED]
     legacy_addresses = agent.other_releases.legacy_addresses()

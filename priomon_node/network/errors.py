@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+from collections.abc import Container
 from typing import NamedTuple
 
 from priomon_core.config import SECOND
@@ -109,16 +110,20 @@ class DatagramErrors:
                 if kind == SEND_FAILED or not record.peers:
                     del self.active[kind, cause]
 
-    def recent(self, now: int) -> list[Problem]:
-        """Return the recurring errors that have a known likely cause."""
+    def recent(self, now: int, blocked: Container[str] = ()) -> list[Problem]:
+        """Return the recurring errors that have a known likely cause.
+
+        Datagrams to the `blocked` peers are expected to fail, and are left out.
+        """
         self._expire(now)
         problems = []
         for (kind, cause), record in self.active.items():
-            if cause in LIKELY_CAUSES and record.occurrences > MAX_TOLERATED_ERRORS:
-                latest_peer = next(reversed(record.peers))
+            is_outgoing = kind in (SEND_FAILED, BOUNCED)
+            peers = [peer for peer in record.peers if not (is_outgoing and peer in blocked)]
+            if peers and cause in LIKELY_CAUSES and record.occurrences > MAX_TOLERATED_ERRORS:
                 is_former = kind == FROM_FORMER_MEMBER
                 likely = FORMER_MEMBER_ADVICE if is_former else LIKELY_CAUSES[cause]
-                problems.append(Problem(kind, cause, latest_peer, likely))
+                problems.append(Problem(kind, cause, peers[-1], likely))
         return problems
 
     def _expire(self, now: int) -> None:

@@ -1,7 +1,7 @@
 """Whole agents on spokes that reach only their hub: alerts, checks, details and status."""
 
 import asyncio
-from errno import ECONNREFUSED
+from errno import ECONNREFUSED, EPERM
 from functools import partial
 from unittest.mock import Mock
 
@@ -9,10 +9,12 @@ import pytest
 
 from priomon_monitor import machine_queries
 from priomon_monitor.checks.definitions import parse_definition
+from priomon_node.network.firewalls import name_lost_hubs
 from priomon_node.probes.result import Cause
 from priomon_node.runtime.concurrency import DiskWorker, Worker
 from tests.support.editing import put_check
-from tests.support.programs import CHECKS, Cluster
+from tests.support.programs import ALERTS, CHECKS, Cluster
+from tests.support.virtual_cluster import NatRouter
 
 
 class Star(Cluster):
@@ -109,3 +111,55 @@ def test_spoke_copies_its_missing_history_only_from_peers_that_gossip_reaches():
         star.isolate()
         star.until(lambda: not shop.agent.detection.reach.is_active, 30)
         assert may_ask(star["shop1"].agent.identity)
+
+
+LOST_HUB = "It has lost hub, its only way to the others. Either hub is down or {} is offline."
+
+
+def test_spokes_name_the_hub_that_they_have_lost():
+    with Star(5, features=ALERTS) as star:
+        star.crash("hub")
+        star.until(lambda: len(star.channel.messages) == 5, 120)
+        for message in star.channel.messages:
+            assert LOST_HUB.format(message["sender"]) in message["text"]
+
+
+def test_devices_behind_nat_name_the_hub_that_they_have_lost():
+    with Cluster(ALERTS) as cluster:
+        cluster.start("hub")
+        for number in range(3):
+            cluster.routers.append(NatRouter(f"10.0.0.{90 + number}", f"192.168.{number}."))
+            cluster.start(f"shop{number}", address=f"192.168.{number}.2", data="2GB/month")
+        cluster.wait(30)
+        cluster.crash("hub")
+        cluster.until(lambda: len(cluster.channel.messages) == 3, 400)
+        for message in cluster.channel.messages:
+            assert LOST_HUB.format(message["sender"]) in message["text"]
+
+
+def test_spoke_does_not_blame_a_hub_that_runs():
+    with Star(4, features=ALERTS) as star:
+        star.crash("shop1", "shop2", "shop3")
+        star.until(lambda: star["shop0"].evaluator.outages.lacks_majority, 120)
+        assert name_lost_hubs(star["shop0"].agent) == []
+
+
+class StarWithOutgoingRules(Star):
+    def deliver(self, data, source, target):
+        if self.cut(source, target):
+            raise PermissionError(EPERM, "Operation not permitted")
+        super().deliver(data, source, target)
+
+
+def test_failed_sends_are_a_problem_only_if_the_peer_is_not_known_to_be_blocked():
+    with StarWithOutgoingRules(3, features=ALERTS) as star:
+        shop = star["shop0"]
+        for _ in range(6):
+            star.wait(10)
+            assert shop.expect("GET", "/v1/status")["problems"] == []
+        assert shop.agent.counters["unsent_EPERM"] > 3
+
+        star.isolate("shop0")
+        star.wait(10)
+        (problem,) = shop.expect("GET", "/v1/status")["problems"]
+        assert (problem["cause"], problem["peer"]) == ("EPERM", str(star["hub"].address))

@@ -115,6 +115,13 @@ class ChannelSender:
             reason = error.summary  # readers can follow the log in /v1/events
             self._log.warning("channel fails", channel=self.channel, reason=reason, advice=advice)
 
+    def drop_outdated_failure(self) -> None:
+        """Forget a failed message once another agent has delivered to the channel."""
+        if self.result is None or self.result.arrived:
+            return
+        if self.outbox.has_peer_delivered(self.result.at, self._clock()):
+            self.result = None
+
     def start_probe(self) -> bool:
         """Return whether to call `probe` now, because the server was unreachable a while ago."""
         if not self._is_unreachable or not self.outbox.is_idle(self._clock()):
@@ -126,7 +133,7 @@ class ChannelSender:
         """Test an unreachable server again, and clear the channel's failure if it is back."""
         failure = self.result
         is_reachable = await self._transport.is_reachable(self.channel)
-        if self.result is not failure:
+        if self.result is not None and self.result is not failure:
             return  # a message was sent meanwhile
         if is_reachable:
             self.result = None

@@ -187,6 +187,7 @@ class Dispatcher:
         elif sender.start_probe():
             tasks.create_task(sender.probe())
         self.failures.clear_if_idle(sender)
+        sender.drop_outdated_failure()
 
     def _reminders(self, channel: Channel) -> Reminders | None:
         """Return how often a channel is reminded of open incidents, or None for never."""

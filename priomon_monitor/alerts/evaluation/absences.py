@@ -25,7 +25,7 @@ from priomon_node.agent import Agent
 from priomon_node.cluster.diagnosis import NO_ANSWER_CAUSES, find_problems
 from priomon_node.cluster.machines import Machine, Machines
 from priomon_node.network.errors import UNREADABLE
-from priomon_node.network.firewalls import is_blocked
+from priomon_node.network.firewalls import is_blocked, name_lost_hubs
 from priomon_node.settings.rules import AWAY, Rule
 
 RULE_BY_STATE = {State.DEAD: DOWN, State.LEFT: AWAY}  # both rules share the incident `down`
@@ -164,7 +164,9 @@ class Absences:
             for problem in find_problems(agent)
             if problem.what != UNREADABLE and problem.likely != NO_ANSWER_CAUSES
         )
-        statement = wording.describe_cut_off(own_name, unreachable, len(peers), next(causes, ""))
+        hubs = [name for name in dict.fromkeys(name_lost_hubs(agent)) if name in view.members]
+        cause = next(causes, "")
+        statement = wording.describe_cut_off(own_name, unreachable, len(peers), cause, hubs)
         may_report = incident.key in view.reported or not any(
             machine.is_live and Incident(CUT_OFF, Subject(name)).key in view.reported
             for name, machine in view.members.items()

@@ -291,3 +291,30 @@ def test_alertmanager_keeps_a_warning_until_the_critical_alert_ends(start_cluste
     severities = [[alert["labels"]["severity"] for alert in body] for body in hook.bodies]
     assert len(severities) >= 3
     assert all(each == ["critical", "warning"] for each in severities)
+
+
+@pytest.mark.parametrize("is_shared", [True, False])
+def test_failure_ends_when_a_peer_delivers_to_the_same_address(start_cluster, phone, is_shared):
+    cluster = start_cluster(3) if is_shared else start_cluster(3, phone)
+    if is_shared:
+        cluster.share(phone)
+    cluster.wait(5)
+    phone.failing_senders = {"n0"}
+    dispatcher = cluster["n0"].dispatcher
+
+    def shows_failure():
+        is_failed = dispatcher.status(dispatcher.channels)[0]["arrived"] is False
+        assert ("are failing" in str(cluster["n0"].expect("GET", "/v1/overview"))) == is_failed
+        return is_failed
+
+    cluster["n0"].expect("POST", "/v1/alerts/test")
+    cluster.wait(5)
+    assert shows_failure()
+    cluster.crash("n2")
+    cluster.until(lambda: phone.messages, 60)
+    cluster.wait(3)
+    assert shows_failure() != is_shared  # a machine's own channel may have a wrong address
+
+    cluster["n0"].expect("POST", "/v1/alerts/test")
+    cluster.wait(5)
+    assert shows_failure()

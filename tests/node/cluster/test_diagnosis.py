@@ -44,6 +44,7 @@ class SilentAgent:
 
     last_round: int | None = 0
     last_heard = 0
+    node = SimpleNamespace(detection=None)
 
     def __init__(
         self,
