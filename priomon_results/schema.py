@@ -525,7 +525,21 @@ MIGRATIONS += (
 )
 # Schema 15 is that of 0.12.0. Until that is released, a feature appends its statements here, and
 # describes its tables and views in `TABLES` and `VIEWS`. A run from before has no rows in them.
-_TRAFFIC_BY_PURPOSE: tuple[str, ...] = ()
+_TRAFFIC_BY_PURPOSE = (
+    """CREATE TABLE purpose_sample (
+        run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
+        t REAL NOT NULL, group_name TEXT NOT NULL, purpose TEXT NOT NULL, bytes_sent INTEGER NOT NULL,
+        PRIMARY KEY (run, t, group_name, purpose)) WITHOUT ROWID""",
+    """CREATE VIEW traffic_by_purpose AS
+        WITH split AS (
+            SELECT r.id AS run, g.key AS group_name, json_extract(coalesce(g.value, r.summary), '$.traffic_by_purpose') AS purposes
+            FROM run AS r LEFT JOIN json_each(r.summary, '$.node_groups') AS g)
+        SELECT run, group_name, p.key AS purpose,
+            json_extract(p.value, '$.bytes_per_second') AS bytes_sent_per_second,
+            json_extract(p.value, '$.header_bytes_per_second') AS header_bytes_per_second,
+            json_extract(p.value, '$.messages_per_second') AS messages_per_second
+        FROM split, json_each(purposes) AS p""",
+)
 
 _TREE: tuple[str, ...] = (
     """CREATE TABLE tree_sample (
@@ -551,6 +565,10 @@ MIGRATIONS += ((*_TRAFFIC_BY_PURPOSE, *_TREE, *_ALERTS, *_OTHER_ADDITIONS),)
 TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",
     "node_sample": "a probe and node: the node's traffic, known nodes and mean lag",
+    "purpose_sample": (
+        "a time, group and purpose: the bytes that the group has sent so far; a run has up to "
+        "about 100 such times, and a run without groups has an empty name"
+    ),
     "metric_sample": "a probe and metric: samples published and filtered, and the error in bounds",
     "metric_count": "a node and metric: samples published and filtered over the run",
     "update_spread": (
@@ -623,6 +641,10 @@ VIEWS = {
     "node_parents": (
         "a node that runs at the end: the names of its parent (NULL for a root) and its root, "
         "and its depth in the tree"
+    ),
+    "traffic_by_purpose": (
+        "a run from 0.12.0 on, a group (NULL without groups) and a purpose: what a node sends "
+        "for that purpose, which sums to the traffic"
     ),
     "updates": (
         "a tracked update: its origin's name, and the seconds until half, "

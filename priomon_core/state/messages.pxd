@@ -59,6 +59,7 @@ cdef class Pulse:
 cdef class Push(Message):
     cdef public long long number, since, got, missing, checksum
     cdef public bint positional, begin, prune, asks
+    cdef public int sent_as
     cdef public Entries entries
     cdef public Pulse pulse
     cdef public dict updates

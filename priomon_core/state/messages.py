@@ -188,6 +188,7 @@ def fields(message: Message) -> dict[str, Any]:
     for name in _declared_attributes(type(message).__mro__):
         found[name] = getattr(message, name)
     found.pop("told", None)  # an alias of `Push.entries`
+    found.pop("sent_as", None)  # not part of the message
     return found
 
 
@@ -484,6 +485,7 @@ class Push(Message):
         begin: Whether this is the first push on a new link.
         prune: Whether the recipient must drop the link.
         asks: Whether the sender wants an immediate ack.
+        sent_as: The `Purpose` of a push whose fields do not tell it, or else 0. It is not sent.
     """
 
     def __init__(
@@ -520,6 +522,7 @@ class Push(Message):
         self.missing = missing
         self.asks = asks
         self.updates = updates
+        self.sent_as = 0
 
     @property
     def told(self) -> Entries:
@@ -549,6 +552,7 @@ class Push(Message):
         twin.missing = self.missing
         twin.asks = self.asks
         twin.updates = self.updates
+        twin.sent_as = self.sent_as
         return twin
 
     def grafts(self) -> bool:
@@ -575,6 +579,7 @@ def new_push(sender: int, checksum: int, entries: Entries) -> Push:
     push.missing = 0
     push.asks = False
     push.updates = None
+    push.sent_as = 0
     return push
 
 

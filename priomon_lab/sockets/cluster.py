@@ -13,6 +13,7 @@ from typing import Any
 from priomon_core.errors import PriomonError
 from priomon_lab.sockets.codec import Codec
 from priomon_lab.sockets.worker import LATE_NS, read_pipe, run_worker, write_pipe
+from priomon_results.measure.purposes import PurposeCounts, add_counts
 from priomon_sim.faults.actions import change_links
 from priomon_sim.protocol import ClusterObserver
 from priomon_sim.runner.lean_build import LeanSimulation
@@ -109,6 +110,10 @@ class SocketCluster:
         """Return the bytes that each node has sent."""
         counts = [probe["bytes"] for probe in self._probes] or [self._model.driver.count_bytes()]
         return [*map(sum, zip(*counts, strict=True))]
+
+    def count_by_purpose(self) -> PurposeCounts:
+        """Return the same bytes by purpose."""
+        return add_counts(row for probe in self._probes for row in probe["purposes"])
 
     @property
     def datagrams_sent(self) -> int:

@@ -19,6 +19,7 @@ from functools import partial
 from random import Random
 from typing import Any
 
+from priomon_core.traffic_ledger import TrafficLedger
 from priomon_lab.sockets.codec import Codec
 from priomon_lab.sockets.transport import Transport
 from priomon_results.measure.custom import CustomMeasures
@@ -49,6 +50,7 @@ class Services:
     measures: CustomMeasures
     stop_run: Callable[[], None]
     payload_bytes: Counter[str] = field(default_factory=Counter)
+    classifier: TrafficLedger = field(default_factory=TrafficLedger)  # the model does the counting
 
 
 class StandIn(Protocol):
@@ -66,9 +68,10 @@ class StandIn(Protocol):
     def begin(self, peers: Sequence[int]) -> None:
         """Do nothing, because the real node has its own rounds."""
 
-    def received(self, peer: int, message: Callable[[], None]) -> None:
+    def received(self, peer: int, message: tuple[str, Callable[[], None]]) -> None:
         """Put a message that has passed the network model on its socket."""
-        message()
+        _, transmit = message
+        transmit()
 
     @hook
     def leaving(self) -> None:
@@ -159,4 +162,5 @@ class SocketNode:
             self._has_heard.setdefault(peer, False)
             data = Frame.MESSAGE + data
         transmit = partial(services.transport.send, self._stand_in.me, peer, data, reliable)
-        return self._stand_in.send(peer, transmit, size, reliable)
+        purpose = services.classifier.labels[services.classifier.classify_content(message)]
+        return self._stand_in.send(peer, (purpose, transmit), size, reliable)

@@ -203,6 +203,7 @@ class Worker:
             "reports": reports,
             "measures": self._log.calls,
             "bytes": model.count_bytes(),
+            "purposes": [(*key, counts) for key, counts in model.count_by_purpose().items()],
             "datagrams": model.datagrams_sent,
             "lost": model.lost,
             "stop": self._wants_to_stop,

@@ -16,7 +16,9 @@ from priomon_results.measure.fleet import Selection
 from priomon_results.measure.node_lags import LagSums
 from priomon_results.measure.node_rates import NodeRates
 from priomon_results.measure.observer import Observer
+from priomon_results.measure.purposes import PURPOSES_KEY, summarise_purposes
 from priomon_results.measure.truth import ValueResults, judge_alarms
+from priomon_results.measure.warmup import Traffic
 from priomon_results.stats.quantiles import median
 
 
@@ -26,6 +28,7 @@ def summarise_groups(
     *,
     names: Sequence[str],
     rates: Sequence[NodeRates],
+    traffic: Traffic,
     samples: Integers,
     alarm_within: int,
     detects: bool,
@@ -51,10 +54,15 @@ def summarise_groups(
             }
             for column, metric in enumerate(metrics)
         }
+        sent = _describe_traffic({names[node]: rates[node] for node in nodes})
+        # Not the uptime, because the rate leaves out a stopped node whose queue still empties.
+        rate, size = sent["sent_per_second"], sum(traffic.bytes_sent[node] for node in nodes)
+        node_seconds = size / rate if rate else 0.0
         results[name] = {
             "nodes": len(nodes),
             "origins": origins[index],
-            **_describe_traffic({names[node]: rates[node] for node in nodes}),
+            **sent,
+            PURPOSES_KEY: summarise_purposes(traffic.by_purpose, node_seconds, index),
             "lag_seconds": lags.average(nodes),
             "alarms": judge_alarms(own_alarms, tracking.now, alarm_within / 1e9),
             "called_dead": None if deaths is None else sum(deaths[node] for node in nodes),

@@ -25,6 +25,7 @@ from priomon_results.measure.joins import JoinTracker
 from priomon_results.measure.latency import REACTION_PREFIX, TRUE_PREFIX, named_histograms
 from priomon_results.measure.node_lags import NodeLags, measure_observer_lags
 from priomon_results.measure.probe_batch import Probe, ProbeBatch
+from priomon_results.measure.purposes import purpose_rows
 from priomon_results.measure.queries import Query
 from priomon_results.measure.recovery import RecoveryTracker
 from priomon_results.measure.stages import Workload
@@ -220,6 +221,10 @@ class Observer:
             for metric, (published, filtered) in zip(self.metrics, node_samples, strict=True):
                 counts.append((node, metric.name, published, filtered))
         self._writer.add("metric_count", counts)
+        groups = [group.name for group in self.fleet.groups]
+        for window in self.windows:
+            rows = purpose_rows(window.end, window.traffic.by_purpose, groups)
+            self._writer.add("purpose_sample", rows)
         self._write_distributions()
         dissemination = self.tracking.dissemination
         self._writer.add("update_spread", dissemination.rows())

@@ -34,6 +34,7 @@ from priomon_results.measure.node_groups import find_worst_lags, summarise_group
 from priomon_results.measure.node_rates import measure_node_rates, summarise_budgets
 from priomon_results.measure.observer import Observer
 from priomon_results.measure.priorities import count_samples, summarise_priorities
+from priomon_results.measure.purposes import PURPOSES_KEY, PurposeCounts, summarise_purposes
 from priomon_results.measure.queries import summarise_queries
 from priomon_results.measure.saving import prototype_binary_traffic, prototype_json_traffic
 from priomon_results.measure.staleness import Distributions
@@ -118,6 +119,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
             since,
             names=facts.names,
             rates=rates,
+            traffic=traffic,
             samples=count_samples(observer.fleet, traffic.samples, traffic.node_samples),
             alarm_within=facts.alarm_within,
             detects=facts.detects,
@@ -138,6 +140,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         "coverage_final": observer.coverage,
         "coverage_curve": observer.coverage_curve,
         "bytes_per_node_per_second": finite_or_none(sum(traffic.bytes_sent) * per_node_second),
+        PURPOSES_KEY: summarise_purposes(traffic.by_purpose, uptime),
         "busiest_node_bytes_per_second": busiest,
         "messages_per_node_per_second": finite_or_none(traffic.messages_sent * per_node_second),
         "every_update_once_bytes_per_node_per_second": once_traffic,
@@ -186,6 +189,7 @@ def summarise_traffic(
     seconds: float,
     uptimes: Floats,
     bytes_sent: Integers,
+    by_purpose: PurposeCounts,
     datagrams: int,
     lost: Mapping[str, int],
 ) -> Summary:
@@ -199,6 +203,7 @@ def summarise_traffic(
         "spreads_metrics": False,
         "virtual_seconds": seconds,
         "bytes_per_node_per_second": int(bytes_sent.sum()) / uptime if uptime else None,
+        PURPOSES_KEY: summarise_purposes(by_purpose, uptime),
         "busiest_node_bytes_per_second": busiest,
         "messages_per_node_per_second": datagrams / uptime if uptime else None,
         "lost": dict(lost),

@@ -28,6 +28,7 @@ from numpy.typing import NDArray
 
 from priomon_core.config import NEVER, SECOND
 from priomon_core.data_budget import ETHERNET_HEADER_BYTES
+from priomon_results.measure.purposes import PurposeCounts, subtract_counts
 from priomon_results.measure.staleness import Distributions, Staleness
 from priomon_results.stats.quantiles import median, quantiles
 
@@ -69,6 +70,7 @@ class Traffic:
     node_samples: NodeSamples = field(default=0, compare=False)
     frames: Sequence[int] = ()  # by node: the datagrams sent and received
     unread: int = 0  # of the received datagrams, those that reached only a stopped node's machine
+    by_purpose: PurposeCounts = field(default_factory=dict)  # the bytes sum to `bytes_sent`
 
     @property
     def received_share(self) -> float | None:
@@ -105,6 +107,7 @@ class Traffic:
             self.node_samples - before.node_samples,
             frames=subtract(self.frames, before.frames) or (),
             unread=self.unread - before.unread,
+            by_purpose=subtract_counts(self.by_purpose, before.by_purpose),
         )
 
 
@@ -250,6 +253,9 @@ class Windows:
                 window.include(measured.combine(first, end))
                 window.compact()
             first = end
+
+    def __iter__(self) -> Iterator[Window]:
+        return iter(self._windows)
 
     def edges(self) -> list[int]:
         """Return the times (ns) at which the windows start, including the one under way."""

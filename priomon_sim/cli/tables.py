@@ -20,6 +20,7 @@ from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import with_saving_runs
 from priomon_results.overview.groups import group_metric_section, group_section
+from priomon_results.overview.purposes import purpose_section
 from priomon_results.overview.run import (
     compare_with_cluster,
     describe_scope,
@@ -158,6 +159,7 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
         f"{first['strategy']}"
     )
     if len(summaries) > 1:
+        _print_purposes(summaries)
         print_section(seeds_section(summaries, title))
         _print_paragraph(warn_of_seeds(summaries))
     else:
@@ -165,12 +167,19 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
         _print_lines(_render_groups(run))
         for create_section in (metric_section, group_metric_section, error_section):
             print_section(create_section(run))
+        _print_purposes(summaries)
         print_section(_details_section(title, first))
         _print_paragraph(list_faults(run))
         _print_paragraph([*list_warnings(run), *list_details(run)])
         if first["settled"] is False:
             click.echo(describe_warmup(first))
     _print_lines(_wrap_notes(summaries))
+
+
+def _print_purposes(summaries: Sequence[dict[str, Any]]) -> None:
+    section = purpose_section(summaries)
+    print_section(section)
+    _print_paragraph([section.note])
 
 
 def _wrap_notes(summaries: Sequence[dict[str, Any]]) -> list[str]:

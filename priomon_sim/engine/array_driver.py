@@ -303,6 +303,11 @@ class ArrayDriver:
             sent[nodes] += self._sent_by_phase[phase]
         return sent
 
+    def count_by_purpose(self) -> dict[tuple[int, str], tuple[int, int, int]]:
+        """Return the traffic as `TrafficLedger.totals` does. Messages in arrays have no classes."""
+        count = self.datagrams_sent
+        return {(0, "messages"): (count, self.bytes_sent, count * self._overhead)}
+
     def trace_hash(self) -> str:
         """Return a hash of the time of each batch so far, and the sums of its node numbers."""
         return self._hash.hexdigest()

@@ -13,6 +13,7 @@ from typing import Any
 
 from priomon_core.config import GossipSettings
 from priomon_core.state.table import LongRow
+from priomon_core.traffic_ledger import Counts
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.lifecycle import EventDriver, Node
 from priomon_sim.engine.transport import Packet
@@ -122,6 +123,10 @@ class LeanNode(Node):
         return find_method(self.protocol, name)
 
     # The `Endpoint` interface
+
+    def classify(self, content: Any) -> int:
+        """Return the purpose of a message that this node is sending."""
+        return self.driver.transport.ledger.classify_content(content)
 
     def count_datagram(self, size: int) -> None:
         """Count a datagram that this node sends."""
@@ -265,6 +270,10 @@ class LeanDriver(EventDriver):
                 sent -= self.links.unsent_bytes(self._by_rank[rank], self.queue.now)
             by_node[self._by_rank[rank]] = sent
         return by_node
+
+    def count_by_purpose(self) -> dict[tuple[int, str], Counts]:
+        """Return the same bytes by purpose."""
+        return self.transport.count_by_purpose()
 
     def trace_hash(self) -> str:
         """Return a hash of the time and the target of every delivery so far."""

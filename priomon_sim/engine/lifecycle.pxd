@@ -12,7 +12,7 @@ cdef class EventDriver:
     cdef readonly Transport transport
     cdef readonly list members, running
     cdef EventQueue queue
-    cdef object stop_run, storage
+    cdef object stop_run, storage, group_of
     cdef set _asleep
 
 cdef class Node(Endpoint):

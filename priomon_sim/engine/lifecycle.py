@@ -6,7 +6,7 @@ driver.py and lean_driver.py extend these classes with what a node is, with and 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
@@ -57,6 +57,7 @@ class Node(Endpoint):
     def __init__(self, cluster: EventDriver, index: int, protocol: Any) -> None:
         self.cluster = cluster
         self.index = index
+        self.group = self.cluster.group_of[index] if self.cluster.group_of else 0
         self.protocol = protocol
         self.skew = cluster.clocks.skews[index]
         self.is_awake = True  # running, and not paused
@@ -150,10 +151,20 @@ class EventDriver:
 
     - `members[i]`: the latest generation of node i, a `Node`. A subclass fills this list.
     - `running[i]`: whether node i is up. A paused node counts as running.
+    - `group_of[i]`: the group in which the traffic of node i counts. It is empty without groups.
     - `storage[i]`: the `Protocol.stable_storage` of node i.
     """
 
-    def __init__(self, clock: Clock, links: Links, count: int, overhead: int, tcp: bool) -> None:
+    def __init__(
+        self,
+        clock: Clock,
+        links: Links,
+        count: int,
+        overhead: int,
+        tcp: bool,
+        group_of: Sequence[int] = (),
+    ) -> None:
+        self.group_of = group_of
         self.clock = clock
         self.queue = clock.event_queue
         self.stop_run = clock.stop  # one bound method for all nodes
@@ -163,7 +174,7 @@ class EventDriver:
         self.members: list[Any] = [None] * count
         self.running = [True] * count
         self.storage: dict[int, dict[Any, Any]] = defaultdict(dict)
-        self.transport = Transport(clock, links, self.members, overhead, tcp)
+        self.transport = Transport(clock, links, self.members, overhead, tcp, group_of)
         self._asleep: set[int] = set()  # the nodes that are paused or down
 
     def _replace_node(self, index: int, generation: int) -> None:

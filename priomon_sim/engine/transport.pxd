@@ -2,6 +2,7 @@
 
 cimport cython
 
+from priomon_core.traffic_ledger cimport TrafficLedger
 from priomon_sim.engine.clock cimport EventQueue, Scheduled
 from priomon_sim.network.links cimport Links
 
@@ -16,7 +17,8 @@ cdef class Packet(Scheduled):
     cdef long long size, sequence
 
 cdef class Endpoint(Scheduled):
-    cdef readonly int index
+    cdef readonly int index, group
+    cdef int classify(self, object content) except -1
     cdef count_datagram(self, long long size)
     cpdef count_stream(self)
     cpdef count_stream_bytes(self, long long size)
@@ -29,11 +31,13 @@ cpdef _deliver(Packet packet, long long now)
 cdef class Transport:
     cdef list endpoints, spare_packets
     cdef long long overhead
+    cdef readonly TrafficLedger ledger
     cdef Links _links
     cdef EventQueue _queue
-    cdef object _node_count, _large, _reliable
-    @cython.locals(source=int, target=int, size=cython.longlong, now=cython.longlong, number=cython.longlong, delay=cython.longlong, packet=Packet)
+    cdef object _node_count, _large, _reliable, _unsent
+    @cython.locals(source=int, target=int, purpose=int, size=cython.longlong, now=cython.longlong, number=cython.longlong, delay=cython.longlong, packet=Packet)
     cdef send_datagram(self, Endpoint sender, object peer, object content, object payload)
+    cdef object _count_stream(self, Endpoint sender, object content, double header_share)
     @cython.locals(moved=Packet)
     cdef cross(self, Packet packet, long long now)
     @cython.locals(packet=Packet)

@@ -1,21 +1,25 @@
 """Carries the messages of all nodes, with or without replicas, through the network.
 
 The transport checks a message, has its sender count it, moves it along its route, and hands it to
-its target. It never looks at the content. Each datagram in flight is one object in the clock's
-event queue; transfers.py moves those of several packets, and connections/ the reliable messages.
+its target. It never looks at the content, but has the sender name its purpose for the `ledger`.
+Each datagram in flight is one object in the clock's event queue; transfers.py moves those of
+several packets, and connections/ the reliable messages.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
+from priomon_core.traffic_ledger import Counts, TrafficLedger
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.engine.connections.table import Connections
 from priomon_sim.engine.transfers import LargeDatagrams
 from priomon_sim.message_checks import MAX_MESSAGE_BYTES, check_peer, check_size
 from priomon_sim.network.conditions import MTU
 from priomon_sim.network.links import Links
+from priomon_sim.network.unsent import UnsentBytes
 from priomon_sim.outgoing import OutgoingMessage
 
 
@@ -26,6 +30,11 @@ class Endpoint(Scheduled):
     """
 
     index: int
+    group: int  # in the ledger
+
+    def classify(self, content: Any) -> int:
+        """Return the purpose of a message that this node is sending; see `TrafficLedger`."""
+        raise NotImplementedError
 
     def count_datagram(self, size: int) -> None:
         """Count a datagram that this node sends."""
@@ -90,12 +99,20 @@ class Transport:
     """The network between the `endpoints`, whose owner replaces those that restart.
 
     `overhead` is the number of bytes that each message adds to its payload on the wire. `tcp` is
-    the setting `network.tcp`.
+    the setting `network.tcp`. `group_of` has the group of each node, or is empty.
     """
 
     def __init__(
-        self, clock: Clock, links: Links, endpoints: list[Any], overhead: int, tcp: bool
+        self,
+        clock: Clock,
+        links: Links,
+        endpoints: list[Any],
+        overhead: int,
+        tcp: bool,
+        group_of: Sequence[int] = (),
     ) -> None:
+        self.ledger = TrafficLedger(max(group_of, default=0) + 1)
+        self._unsent = UnsentBytes(links, self.ledger, group_of)
         self.endpoints = endpoints
         self.overhead = overhead
         self.spare_packets: list[Packet] = []  # reusing one saves an allocation
@@ -111,6 +128,8 @@ class Transport:
         size = self._check_size(payload) + self.overhead
         now = self._queue.now
         sender.count_datagram(size)
+        purpose = sender.classify(content)
+        self.ledger.add(sender.group, purpose, 1, size, self.overhead)
         if self._links.is_direct:
             if self._links.is_simple:
                 number = sender.number_datagram(target)
@@ -128,6 +147,8 @@ class Transport:
             packet.position = source
             self.cross(packet, now)
             self.spare_packets.append(packet)
+        if self._links.limited:
+            self._unsent.note_sent(source, purpose, size, self.overhead, now)
 
     def send_reliable(
         self, sender: Endpoint, peer: Any, content: Any, payload: Any, handle: OutgoingMessage
@@ -135,23 +156,42 @@ class Transport:
         """Send a message that arrives once and in order, unless its `handle` is cancelled."""
         source, target = sender.index, self._check_peer(peer)
         size = self._check_size(payload) + self.overhead
-        sender.count_stream()
+        count_sent = self._count_stream(sender, content, self.overhead / max(size, 1))
         packet = self._pack(source, target, content, size, True)
-        self._reliable.send(source, target, size, partial(_deliver, packet), handle)
+        self._reliable.send(source, target, size, partial(_deliver, packet), handle, count_sent)
 
     def send_stream(self, sender: Endpoint, peer: Any, content: Any, wire_size: Any) -> None:
         """Send a message over a TCP connection of its own. `wire_size` includes all headers."""
         source, target = sender.index, self._check_peer(peer)
         size = self._check_size(wire_size)
-        sender.count_stream()
+        count_sent = self._count_stream(sender, content, 0.0)
         packet = self._pack(source, target, content, size, True)
         if self._links.limited and self._links.can_connect(source, target):
-            self._reliable.send(source, target, size, partial(_deliver, packet), OutgoingMessage())
+            deliver = partial(_deliver, packet)
+            self._reliable.send(source, target, size, deliver, OutgoingMessage(), count_sent)
             return
         at, retransmitted = self._links.stream_arrival(source, target, size, self._queue.now)
-        sender.count_stream_bytes(size + retransmitted)
+        count_sent(size + retransmitted)
         if at >= 0:
             self._queue.put(packet, at)
+
+    def _count_stream(self, sender: Endpoint, content: Any, header_share: float) -> Any:
+        """Count a message over TCP, and return the function that counts its bytes as they leave."""
+        sender.count_stream()
+        purpose = sender.classify(content)
+        self.ledger.add(sender.group, purpose, 1, 0, 0)
+        return partial(self._count_piece, sender, purpose, header_share)
+
+    def _count_piece(self, sender: Endpoint, purpose: int, header_share: float, size: int) -> None:
+        sender.count_stream_bytes(size)
+        headers = round(size * header_share)
+        self.ledger.add(sender.group, purpose, 0, size, headers)
+        if self._links.limited:
+            self._unsent.note_sent(sender.index, purpose, size, headers, self._queue.now)
+
+    def count_by_purpose(self) -> dict[tuple[int, str], Counts]:
+        """Return the traffic that has left the nodes' uplinks, by group and purpose."""
+        return self._unsent.subtract(self._queue.now)
 
     def cross(self, packet: Packet, now: int) -> None:
         """Schedule the next step of a datagram: none if it is lost, and two if it is duplicated."""

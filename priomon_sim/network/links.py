@@ -430,9 +430,16 @@ class Links:
 
         In an underlay, this counts only the dropped bytes.
         """
+        return self.queued_bytes(node, now) + self.dropped_bytes(node)
+
+    def queued_bytes(self, node: int, now: int) -> int:
+        """Return the bytes in the queue of a node's uplink."""
         line = self._lines.get(node)
-        queued = line.queued_bytes(self.routes.line_model(node), now) if line else 0
-        return queued + self._dropped_bytes.get(node, 0)
+        return line.queued_bytes(self.routes.line_model(node), now) if line else 0
+
+    def dropped_bytes(self, node: int) -> int:
+        """Return the bytes that a node's uplink has dropped."""
+        return self._dropped_bytes.get(node, 0)
 
     def busy_times(self, now: int) -> dict[int, int]:
         """Return the time (ns) that each transmit queue has spent transmitting, by its ID."""

@@ -278,6 +278,7 @@ def build_simulation(
         absent=plan.timeline.joins,
         find_strangers=plan.find_strangers,
         guest_keys=plan.guest_keys,
+        group_of=plan.fleet.group_of.tolist(),
         alarm_every=plan.alarm_every,
     )
     schedule_faults(driver, plan.timeline)

@@ -10,6 +10,7 @@ import numpy as np
 import simpy
 from numpy.typing import NDArray
 
+from priomon_results.measure.purposes import PurposeCounts, purpose_rows
 from priomon_results.measure.summary import Summary, summarise_traffic
 from priomon_results.store import RunWriter
 from priomon_sim.engine.array_driver import ArrayDriver
@@ -22,6 +23,8 @@ from priomon_sim.runner.lean_build import LeanSimulation
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault
 
+PURPOSE_STEPS = 64  # the times in a run at which the traffic by purpose is stored
+
 
 class MeasuredCluster(Protocol):
     """Nodes that run outside the simulation, on real sockets. The members are as in the drivers."""
@@ -31,6 +34,7 @@ class MeasuredCluster(Protocol):
     @property
     def lost(self) -> Mapping[str, int]: ...
     def count_bytes(self) -> list[int]: ...
+    def count_by_purpose(self) -> PurposeCounts: ...
     def measure(self) -> None: ...
     def end(self) -> None: ...
 
@@ -76,9 +80,11 @@ class LeanProber:
 
     def _probe(self, now: int) -> None:
         driver = self._simulation.driver
+        duration, previous = self._simulation.scenario.duration, self._probed_at or 0
         self._probed_at = now
         self._hooks.measure()
-        if driver.clock.is_stopped or now == self._simulation.scenario.duration:
+        is_last = driver.clock.is_stopped or now == duration
+        if is_last:
             self._end_hooks()
         nodes = self._traffic
         sent = nodes.bytes_sent if isinstance(nodes, ArrayDriver) else sum(nodes.count_bytes())
@@ -86,6 +92,8 @@ class LeanProber:
         # There is no coverage, lag or age, and no updates are published or delivered.
         row = now / 1e9, None, driver.count_awake(), *traffic, 0, 0, *[None] * 5
         self._writer.add("sample", [row])
+        if is_last or now * PURPOSE_STEPS // duration > previous * PURPOSE_STEPS // duration:
+            self._writer.add("purpose_sample", purpose_rows(now, nodes.count_by_purpose()))
         self._writer.add("custom_sample", driver.measures.take_rows(now))
         self._progress(now)
 
@@ -107,6 +115,7 @@ class LeanProber:
             seconds=now / 1e9,
             uptimes=self._uptimes(now),
             bytes_sent=np.asarray(self._traffic.count_bytes()),
+            by_purpose=self._traffic.count_by_purpose(),
             datagrams=self._traffic.datagrams_sent,
             lost=self._traffic.lost,
         )

@@ -433,4 +433,5 @@ def _total_traffic(simulation: Simulation) -> Traffic:
         by_node.astype(np.int32) if simulation.plan.groups else 0,
         frames=driver.traffic.frames,
         unread=driver.links.lost.get("down", 0),
+        by_purpose=driver.transport.count_by_purpose(),
     )

@@ -283,6 +283,8 @@ def make_run(tmp_path: Path) -> MakeRun:
             with store.begin(start) as writer:
                 rows = tables(start.seed, start.nodes, seconds, bytes_per_second)
                 rows["custom_sample"] = [(1.0, "hops", 2, 5.0, 2.0, 3.0)]
+                sent = round(seconds * bytes_per_second * start.nodes)
+                rows["purpose_sample"] = [(float(seconds), "", "routine updates", sent)]
                 rows["custom_distribution"] = [("degree", 4.0, 7)]
                 rows["headline"] = [("traffic", 6, "", bytes_per_second, "B/s", None, "")]
                 rows["value_series"] = [(0, 0, 1, "cpu", "%", 5.0, None, None)]

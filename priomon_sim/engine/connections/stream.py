@@ -36,7 +36,6 @@ UNLIMITED = sys.maxsize
 class Listener:
     """The callbacks of a stream's owner."""
 
-    count_sent: Callable[[int], None]  # bytes have left the source, perhaps not for the first time
     accept: Callable[[], bool]  # returns whether the target takes a piece that has reached it
     note_progress: Callable[[], None]  # a piece has arrived, and it is not the last
     note_finished: Callable[[], None]  # each message has arrived, or never will
@@ -51,6 +50,7 @@ class Transfer:
     state: int
     handle: OutgoingMessage
     deliver: Deliver
+    count_sent: Callable[[int], None]  # bytes have left the source, perhaps not for the first time
     arrived: int = 0  # bytes
     draws: int = 0
 
@@ -151,7 +151,7 @@ class Stream:
             piece = self._cut_piece(size)
             self._fit_window(piece)
             if self._is_path_open():
-                self._listener.count_sent(size)
+                piece.transfer.count_sent(size)
                 free_at = self._transmit(piece, self._route[0])
             else:
                 self._stall()

@@ -9,7 +9,7 @@ reset follows the last message of the old generation, and precedes the first of 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Protocol
@@ -39,8 +39,6 @@ class End:
 class Owner(Protocol):
     """A node, as its connections see it; `Endpoint` describes the methods."""
 
-    def count_stream_bytes(self, size: int) -> None: ...
-
     def note_broken(self, peer: int) -> None: ...
 
     def note_progress(self, peer: int) -> None: ...
@@ -61,9 +59,18 @@ class Connections:
         self._ends_to: dict[int, dict[End, None]] = defaultdict(dict)  # both kinds, by peer
 
     def send(
-        self, source: int, target: int, size: int, deliver: Deliver, handle: OutgoingMessage
+        self,
+        source: int,
+        target: int,
+        size: int,
+        deliver: Deliver,
+        handle: OutgoingMessage,
+        count_sent: Callable[[int], None],
     ) -> None:
-        """Send `size` bytes, and call `deliver` when they and all earlier messages have arrived."""
+        """Send `size` bytes, and call `deliver` when they and all earlier messages have arrived.
+
+        `count_sent` gets the size of each piece that leaves.
+        """
         links = self._paths.links
         number = links.next_number(source, target)
         if links.routes.distance(source, target) == UNREACHABLE:
@@ -80,7 +87,7 @@ class Connections:
             return
         end.stream = end.stream or self._create_stream(end)
         state = links.random_state(source, target, number)
-        end.stream.send(Transfer(number, max(size, 1), state, handle, deliver))
+        end.stream.send(Transfer(number, max(size, 1), state, handle, deliver, count_sent))
 
     def stop_node(self, node: int, announced: bool) -> None:
         """Break a node's connections. If its stop is `announced`, it completes its messages."""
@@ -120,7 +127,6 @@ class Connections:
     def _create_stream(self, end: End) -> Stream:
         pair = end.node, end.peer
         listener = Listener(
-            count_sent=self._nodes[end.node].count_stream_bytes,
             accept=partial(self._accept, end),
             note_progress=lambda: self._nodes[end.peer].note_progress(end.node),
             note_finished=partial(self._release_stream, end),
