@@ -537,7 +537,7 @@ SPIKE_ENTRY = CatalogEntry(
     is_pending=event_times.is_spike_pending,
     applies=conditions.SPIKES,
     headline=HeadlineRule(8.5, chance=5, is_in_sentence=True),
-    defined_by=f"{ANY_BOUND}|{ANY_THRESHOLD}",
+    defined_by=ANY_BOUND,
 )
 
 SKIPPED_ENTRY = CatalogEntry(skipped_percent, "samples skipped", "%", higher_is_better=True)
