@@ -123,6 +123,10 @@ class AlarmTracker:
                 alarms.append(Alarm(at, node, metric, "untracked"))
         return sorted(alarms)
 
+    def find_update(self, alarm: Alarm) -> tuple[int, int] | None:
+        """Return the slot and the version that published an alarm, if any did."""
+        return self._published.get(alarm[:3])
+
     def _find_crossings(self) -> Iterator[Alarm]:
         """Yield every true crossing, with the outcome that it has unless it was published."""
         if self._workload is None or np.isnan(self._thresholds).all():

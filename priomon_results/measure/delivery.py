@@ -11,7 +11,7 @@ The same delivery is timed from several starts, and each of them has its own dis
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from enum import Enum, auto
 from itertools import compress, product
 
@@ -44,9 +44,13 @@ Timing = tuple[Start, int]  # with a priority, or the index of a metric
 
 
 class DeliveryTracker:
-    """Collects the durations of deliveries for each of its `timings`, by the origin's group."""
+    """Collects the durations of deliveries for each of its `timings`, by the origin's group.
+
+    `on_end`, if set, is called with the deliveries that have ended.
+    """
 
     def __init__(self, fleet: Fleet, windows: Windows) -> None:
+        self.on_end: Callable[[Deliveries], None] | None = None
         self._fleet = fleet
         self._metrics = metrics = fleet.metrics
         self.timings: list[Timing] = [
@@ -103,6 +107,8 @@ class DeliveryTracker:
         """Add the deliveries that have ended in an interval."""
         for deliveries, histograms in ((completed, self._complete), (abandoned, self._abandoned)):
             if len(deliveries.indexes):
+                if self.on_end is not None:
+                    self.on_end(deliveries)
                 groups = self._fleet.group_of[deliveries.updates["node"]]
                 for group in range(len(self._fleet.groups)):
                     is_used = (deliveries.starts[groups == group] != NEVER).any(axis=0)

@@ -64,10 +64,7 @@ def save_chart_as(chart: Chart, path: Path, width: str = "", title: bool = True)
     `title=False` omits the title and the caption. Raises `SettingError` for an invalid extension or
     width, and `OutputError`.
     """
-    if path.suffix.lower() not in (".svg", ".pdf", ".png"):
-        raise SettingError(
-            f"{path}: found the extension {path.suffix!r}, expected .svg, .pdf or .png"
-        )
+    check_extension(path)
     if width:
         chart = replace(chart, width=96 * parse_width(width))
     if not title:
@@ -79,6 +76,14 @@ def save_chart_as(chart: Chart, path: Path, width: str = "", title: bool = True)
         _save_with_matplotlib(chart, path, dpi=300, pixels_per_inch=96)
     else:
         _save_with_matplotlib(chart, path, dpi=150, pixels_per_inch=100)
+
+
+def check_extension(path: Path) -> None:
+    """Raise `SettingError` unless a chart can be saved in the format of this path."""
+    if path.suffix.lower() not in (".svg", ".pdf", ".png"):
+        raise SettingError(
+            f"{path}: found the extension {path.suffix!r}, expected .svg, .pdf or .png"
+        )
 
 
 def parse_width(width: str) -> float:

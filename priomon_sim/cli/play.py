@@ -17,9 +17,7 @@ from priomon_sim.cli.options import (
     make_folder,
     parse_overrides,
 )
-from priomon_sim.shipped import locate_scenario
-
-SQLITE_MAGIC = b"SQLite format 3\0"
+from priomon_sim.cli.run_argument import locate_run
 
 
 @click.command()
@@ -53,40 +51,14 @@ def play(
     python -m priomon_sim play results/partition/partition.db --open
     python -m priomon_sim play scenarios/partition.yaml --set nodes=300 -o partition.html
     """
-    source = _find_database(run) if run.is_dir() else locate_scenario(run)
-    if _is_database(source):
-        if overrides or seed is not None:
-            raise SettingError(
-                f"{source}: --set and --seed need a scenario, but this is a database"
-            )
+    source, is_stored = locate_run(run, overrides, seed, run_id)
+    if is_stored:
         page = _replay_stored_run(source, run_id, output)
     else:
-        if run_id is not None:
-            raise SettingError(f"{source}: --run needs a database, but this is a scenario")
         page = _replay_scenario(source, parse_overrides(overrides, seed), output, quiet)
     click.echo(page)
     if open_browser:
         click.launch(str(page.resolve()))
-
-
-def _find_database(folder: Path) -> Path:
-    databases = sorted(folder.glob("*.db"))
-    if len(databases) != 1:
-        raise SettingError(
-            f"{folder}: found {len(databases)} databases in this folder, expected one; "
-            "give the path of a database or a scenario"
-        )
-    return databases[0]
-
-
-def _is_database(path: Path) -> bool:
-    try:
-        with path.open("rb") as file:
-            return file.read(len(SQLITE_MAGIC)) == SQLITE_MAGIC
-    except FileNotFoundError:
-        raise SettingError(
-            f"{path}: no such file; give a scenario or a database, such as results/quick/quick.db"
-        ) from None
 
 
 def _replay_stored_run(database: Path, run_id: int | None, output: Path | None) -> Path:

@@ -20,7 +20,7 @@ cdef int MAX_WAKES_AT_ONCE
 cdef class Envelope:
     cdef readonly Message message
     cdef readonly int origin
-    cdef object destination
+    cdef readonly object destination
 
 cdef class ReplicaNode(Node):
     cdef Driver driver
@@ -68,7 +68,7 @@ cdef class Driver(EventDriver):
     cdef readonly long long sample_every, alarm_every
     cdef public object on_send, on_restart
     cdef readonly list nodes, slots, samples, delivery_logs
-    cdef readonly dict sample_logs, on_reading
+    cdef readonly dict sample_logs, on_reading, on_check
     cdef object nat_groups, legacy_nodes, _is_sparse
     cdef object _metrics, _strategy, _reads, _peers, _find_strangers, _guest_keys, _seed, _past_sample_counts
     cdef list indexes, _latest_samples, _membership_events
@@ -78,7 +78,7 @@ cdef class Driver(EventDriver):
     cdef long long _past_deliveries
     @cython.locals(node=GossipNode)
     cdef sample(self, int index, long long now)
-    @cython.locals(node=GossipNode, published=dict)
+    @cython.locals(node=GossipNode, readings=dict, published=dict)
     cdef check(self, int index, long long now)
     @cython.locals(gate=MetricGate, has_spikes=bint)
     cdef dict _read_checked(self, GossipNode node, int index)

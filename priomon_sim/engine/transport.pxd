@@ -32,6 +32,7 @@ cdef class Transport:
     cdef list endpoints, spare_packets
     cdef long long overhead
     cdef readonly TrafficLedger ledger
+    cdef public object tap
     cdef Links _links
     cdef EventQueue _queue
     cdef object _node_count, _large, _reliable, _unsent
@@ -42,5 +43,6 @@ cdef class Transport:
     cdef cross(self, Packet packet, long long now)
     @cython.locals(packet=Packet)
     cdef Packet _pack(self, int source, int target, object content, long long size, bint is_stream)
+    cdef Packet _pack_stream(self, Endpoint sender, int target, object content, long long size)
     cdef int _check_peer(self, object peer) except -1
     cdef long long _check_size(self, object size) except -1

@@ -91,8 +91,15 @@ class Packet(Scheduled):
 
 def _deliver(packet: Packet, now: int) -> None:
     """Hand a message to the latest generation of its target."""
-    endpoint = packet.transport.endpoints[packet.target]
+    endpoint, tap = packet.transport.endpoints[packet.target], packet.transport.tap
+    if tap is None:
+        endpoint.deliver(packet, now)
+        return
+    tagged = packet.content
+    packet.content = tap.begin_delivery(tagged)
     endpoint.deliver(packet, now)
+    tap.end_delivery(tagged)
+    packet.content = tagged  # for a duplicate
 
 
 class Transport:
@@ -100,6 +107,9 @@ class Transport:
 
     `overhead` is the number of bytes that each message adds to its payload on the wire. `tcp` is
     the setting `network.tcp`. `group_of` has the group of each node, or is empty.
+
+    A `tap` may replace the content of each new message with a tagged one, and is told of its steps
+    and its delivery; see journey/recorder.py. It must stay until the end of the run.
     """
 
     def __init__(
@@ -113,6 +123,7 @@ class Transport:
     ) -> None:
         self.ledger = TrafficLedger(max(group_of, default=0) + 1)
         self._unsent = UnsentBytes(links, self.ledger, group_of)
+        self.tap: Any = None
         self.endpoints = endpoints
         self.overhead = overhead
         self.spare_packets: list[Packet] = []  # reusing one saves an allocation
@@ -130,6 +141,9 @@ class Transport:
         sender.count_datagram(size)
         purpose = sender.classify(content)
         self.ledger.add(sender.group, purpose, 1, size, self.overhead)
+        if self.tap is not None:
+            content = self.tap.tag(source, target, content, purpose, False)
+            self.tap.begin_step()
         if self._links.is_direct:
             if self._links.is_simple:
                 number = sender.number_datagram(target)
@@ -138,10 +152,14 @@ class Transport:
             delay = self._links.simple_delay(source, target, number, size)
             if delay >= 0:
                 self._queue.put(self._pack(source, target, content, size, False), now + delay)
+            elif self.tap is not None:
+                self.tap.end_step(content)
             return
         packet = self._pack(source, target, content, size, False)
         if self._links.limited and size > MTU:
             self._large.send(source, target, size, partial(_deliver, packet))
+            if self.tap is not None:
+                self.tap.end_step(content)
         else:
             packet.sequence = self._links.next_number(source, target)
             packet.position = source
@@ -157,7 +175,7 @@ class Transport:
         source, target = sender.index, self._check_peer(peer)
         size = self._check_size(payload) + self.overhead
         count_sent = self._count_stream(sender, content, self.overhead / max(size, 1))
-        packet = self._pack(source, target, content, size, True)
+        packet = self._pack_stream(sender, target, content, size)
         self._reliable.send(source, target, size, partial(_deliver, packet), handle, count_sent)
 
     def send_stream(self, sender: Endpoint, peer: Any, content: Any, wire_size: Any) -> None:
@@ -165,7 +183,7 @@ class Transport:
         source, target = sender.index, self._check_peer(peer)
         size = self._check_size(wire_size)
         count_sent = self._count_stream(sender, content, 0.0)
-        packet = self._pack(source, target, content, size, True)
+        packet = self._pack_stream(sender, target, content, size)
         if self._links.limited and self._links.can_connect(source, target):
             deliver = partial(_deliver, packet)
             self._reliable.send(source, target, size, deliver, OutgoingMessage(), count_sent)
@@ -196,11 +214,15 @@ class Transport:
     def cross(self, packet: Packet, now: int) -> None:
         """Schedule the next step of a datagram: none if it is lost, and two if it is duplicated."""
         source, target, size, sequence = packet.source, packet.target, packet.size, packet.sequence
+        if self.tap is not None:
+            self.tap.begin_step()
         for at, position in self._links.cross(source, target, sequence, packet.position, size, now):
             moved = self._pack(source, target, packet.content, size, False)
             moved.sequence = sequence
             moved.position = position
             self._queue.put(moved, at)
+        if self.tap is not None:
+            self.tap.end_step(packet.content)
 
     def note_stop(self, index: int, announced: bool) -> None:
         """Handle the stop of a node. One that leaves completes its reliable messages."""
@@ -209,6 +231,11 @@ class Transport:
     def note_start(self, index: int) -> None:
         """Handle the restart of a node."""
         self._reliable.start_node(index)
+
+    def _pack_stream(self, sender: Endpoint, target: int, content: Any, size: int) -> Packet:
+        if self.tap is not None:
+            content = self.tap.tag(sender.index, target, content, sender.classify(content), True)
+        return self._pack(sender.index, target, content, size, True)
 
     def _pack(self, source: int, target: int, content: Any, size: int, is_stream: bool) -> Packet:
         """Return a packet that arrives when it fires."""

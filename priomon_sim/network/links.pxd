@@ -23,6 +23,7 @@ cdef class MessageCounter:
 
 cdef class Links:
     cdef readonly dict lost
+    cdef readonly object queued_time
     cdef readonly bint is_simple, is_direct, limited
     cdef readonly Routes routes
     cdef bint _is_flat

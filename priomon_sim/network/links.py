@@ -125,6 +125,7 @@ class Links:
     Attributes:
 
     - `lost`: the number of lost datagrams, by cause. TCP segments are retransmitted instead.
+    - `queued_time`: the sum of the times (ns) that packets have spent in queues.
     - `is_simple`: whether all links have only the default's latency and independent loss.
     - `is_direct`: the same, but these two may depend on the regions of a link's ends.
     - `limited`: whether datagrams must be moved step by step with `cross`, because a bandwidth is
@@ -154,6 +155,7 @@ class Links:
                     f"expected nodes from 0 to {nodes - 1}"
                 )
         self.lost = {"loss": 0, "queue": 0, "unreachable": 0}
+        self.queued_time = 0
         self._seed = seed & 0xFFFFFFFFFFFFFFFF
         self._default = default
         self._regions = regions
@@ -392,7 +394,9 @@ class Links:
             return now
         if hop.line not in self._lines:
             self._lines[hop.line] = Line(self.routes.planned_changes(hop.line))
-        return self._lines[hop.line].transmit(size, hop.line_model, now)
+        departure = self._lines[hop.line].transmit(size, hop.line_model, now)
+        self.queued_time += departure - now
+        return departure
 
     def draw_delays(self, hop: Hop, state: int, size: int, departure: int) -> tuple[int, ...]:
         """Return the delays (ns) of a datagram on a hop: none if it is lost, two if duplicated."""

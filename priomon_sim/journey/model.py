@@ -1,0 +1,191 @@
+"""The parts of a journey: a change, the readings that saw it, and the hops of its update.
+
+All times are in ns since the start of the run, and nodes are indexes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import NamedTuple
+
+from priomon_core.metrics import Metric
+
+
+class Part(StrEnum):
+    """A part of a delay."""
+
+    SAMPLING = "sampling"
+    FILTER = "filter"
+    WAITING = "waiting"
+    RECOVERING = "recovering losses"
+    FLIGHT = "flight"
+
+
+class Wait(StrEnum):
+    """The reason for which an update waited."""
+
+    ROUND = "round"
+    BUDGET = "budget"
+    SLOW_LINE = "slow line"  # the sender limited its rate
+    QUEUE = "queue"  # the datagram stood in the queue of a line
+    PACING = "pacing"  # see tree/pacing.py
+    NO_LINK = "no link"
+    NO_PATH = "no path"
+    SENDER_DOWN = "sender down"  # or paused
+    RECEIVER_DOWN = "receiver down"
+    ORIGIN_DEAD = "origin dead"
+    PROTOCOL = "protocol"  # a user's code decides when to send
+
+
+class Verdict(StrEnum):
+    """The reason for which a reading was published or skipped."""
+
+    ALARM = "alarm"
+    BEYOND_BOUND = "beyond the bound"
+    PUBLISHED_ANYWAY = "published anyway"
+    NO_VALUE = "no value"
+    NOT_CROSSED = "not crossed"
+    WITHIN_BOUND = "within the bound"
+    FLAPPING = "flapping"
+    LOW_PRIORITY = "low priority"
+    OWN_FILTER = "own filter"
+
+    @property
+    def is_held_back(self) -> bool:
+        """Whether the reading showed the change, but was not published."""
+        return self in (Verdict.FLAPPING, Verdict.LOW_PRIORITY, Verdict.OWN_FILTER)
+
+
+class Outcome(StrEnum):
+    """The event that ended the wait for a change."""
+
+    ARRIVED = "arrived"
+    OVERTAKEN = "overtaken"  # a later value from the other side of the threshold arrived
+    RETURNED = "returned"  # the true value went back before it was published
+    ORIGIN_STOPPED = "origin stopped"
+    ORIGIN_RESTARTED = "origin restarted"
+    OBSERVER_STOPPED = "observer stopped"  # or it was paused
+    RUN_ENDED = "run ended"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Change:
+    """A true value that crossed its alarm threshold, or else left its bound.
+
+    It `ended` with its publication as `version` of the origin `slot`. If `version` is 0, it was
+    never published, and `outcome` says why.
+    """
+
+    node: int
+    metric: int
+    is_alarm: bool
+    began: int
+    ended: int
+    slot: int = 0
+    version: int = 0
+    outcome: Outcome | None = None
+
+
+class Reading(NamedTuple):
+    """A sample, or a check of the alarm threshold, while `held` was the published value."""
+
+    at: int
+    is_sample: bool
+    value: float
+    held: float
+    verdict: Verdict
+
+
+@dataclass(slots=True, eq=False, kw_only=True)
+class Datagram:
+    """A message that carried the update, or a request from a node without it to one with it.
+
+    Attributes:
+        sender: The sender's generation, as a slot.
+        wait: Why the sender had not sent the update to this target before.
+        queued: The time that it spent in the queues of lines.
+        loss: The cause of its loss, as a key of `Links.lost`.
+        is_useless: Whether it arrived, but its target could not apply the update.
+    """
+
+    source: int
+    sender: int
+    target: int
+    sent: int
+    purpose: str
+    has_update: bool
+    is_stream: bool
+    wait: Wait = Wait.ROUND
+    relay: int | None = None
+    queued: int = 0
+    arrived: int | None = None
+    loss: str | None = None
+    is_useless: bool = False
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether it should have delivered the update, but did not."""
+        return self.has_update and (self.loss is not None or self.is_useless)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Hop:
+    """The step from `source`, which had the update `since` then, to `target`, which got it `until`.
+
+    `datagrams` are the attempts of any node to give `target` the update, and the target's requests
+    to `source`. `delivery` is the one that succeeded, or None if the update stopped here. `outages`
+    has the start and end of each time in which one of the two nodes was paused or down.
+    """
+
+    source: int
+    target: int
+    since: int
+    until: int
+    wait: Wait
+    datagrams: Sequence[Datagram]
+    delivery: Datagram | None
+    outages: Sequence[tuple[int, int, Wait]]
+
+
+class Stage(NamedTuple):
+    """A stretch of a delay. `hop` is an index into `Journey.hops`, or None before publication."""
+
+    start: int
+    end: int
+    part: Part
+    hop: int | None = None
+    wait: Wait | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Journey:
+    """The way of a change to `observer`, which waited until `ended`.
+
+    Attributes:
+        before, after: The true values on both sides of the change's start.
+        is_mean: Whether readings of the metric are means over time.
+        observer: None if the change was never published, and the user named no observer.
+        awaited: The number of nodes among which `observer` was chosen, or 0 if the user named it.
+        reached: The number of nodes that had the update by the end.
+    """
+
+    names: Sequence[str]
+    metric: Metric
+    change: Change
+    before: float
+    after: float
+    is_mean: bool
+    readings: Sequence[Reading]
+    hops: Sequence[Hop] = ()
+    observer: int | None
+    ended: int
+    outcome: Outcome
+    awaited: int = 0
+    reached: int = 0
+
+    @property
+    def delay(self) -> int:
+        """The time from the change until the end of the wait."""
+        return self.ended - self.change.began

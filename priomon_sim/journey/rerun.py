@@ -1,0 +1,141 @@
+"""Runs a scenario twice: once to find a change, and once to follow it."""
+
+from __future__ import annotations
+
+import gc
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import Any, NamedTuple, cast
+
+from priomon_core.errors import SettingError
+from priomon_results.store import RunWriter
+from priomon_sim.journey.choice import ChangeFinder
+from priomon_sim.journey.model import Change, Journey, Outcome
+from priomon_sim.journey.readings import ReadingLog
+from priomon_sim.journey.recorder import UpdateRecorder
+from priomon_sim.runner.build import Simulation, build_simulation
+from priomon_sim.runner.experiment import run_to
+from priomon_sim.runner.garbage import gc_disabled
+from priomon_sim.runner.global_state import apply_shared_state
+from priomon_sim.runner.probes import Prober
+from priomon_sim.runner.progress import print_notes, run_progress
+from priomon_sim.scenario.document import Scenario
+
+CHECKPOINTS = 200  # at these, the two runs are compared, and the second one may end
+
+
+class Question(NamedTuple):
+    """The change to explain: that of a node's metric at a time (ns), or else the slowest alarm."""
+
+    change: tuple[int, int, int] | None = None
+    observer: int | None = None
+
+
+class _NoWriter:
+    """Stands in for the store, because a repeated run keeps nothing."""
+
+    def add(self, table: str, rows: Iterable[tuple[Any, ...]]) -> None:
+        """Drop the rows."""
+
+
+def start_probes(simulation: Simulation) -> Prober:
+    """Measure a simulation as an ordinary run does, which also calls the user's measuring hooks."""
+    return Prober(simulation, cast(RunWriter, _NoWriter()), lambda: None)
+
+
+@gc_disabled()
+def find_journey(
+    scenario: Scenario,
+    question: Question,
+    quiet: bool = True,
+    check_hash: Callable[[str], None] | None = None,
+) -> Journey:
+    """Return the journey of a change. `check_hash` gets the trace hash of the whole run.
+
+    Raises `SettingError` if there is no such change, or if the scenario does not repeat itself.
+    """
+    change, hashes = _find_change(scenario, question, quiet, check_hash)
+    gc.collect()  # frees the first run
+    with _repeat(scenario, quiet, "following the change") as (simulation, checkpoints):
+        driver = simulation.driver
+        if scenario.has_user_code:
+            start_probes(simulation)
+        readings = ReadingLog(simulation, change)
+        recorder = UpdateRecorder(simulation, change, question.observer) if change.version else None
+        for now in checkpoints:
+            if driver.traffic.trace_hash() != hashes.get(now):
+                raise SettingError(
+                    f"{scenario.name}: a second run differed from the first within {now / 1e9:g} "
+                    "s, so your classes keep state or draw unseeded random numbers; set "
+                    "`shared_state: isolated`"
+                )
+            if now >= change.ended and (recorder is None or recorder.is_done):
+                break
+    plan, start = simulation.plan, max(change.began - 1, 0)
+    values = driver.workload.steps(change.node, start, change.began + 1)[1][:, change.metric]
+    journey = Journey(
+        names=plan.names,
+        metric=plan.fleet.metrics_of(change.node)[change.metric],
+        change=change,
+        before=float(values[0]),
+        after=float(values[-1]),
+        is_mean=plan.averaging is not None and change.metric in plan.averaging.metrics,
+        readings=readings.list_readings(),
+        observer=question.observer,
+        ended=change.ended,
+        outcome=change.outcome or Outcome.RUN_ENDED,
+    )
+    return journey if recorder is None else _add_hops(journey, recorder)
+
+
+def _find_change(
+    scenario: Scenario, question: Question, quiet: bool, check_hash: Callable[[str], None] | None
+) -> tuple[Change, dict[int, str]]:
+    """Return the change that a question means, and the trace hash at each checkpoint."""
+    with _repeat(scenario, quiet, "finding the change") as (simulation, checkpoints):
+        print_notes(simulation.plan.notes, quiet)
+        prober = start_probes(simulation)
+        finder = ChangeFinder(simulation, prober.observer)
+        hashes = {now: simulation.driver.traffic.trace_hash() for now in checkpoints}
+        prober.probe_if_stopped()
+    if check_hash is not None:
+        check_hash(simulation.driver.traffic.trace_hash())
+    if question.change is None:
+        return finder.find_slowest_alarm(), hashes
+    return finder.find_change(*question.change), hashes
+
+
+@contextmanager
+def _repeat(
+    scenario: Scenario, quiet: bool, doing: str
+) -> Iterator[tuple[Simulation, Iterator[int]]]:
+    """Yield a new simulation, and an iterator that runs it from one checkpoint (ns) to the next."""
+    with run_progress(scenario, quiet, doing) as progress, apply_shared_state(scenario):
+        simulation = build_simulation(scenario)
+
+        def advance() -> Iterator[int]:
+            for number in range(1, CHECKPOINTS + 1):
+                run_to(simulation, scenario.duration * number // CHECKPOINTS)
+                progress(simulation.driver.now)
+                yield simulation.driver.now
+
+        yield simulation, advance()
+
+
+def _add_hops(journey: Journey, recorder: UpdateRecorder) -> Journey:
+    ending = recorder.finish()
+    if ending is None:
+        origin = journey.names[journey.change.node]
+        raise SettingError(
+            f"no other node was running when {origin} published this change; name one with --by"
+        )
+    return replace(
+        journey,
+        hops=recorder.list_hops(ending),
+        observer=ending.observer,
+        ended=ending.at,
+        outcome=ending.outcome,
+        awaited=recorder.awaited_count,
+        reached=recorder.count_reached(ending.at),
+    )

@@ -1,0 +1,82 @@
+"""Restores the scenario of a stored run, and checks that running it again gives the same run."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from priomon_core.errors import SettingError
+from priomon_results.comparison.live_runs import FOR_LIVE_RUN, default_runs
+from priomon_results.schema import Run
+from priomon_results.store import Store
+from priomon_sim.runner.experiment import PROCESSES_NOTE
+from priomon_sim.runner.provenance import code_version
+from priomon_sim.scenario.document import INPUTS_FOLDER, Scenario, validate_source
+from priomon_sim.scenario.fields import hash_file
+from priomon_sim.scenario.yaml_source import Location, Source
+
+
+class StoredRun:
+    """A run in a database, by default the latest, and its `scenario`.
+
+    Raises `PriomonError` if the run cannot be repeated.
+    """
+
+    def __init__(self, database: Path, run_id: int | None) -> None:
+        with Store(database, readonly=True) as store:
+            self._run = run = store.run(default_runs(store)[-1] if run_id is None else run_id)
+        self._name = f"{database}: run {run.id}"
+        if run.mode == "live":
+            raise SettingError(
+                f"{self._name} was live, and only a simulation can be repeated exactly; give its "
+                "scenario, or a simulated run with --run"
+            )
+        if run.status != "complete":
+            raise SettingError(f"{self._name} is {run.status}; choose a complete run with --run")
+        self.scenario = _restore_scenario(run, database)
+
+    def check_hash(self, trace_hash: str) -> None:
+        """Raise `SettingError` unless this is the stored run's trace hash."""
+        if trace_hash != self._run.trace_hash:
+            raise SettingError(
+                f"{self._name} cannot be repeated (its trace hash is {self._run.trace_hash[:8]}, "
+                f"and is now {trace_hash[:8]}), because {self._find_cause()}; give the scenario "
+                "instead, to explain a new run"
+            )
+
+    def _find_cause(self) -> str:
+        run = self._run
+        if any(note.startswith(PROCESSES_NOTE) for note in run.notes):
+            return "SimPy processes took part in it"
+        if run.summary.get(FOR_LIVE_RUN):
+            return "it replayed the load and the faults of a live run"
+        # The copy of a file has another name, so compare the contents.
+        current = self.scenario.hash_inputs().values()
+        if changed := [name for name, digest in run.inputs.items() if digest not in current]:
+            return f"{', '.join(changed)} changed"
+        if run.code_version != code_version():
+            return f"PrioMon {run.code_version} made it, and this is {code_version()}"
+        if self.scenario.has_user_code:
+            return "your classes keep state or draw unseeded random numbers"
+        return "it had inputs or libraries that its scenario does not name"
+
+
+def _restore_scenario(run: Run, database: Path) -> Scenario:
+    """Return a run's scenario, with the copies of its input files that lie beside the database."""
+    copies = {}
+    for path, digest in run.inputs.items():
+        for copy in sorted((database.parent / INPUTS_FOLDER).glob("*")):
+            if copy.name.endswith(Path(path).name) and hash_file(copy) == digest:
+                copies[path] = f"{INPUTS_FOLDER}/{copy.name}"
+    settings = _replace_paths(run.parameters, copies)
+    source = Source(settings, {}, {(): Location(f"{database}, run {run.id}")})
+    return validate_source(source, database.parent)
+
+
+def _replace_paths(settings: Any, copies: Mapping[str, str]) -> Any:
+    if isinstance(settings, Mapping):
+        return {key: _replace_paths(value, copies) for key, value in settings.items()}
+    if isinstance(settings, list):
+        return [_replace_paths(value, copies) for value in settings]
+    return copies.get(settings, settings) if isinstance(settings, str) else settings
