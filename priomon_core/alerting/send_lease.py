@@ -65,6 +65,10 @@ class SendLease:
             self._enter(LeaseState.CLAIMED, now)
         return self.state is LeaseState.SENDING
 
+    def has_waited(self, delay: int, now: int) -> bool:
+        """Return whether the node is waiting, and the lease has been free for `delay`."""
+        return self.state is LeaseState.WAITING and now - self._since >= delay
+
     def renew(self, now: int) -> None:
         """Write the lease."""
         self._node.stores.leases.put({self._key: "claimed"}, now, LEASE_TIME_NS)

@@ -10,6 +10,7 @@ from priomon_core.config import SECOND
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery.answer import Answer
 from priomon_monitor.alerts.delivery.channel import Message, Part, Transport
+from priomon_monitor.alerts.delivery.reachability import Reachability
 from priomon_node.runtime.logs import Log
 from priomon_node.settings.channels import Channel, short_hash
 
@@ -52,6 +53,7 @@ class ChannelSender:
         self.channel = channel
         self.outbox = outbox
         self.result: SendResult | None = None
+        self.reachability = Reachability(channel, transport, clock)
         self._transport = transport
         self._compose = compose
         self._log = log
@@ -62,6 +64,7 @@ class ChannelSender:
         """Use a changed version of the channel. A new address starts without the old failures."""
         if channel != self.channel:
             self.result, self._is_unreachable = None, False
+            self.reachability = Reachability(channel, self._transport, self._clock)
             self.outbox.end_pause(self._clock())
             self.outbox.clear_failures()
         self.channel = channel
@@ -102,6 +105,7 @@ class ChannelSender:
             self._log.warning("channel fails in part", channel=self.channel, reason=answer.warning)
         self.result = SendResult(True, str(answer), self._clock(), answer.summary, answer.warning)
         self._is_unreachable = False
+        self.reachability.record(True)
         self.outbox.clear_failures()
 
     def _record_failure(self, error: ChannelError) -> None:
@@ -109,6 +113,7 @@ class ChannelSender:
         is_new_error = self.result is None or self.result.summary != error.summary
         self.result = SendResult(False, str(error), now, error.summary)
         self._is_unreachable = error.is_silent
+        self.reachability.record(not error.is_silent)
         self.outbox.back_off(now, requested_pause(error))
         if is_new_error:
             advice = "test it with `priomon alerts test`"
@@ -132,7 +137,7 @@ class ChannelSender:
     async def probe(self) -> None:
         """Test an unreachable server again, and clear the channel's failure if it is back."""
         failure = self.result
-        is_reachable = await self._transport.is_reachable(self.channel)
+        is_reachable = await self.reachability.test()
         if self.result is not None and self.result is not failure:
             return  # a message was sent meanwhile
         if is_reachable:

@@ -170,7 +170,7 @@ class Dispatcher:
     def _dispatch(
         self, sender: ChannelSender, policy: SendPolicy, tasks: asyncio.TaskGroup
     ) -> None:
-        """Start the message or the probe that is due for one channel, if any."""
+        """Start the message or the test of the connection that is due for one channel, if any."""
         reminders = self._reminders(sender.channel)
         may_send = policy.allows_repeat if _is_repeating(sender.channel) else policy.allows
         now = self._agent.now_ns()
@@ -180,10 +180,14 @@ class Dispatcher:
             reminders = reminders and reminders._replace(is_partial=True)
         if not gets_every_alert(sender.channel):
             may_send = Inhibitor(self._evaluator, sender.outbox, may_send, now).allows
+        is_failing = self.failures.is_failing(sender)
+        sender.outbox.is_unproven = sender.reachability.is_unproven(is_failing)
         if items := sender.outbox.poll(may_send, reminders, now):
             task = tasks.create_task(self._send(sender, items, reminders))
             self._sending.add(task)
             task.add_done_callback(self._sending.discard)
+        elif sender.outbox.needs_proof and sender.reachability.start_test():
+            tasks.create_task(sender.reachability.test())
         elif sender.start_probe():
             tasks.create_task(sender.probe())
         self.failures.clear_if_idle(sender)

@@ -10,6 +10,7 @@ import asyncio
 import json
 import sys
 from collections.abc import Callable
+from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from priomon_monitor.alerts import ChannelError
@@ -31,6 +32,27 @@ SEND_COMMAND = (
 )
 SEND_TIMEOUT_SECONDS = 45.0
 DEFAULT_PORTS = {"http": 80, "smtp": 587, "smtps": 465}  # by URL scheme; all others use 443
+NEXT_ADDRESS_SECONDS = 0.25  # a test then also tries a server's next address (RFC 8305)
+OPAQUE_CHANNELS = ("command", "apprise")  # their targets may look like URLs, but name no server
+
+
+class Server(NamedTuple):
+    """The server to which a channel connects."""
+
+    scheme: str
+    host: str
+    port: int
+
+
+def find_server(channel: Channel) -> Server | None:
+    """Return the server of a channel, or None if only the channel's own code knows it."""
+    try:
+        url = urlsplit(_expand_target(channel))
+        port = url.port or DEFAULT_PORTS.get(url.scheme, 443)
+    except ValueError:
+        return None
+    is_known = url.scheme in ("https", *DEFAULT_PORTS) and channel.name not in OPAQUE_CHANNELS
+    return Server(url.scheme, url.hostname, port) if is_known and url.hostname else None
 
 
 class SubprocessTransport:
@@ -72,12 +94,14 @@ class SubprocessTransport:
 
     async def is_reachable(self, channel: Channel) -> bool:
         """Return whether the server in the channel's URL accepts TCP connections."""
-        url = urlsplit(channel.target)
+        server = find_server(channel)
+        if server is None:
+            return False
         try:
-            host = url.hostname or "ntfy.sh"  # only ntfy:TOPIC has no host
-            port = url.port or DEFAULT_PORTS.get(url.scheme, 443)
             async with asyncio.timeout(SEND_TIMEOUT_SECONDS):
-                _, writer = await asyncio.open_connection(host, port)
+                _, writer = await asyncio.open_connection(
+                    server.host, server.port, happy_eyeballs_delay=NEXT_ADDRESS_SECONDS
+                )
             writer.close()
         except (OSError, ValueError):
             return False
@@ -86,6 +110,9 @@ class SubprocessTransport:
 
 def _redact(text: str, channel: Channel) -> str:
     """Remove a channel's secrets from a response or an error, so that it is safe to display."""
-    if channel.name == "ntfy" and "://" not in channel.target:
-        return redact(text, f"https://ntfy.sh/{channel.target}")
-    return redact(text, channel.target)
+    return redact(text, _expand_target(channel))
+
+
+def _expand_target(channel: Channel) -> str:
+    is_topic = channel.name == "ntfy" and "://" not in channel.target
+    return f"https://ntfy.sh/{channel.target}" if is_topic else channel.target

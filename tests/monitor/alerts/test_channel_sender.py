@@ -8,7 +8,9 @@ from priomon_core.config import SECOND
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery.answer import Answer
 from priomon_monitor.alerts.delivery.channel_sender import ChannelSender
+from priomon_node.settings.channels import Channel
 
+MAIL, PHONE = Channel.parse("ntfy:mail"), Channel.parse("ntfy:phone")
 SILENT = ChannelError("no route", is_silent=True)
 
 
@@ -19,7 +21,7 @@ class Sending:
         self.now, self.log, self.transport = 0, Mock(), AsyncMock()
         self.run = loop.run_until_complete
         self.sender = ChannelSender(
-            "mail",
+            MAIL,
             Mock(is_paused=lambda now: False),
             self.transport,
             lambda *_: {"title": "it"},
@@ -72,7 +74,7 @@ def test_outdated_message_is_no_failure_of_the_channel(channel):
     assert (channel.sender.result, channel.sender.outbox.method_calls) == (None, [])
 
 
-@pytest.mark.parametrize(("address", "is_new"), [("mail", False), ("phone", True)])
+@pytest.mark.parametrize(("address", "is_new"), [(MAIL, False), (PHONE, True)])
 def test_only_a_new_address_starts_without_the_old_failure(channel, address, is_new):
     channel.send(ChannelError("no route", seconds=30, is_silent=True))
     channel.sender.set_channel(address)

@@ -95,7 +95,7 @@ def test_agent_that_cannot_ping_leaves_it_to_another(name):
     with playing("a1 a2") as player:
         player.run(("break", "watchdog", "refuses"))
         set_watchdog(player)
-        player.run(("wait", 50))
+        player.run(("wait", 80))
         host = player.cluster[name]
         assert "watchdog cannot be pinged" in host.list_warnings()[0]
         player.run(("break", "watchdog", "refuses", name), ("wait", 100))

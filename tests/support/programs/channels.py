@@ -3,13 +3,16 @@
 import asyncio
 
 from priomon_monitor.alerts import ChannelError
+from tests.support.programs.host import current_host
 
 SEND_SECONDS = 0.3
+TIMEOUT_SECONDS = 20
 
 
 class FakeChannel:
     """A receiver that records its messages, and raises `error` for senders in `failing_senders`.
 
+    A firewall drops the connections of `blocked_senders`. `testers` has the sender of each test.
     It can be an item of the setting `notify`. `options` are the other keys of that item.
     """
 
@@ -19,6 +22,8 @@ class FakeChannel:
         self.messages = []
         self.attempt_times = []
         self.failing_senders = set()
+        self.blocked_senders = set()
+        self.testers = []
         self.send_seconds = SEND_SECONDS
         self.error = ChannelError("connection refused")
 
@@ -41,6 +46,9 @@ class FakeChannel:
 
     async def receive(self, message, is_current):
         self.attempt_times.append(asyncio.get_running_loop().time())
+        if message["sender"] in self.blocked_senders:
+            await asyncio.sleep(TIMEOUT_SECONDS)
+            raise ChannelError("timed out", is_silent=True)
         await asyncio.sleep(self.send_seconds)
         if not is_current():
             raise ChannelError("the message is out of date", is_outdated=True)
@@ -48,6 +56,13 @@ class FakeChannel:
             raise self.error
         self.messages.append(message)
         return "200 OK"
+
+    async def accept(self, sender):
+        self.testers.append(sender)
+        if sender in self.blocked_senders:
+            await asyncio.sleep(TIMEOUT_SECONDS)
+            return False
+        return not (getattr(self.error, "is_silent", False) and sender in self.failing_senders)
 
 
 class FakeTransport:
@@ -60,7 +75,7 @@ class FakeTransport:
         return await self._find(channel).receive(message, is_current)
 
     async def is_reachable(self, channel):
-        return not self._find(channel).failing_senders
+        return await self._find(channel).accept(current_host.get().name)
 
     def _find(self, channel):
         return self.channels.setdefault(channel.line, FakeChannel(address=channel.line))
