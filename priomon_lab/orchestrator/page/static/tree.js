@@ -212,7 +212,9 @@ export class TreeView {
       const arrival = this.#scene?.arrivalTimes[node];
       let role = node === this.#scene?.alarm.node ? "alarm" : "";
       if (this.#faults.states[node]) role = "stopped";
-      label.className = role;
+      const isAwaited = Boolean(this.#state.nodes[node].joins_at);
+      label.className = isAwaited ? "" : role;
+      if (isAwaited) role = "to join";
       setText(label, role || (arrival <= time ? formatLatency(arrival) : ""));
       label.style.left = `${stage.x(node)}px`;
       label.style.top = `${stage.y(node) - stage.nodeRadius - LABEL_GAP_PX}px`;
