@@ -35,7 +35,7 @@ from priomon_results.measure.catalog import (
     reported_entries,
     spreads_metrics,
 )
-from priomon_results.measure.caveats import allows_saving
+from priomon_results.measure.caveats import SPLIT_TREE, allows_saving
 from priomon_results.measure.entry import Measure, Missing, Summary
 from priomon_results.measure.headlines import read_figures
 from priomon_results.measure.names import measure_label
@@ -63,6 +63,7 @@ from priomon_results.templating import render_template
 from priomon_results.testbed import describe_testbed
 
 MAIN_PLOTS = ("values", "reaction", "convergence", "delivery", "saving")  # the others are folded
+TREE_PLOTS = ("tree", "tree_over_time")
 MAX_SEED_COLUMNS = 6  # with more seeds, only the median is shown; --json has them all
 
 
@@ -100,6 +101,9 @@ def write_report(
     if is_congested(run.summary):
         main.append("priorities")  # what got through matters most
         plots.sort(key=lambda plot: plot["name"] not in ("reaction", "priorities"))
+    if SPLIT_TREE.applies(run.summary):
+        main += TREE_PLOTS  # they explain the others
+        plots.sort(key=lambda plot: plot["name"] not in TREE_PLOTS)
     timeline = [plot for plot in plots if plot["name"] == "timeline"]
     plots = [plot for plot in plots if plot not in timeline]
     html = render_template(

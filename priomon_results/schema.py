@@ -586,7 +586,7 @@ TABLES = {
     "distribution": "a histogram bin of lag, age, error or dissemination, without the warm-up",
     "node": "a node: its number in the other tables, its name, and its position in the plot",
     "edge": "an edge of the topology; omitted for a complete graph of more than 200 nodes",
-    "tree_sample": "a change of the tree, seen once per gossip period: its roots and its depth",
+    "tree_sample": "a change in the number of the tree's roots, or in its depth",
     "tree_node": (
         "a node that runs at the end: its parent, root and depth in the tree; "
         "a root is its own parent"

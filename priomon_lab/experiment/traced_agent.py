@@ -285,7 +285,7 @@ class TracedAgent(Tracer):
         return {
             "held": self.known_versions(),
             **self._membership_snapshot(),
-            "links": self._tree_links(),
+            **self._tree_snapshot(),
             "truth": _to_json_values(self._sample),
             "bytes_sent": own_bytes + self._forwarded_bytes,
             "relay_bytes": self._forwarded_bytes + DETOUR_BYTES * self._detours,
@@ -306,11 +306,14 @@ class TracedAgent(Tracer):
             },
         }
 
-    def _tree_links(self) -> list[int]:
-        """Return the indexes of the node's parent and children, if its strategy builds a tree."""
-        strategy = self.agent.node.strategy
-        peers = strategy.links if isinstance(strategy, Tree) else {}
-        return [node for node, address in enumerate(self._assignment.nodes) if address in peers]
+    def _tree_snapshot(self) -> dict[str, Any]:
+        """Return the indexes of the node's links and its parent, if its strategy builds a tree."""
+        strategy, nodes = self.agent.node.strategy, self._assignment.nodes
+        if not isinstance(strategy, Tree):
+            return {"links": []}
+        links = [node for node, address in enumerate(nodes) if address in strategy.links]
+        parent = next((node for node in links if nodes[node] == strategy._core_parent()), None)
+        return {"links": links, "parent": parent}
 
     def _membership_snapshot(self) -> dict[str, Any]:
         """Return the failure detector's live-member count, member states and table sizes."""

@@ -43,6 +43,7 @@ from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.overload import MAX_LATE_SHARE
 from priomon_results.measure.queries import Query
 from priomon_results.measure.staleness import Publications
+from priomon_results.measure.tree import TreeHistory
 from priomon_results.measure.warmup import SampleCounts, Traffic
 from priomon_results.recording import Recorder
 from priomon_sim.engine.driver import MembershipEvent
@@ -112,6 +113,9 @@ class TraceMerger:
         self._spikes = spikes
         self.kernel: Schedule | None = None
         """The source of the kernel's counters, which replace those of the agents."""
+        self.tree = TreeHistory()
+        """The tree at each probe. It is empty unless all agents report their parents."""
+        self._has_parents = True
         self._counted_at = 0  # the time of the latest full snapshots
         self._trace_slots = [slots[0] for slots in generations.slots]  # as of the last entry
         self._probed_slots = np.array(self._trace_slots)  # as of the last merged probe
@@ -132,6 +136,7 @@ class TraceMerger:
         self._newest: NDArray[np.int64] = np.zeros(origins, np.int64)
         self._truth: NDArray[np.float64] = np.full((nodes, len(metrics)), np.nan)
         blank = {**EMPTY_SNAPSHOT, "published": [0] * len(metrics), "filtered": [0] * len(metrics)}
+        blank["parent"] = None
         self._snapshots: list[dict[str, Any]] = [blank] * origins
         # The end time and final snapshot of each generation that has stopped, by slot.
         self._last_snapshots: dict[int, tuple[int, dict[str, Any]]] = {}
@@ -263,9 +268,18 @@ class TraceMerger:
                 self._counted_at = due
                 self._dispatch_events(due)
                 observer.probe(cluster, self._truth, self.traffic())
+                self._record_tree(cluster)
                 self._recorder.record_snapshot(cluster, self._truth)
                 self._history.record(due, self._probed_slots[probed].tolist(), self._snapshots)
             self.merged_until = due
+
+    def _record_tree(self, cluster: ClusterSnapshot) -> None:
+        live = np.flatnonzero(cluster.live).tolist()
+        states = {node: self._snapshots[self._probed_slots[node]] for node in live}
+        if not all("parent" in state for state in states.values()):  # an older agent, or no tree
+            self.tree, self._has_parents = TreeHistory(), False
+        if self._has_parents:
+            self.tree.add(cluster.now, {node: state["parent"] for node, state in states.items()})
 
     def _take_samples(self, instant: int) -> list[Sample]:
         """Remove and return the samples up to a snapshot, and those behind the updates in it."""

@@ -9,10 +9,12 @@ from priomon_results.schema import Run
 
 def describe_tree(run: Run) -> str:
     """Say what the tree was at the end, or that the run did not store that; "" without a tree."""
-    if "tree" not in run.summary:
-        is_lacking = run.summary and run.strategy == "tree" and run.mode == "sim"
-        return "The tree was not stored before 0.12.0." if is_lacking else ""
-    tree = run.summary["tree"]
+    tree = run.summary.get("tree")
+    if not tree and run.summary and run.strategy == "tree":
+        if "tree" not in run.summary:
+            return "The tree was not stored before 0.12.0."
+        if run.mode == "live":
+            return "The tree was not stored, because an agent is older than 0.12.0."
     if not tree or not tree["roots"]:
         return ""
     depth = format_count(tree["depth"], "hop")

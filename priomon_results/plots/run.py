@@ -56,6 +56,7 @@ from priomon_results.plots.traffic import (
     plot_traffic,
     plot_traffic_by_strategy,
 )
+from priomon_results.plots.tree import has_tree, plot_tree, plot_tree_over_time
 from priomon_results.plots.values import plot_values
 from priomon_results.schema import RunRows
 from priomon_results.store import Store
@@ -326,6 +327,24 @@ PLOTS = (
         ),
         lambda runs: plot_custom_measures(group_by_scenario(runs)),
         has_custom_measures,
+    ),
+    Plot(
+        "tree",
+        (
+            "Updates travel along these links. Leaves with the same parent share a row, and in a "
+            "large cluster they are only counted. The view node_parents has every node."
+        ),
+        lambda runs: plot_tree(runs[-1]),
+        lambda runs: has_tree(runs[-1]),
+    ),
+    Plot(
+        "tree_over_time",
+        (
+            "A healthy cluster has one root. A node that is looking for a parent counts as "
+            "another, so there are more at the start and after a fault."
+        ),
+        lambda runs: plot_tree_over_time(runs[-1]),
+        lambda runs: has_tree(runs[-1]),
     ),
     Plot(
         "topology",

@@ -221,6 +221,7 @@ def changed(run, tables=(), **summary):
         ([], {}, set()),
         (["query"], {}, {"queries"}),
         (["edge"], {}, {"topology"}),
+        (["tree_sample"], {}, {"tree", "tree_over_time"}),
         (["belief"], {}, {"detection"}),
         (["fault"], {}, {"detection", "lag_by_node", "timeline"}),
         (["belief", "fault"], {}, {"alive", "detection", "lag_by_node", "timeline"}),
