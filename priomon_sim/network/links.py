@@ -254,6 +254,10 @@ class Links:
                 return True
         return False
 
+    def list_lines(self, node: int, peer: int) -> list[int]:
+        """Return the IDs of the transmit queues between two nodes, in both directions."""
+        return [hop.line for hop in self._list_hops(node, peer) + self._list_hops(peer, node)]
+
     def _list_hops(self, source: int, target: int) -> list[Hop]:
         hops = [self.routes.next_hop(source, target, source)]
         while hops[-1].position != target:

@@ -15,6 +15,7 @@ import numpy as np
 
 from priomon_core.config import SECOND
 from priomon_core.tree import Tree
+from priomon_results.measure.bottleneck import BUSY_UTILIZATION
 from priomon_results.measure.tree import TreeHistory
 from priomon_sim.runner.build import Simulation
 
@@ -25,7 +26,10 @@ MIN_MERGE_NS = 15 * SECOND
 
 @dataclass(slots=True)
 class Bridge:
-    """Two peers in different trees. `usable` is the time without a burst of loss. Times are ns."""
+    """Two peers in different trees. All times are in ns.
+
+    `usable` leaves out the time with a burst of loss or a saturated line between them.
+    """
 
     node: int
     peer: int
@@ -43,6 +47,7 @@ class TreeWatch:
         self._has_tree = any(isinstance(node.strategy, Tree) for node in self._driver.nodes)
         self._bridges: list[Bridge] = []
         self._longest: Bridge | None = None  # of those that lasted too long
+        self._busy_times: dict[int, int] = {}  # by line, at the last look that had several trees
         self._searched: object = None  # the trees and the faults at the last search for bridges
 
     def look(self) -> None:
@@ -58,8 +63,10 @@ class TreeWatch:
             return
         roots = {node: place.root for node, place in self.history.places.items()}
         self._bridges = [each for each in self._bridges if self._joins(each.node, each.peer, roots)]
+        busy_times = self._driver.links.busy_times(self._driver.now)
         for bridge in self._bridges:
-            self._time(bridge)
+            self._time(bridge, busy_times)
+        self._busy_times = busy_times
         state = roots, self._driver.links.list_faults()
         if state != self._searched:  # during a partition, a search tries all pairs in vain
             self._searched = state
@@ -85,11 +92,16 @@ class TreeWatch:
             if pair := next(pairs, None):
                 self._bridges.append(Bridge(*pair, now, now))
 
-    def _time(self, bridge: Bridge) -> None:
+    def _time(self, bridge: Bridge, busy_times: dict[int, int]) -> None:
         """Extend a bridge's time to now, and keep the bridge if it is the longest so far."""
         driver, longest = self._driver, self._longest
-        if not driver.links.is_in_burst(bridge.node, bridge.peer, driver.now):
-            bridge.usable += driver.now - bridge.until
+        elapsed = driver.now - bridge.until
+        is_saturated = any(
+            busy_times.get(line, 0) - self._busy_times.get(line, 0) > BUSY_UTILIZATION * elapsed
+            for line in driver.links.list_lines(bridge.node, bridge.peer)
+        )
+        if not (is_saturated or driver.links.is_in_burst(bridge.node, bridge.peer, driver.now)):
+            bridge.usable += elapsed
         bridge.until = driver.now
         if bridge.usable < MIN_MERGE_NS or (longest and bridge.usable <= longest.usable):
             return

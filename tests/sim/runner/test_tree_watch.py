@@ -115,6 +115,13 @@ def test_trees_that_the_network_keeps_apart_are_no_split(obstacle):
     assert not SPLIT_TREE.applies(run.summary)
 
 
+@pytest.mark.parametrize(("bandwidth", "is_split"), [("1 kbit/s", False), ("256 kbit/s", True)])
+def test_time_on_a_saturated_line_does_not_count(bandwidth, is_split):
+    summary = run_with(DividedTree, network={"bandwidth": bandwidth}).summary
+    assert summary["tree"]["roots"] > 1
+    assert SPLIT_TREE.applies(summary) == is_split
+
+
 def test_the_clock_starts_when_a_partition_heals():
     faults = [{"kind": "partition", "at": 0, "lasts": 10.5, "nodes": NAMES[::2]}]
     assert run_with(DividedTree, faults=faults, duration=30).summary["tree"]["split"]["from"] == 11
