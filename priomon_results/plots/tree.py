@@ -29,9 +29,7 @@ ROW_HEIGHT_PX = 17
 AXIS_HEIGHT_PX = 50
 AREA_WIDTH_PX = WIDTH_PX - 40
 MIN_TREE_WIDTH_PX = AREA_WIDTH_PX // 3  # however long the labels are
-MAX_LEVEL_WIDTH_PX = 160
 MAX_LINEAR_ROOTS = 12
-MIN_AXIS_END = 4  # so that the ticks are whole numbers
 MAX_DEPTH_TICKS = 10
 
 
@@ -91,7 +89,7 @@ def _choose_level_width(items: Sequence[Item]) -> float:
         for item in items
         if item.depth
     ]
-    return min([MAX_LEVEL_WIDTH_PX, *widths])
+    return min(widths, default=AREA_WIDTH_PX)
 
 
 def _choose_labelled(items: Sequence[Item], level_px: float) -> Iterator[Item]:
@@ -115,7 +113,7 @@ def _draw_links(panel: Panel, items: Sequence[Item]) -> None:
 
 
 def _draw_nodes(panel: Panel, items: Sequence[Item], colours: dict[str, str]) -> None:
-    for group, colour in {**colours, "": PALETTE[0], None: PALETTE[-1]}.items():
+    for group, colour in [*colours.items(), ("", PALETTE[0]), (None, PALETTE[-1])]:
         if shown := [item for item in items if item.group == group]:
             x, y = [item.depth for item in shown], [-item.row for item in shown]
             panel.markers(x, y, colour, group or "", 7)
@@ -134,9 +132,9 @@ def plot_tree_over_time(run: RunRows) -> Chart:
     for column, name in (("roots", "Roots"), ("depth", "Depth (hops)")):
         values = np.append(changes[column], changes[column][-1])
         panel = Panel(create_time_axis(end=end, has_label=column == "depth"), title=name)
-        panel.y = Axis(min_characters=5, tick_spacing=40)
+        panel.y = Axis(formatter=_format_whole, min_characters=5, tick_spacing=35)
         is_log = column == "roots" and values.max() > MAX_LINEAR_ROOTS
-        panel.y.fit([1, MIN_AXIS_END, *values], is_log)
+        panel.y.fit([1, *values], is_log)
         if split:
             span = [split["from"], split["to"]]
             panel.area(span, -math.inf, math.inf, PALETTE[1], "the longest split", 0.15)
@@ -144,3 +142,7 @@ def plot_tree_over_time(run: RunRows) -> Chart:
         panel.steps(times, values, PALETTE[0])
         panels.append(panel)
     return make_chart(title, {"": [run]}, panels, height=170)
+
+
+def _format_whole(value: float) -> str:
+    return f"{value:,.0f}" if value == round(value) else ""

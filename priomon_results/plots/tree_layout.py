@@ -15,7 +15,7 @@ from priomon_results.formatting import format_count
 MAX_NAMED_NODES = 120  # a larger cluster has counts in place of its leaves' names
 MAX_ROWS = 48
 MAX_TREES = 12  # smaller trees share one row; this does not include nodes that are alone
-ROW_CHARACTERS = 64  # for the names of leaves
+ROW_CHARACTERS = 42  # for the names of leaves
 TOP = -1  # the parent of the roots
 
 
