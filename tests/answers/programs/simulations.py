@@ -165,7 +165,9 @@ def compare_seeds():
             run(None, nodes=4, gossip=gossip, seed=seed, workload=EACH_SECOND, folder="both")
     command = [sys.executable, "-m", "priomon_sim", "compare", "both/notebook.db", "--json"]
     done = subprocess.run(command, capture_output=True)
-    return {"exit code": done.returncode, **without({"notes"}, json.loads(done.stdout)["trade"])}
+    trade = without({"notes"}, json.loads(done.stdout)["trade"])
+    rows = {row["measure"]: row for row in trade["rows"]}  # a release may add a headline
+    return {"exit code": done.returncode, **trade, "rows": rows}
 
 
 def describe_faults(faults, **settings):
