@@ -41,7 +41,7 @@ from priomon_results.measure.headlines import read_figures
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import run_saving_findings, with_saving_runs
 from priomon_results.overview.faults import describe_recovery
-from priomon_results.overview.groups import group_metric_section, group_section
+from priomon_results.overview.groups import group_lag_section, group_metric_section, group_section
 from priomon_results.overview.run import (
     describe_scope,
     introduce,
@@ -115,7 +115,7 @@ def write_report(
         timeline=timeline,
         overview=overview_rows(run),
         main_sections=[group_section(run), metric_section(run)],
-        by_group=group_metric_section(run),
+        by_group=[group_metric_section(run), group_lag_section(run)],
         errors=error_section(run),
         footnotes=describe_scope(run),
         details=list_details(run),

@@ -558,9 +558,19 @@ _TREE: tuple[str, ...] = (
 
 _ALERTS: tuple[str, ...] = ()
 
+_GROUPS = (
+    "DROP VIEW node_groups",
+    MIGRATIONS[13][-1].replace(
+        "AS called_dead",
+        """AS called_dead,
+                json_extract(g.value, '$.truth.reaction_seconds.p50') AS reaction_seconds,
+                100 * json_extract(g.value, '$.truth.accuracy') AS accuracy_percent""",
+    ),
+)
+
 _OTHER_ADDITIONS: tuple[str, ...] = ()
 
-MIGRATIONS += ((*_TRAFFIC_BY_PURPOSE, *_TREE, *_ALERTS, *_OTHER_ADDITIONS),)
+MIGRATIONS += ((*_TRAFFIC_BY_PURPOSE, *_TREE, *_ALERTS, *_GROUPS, *_OTHER_ADDITIONS),)
 
 TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",
@@ -635,8 +645,8 @@ VIEWS = {
         "and its mean and largest lag"
     ),
     "node_groups": (
-        "a run and group of nodes: its traffic, monthly data, budget, lag and alarms, "
-        "and how often a running member was called dead"
+        "a run and group of nodes: its traffic, monthly data, budget, lag and alarms, how often "
+        "a running member was called dead, and its values' median reaction time and accuracy"
     ),
     "node_parents": (
         "a node that runs at the end: the names of its parent (NULL for a root) and its root, "

@@ -52,8 +52,9 @@ def export_scenario(agent: Client, folder: Path, seconds: float, as_json: bool) 
     print_warnings(note for note in export.notes if note not in session.printed)
     path = str(folder / SCENARIO_FILE)
     traffic = format_quantity(export.gossip_bytes_per_second, "B/s")
+    machine = "a machine without a data budget" if cluster.budgets else "a machine"
     text = (
-        f"Recorded {export.describe()}. On average, a machine sent {traffic} of gossip.\n"
+        f"Recorded {export.describe()}. On average, {machine} sent {traffic} of gossip.\n"
         f"Wrote {path}. Simulate it with:\n\n    python -m priomon_sim {shlex.quote(path)}"
     )
     result = {

@@ -14,7 +14,7 @@ import numpy as np
 from priomon_results.measure.arrays import Integers
 from priomon_results.measure.fleet import Selection
 from priomon_results.measure.node_lags import LagSums
-from priomon_results.measure.node_rates import NodeRates
+from priomon_results.measure.node_rates import NodeRates, average_traffic
 from priomon_results.measure.observer import Observer
 from priomon_results.measure.purposes import PURPOSES_KEY, summarise_purposes
 from priomon_results.measure.truth import ValueResults, judge_alarms
@@ -73,12 +73,12 @@ def summarise_groups(
 
 def _describe_traffic(rates: Mapping[str, NodeRates]) -> dict[str, Any]:
     """Return the traffic of some nodes, given by name. The means weigh them by their uptime."""
-    sent = {name: each.sent for name, each in rates.items() if each.sent is not None}
     monthly = {n: each.monthly_bytes for n, each in rates.items() if each.monthly_bytes is not None}
     shares = [each.budget_used for each in rates.values() if each.budget_used is not None]
-    result: dict[str, Any] = {"sent_per_second": None, "monthly_bytes": None}
-    if sent:
-        result["sent_per_second"] = fmean(sent.values(), [rates[name].uptime for name in sent])
+    result: dict[str, Any] = {
+        "sent_per_second": average_traffic(rates.values()),
+        "monthly_bytes": None,
+    }
     if monthly:
         worst = max(monthly, key=monthly.__getitem__)
         mean = fmean(monthly.values(), [rates[name].billed_seconds for name in monthly])

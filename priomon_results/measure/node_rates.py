@@ -6,7 +6,8 @@ operation, so a monthly figure also leaves out the start of a node that joins la
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from statistics import fmean
 from typing import Any, NamedTuple
 
 from priomon_core.data_budget import MONTH, send_interval
@@ -17,6 +18,7 @@ from priomon_results.stats.quantiles import median
 # To predict a month, a node must be measured for this many of its send intervals, and this long.
 MIN_SEND_INTERVALS = 20
 MIN_PREDICTION_SECONDS = 300
+UNMETERED_KEY = "unmetered_bytes_per_node_per_second"  # only in runs with data budgets
 
 
 class NodeRates(NamedTuple):
@@ -59,8 +61,14 @@ def measure_node_rates(
     return rates
 
 
+def average_traffic(rates: Iterable[NodeRates]) -> float | None:
+    """Return the B/s that some nodes sent, weighed by their uptime, or None if none of them ran."""
+    pairs = [(each.sent, each.uptime) for each in rates if each.sent is not None]
+    return fmean([sent for sent, _ in pairs], [uptime for _, uptime in pairs]) if pairs else None
+
+
 def summarise_budgets(rates: Sequence[NodeRates], budgets: Sequence[int]) -> dict[str, Any]:
-    """Return the keys `budget_used` and `budget_basis` of a summary."""
+    """Return the keys `budget_used`, `budget_basis` and `UNMETERED_KEY` of a summary."""
     used = {
         node: each.budget_used for node, each in enumerate(rates) if each.budget_used is not None
     }
@@ -68,7 +76,9 @@ def summarise_budgets(rates: Sequence[NodeRates], budgets: Sequence[int]) -> dic
         return {"budget_used": None, "budget_basis": None}
     worst = max(used, key=used.__getitem__)
     interval = send_interval(budgets[worst], len(budgets), sum(map(bool, budgets))) / 1e9
+    unmetered = [each for each, budget in zip(rates, budgets, strict=True) if not budget]
     return {
+        UNMETERED_KEY: average_traffic(unmetered),
         "budget_used": {"p50": median([*used.values()]), "max": used[worst]},
         "budget_basis": {
             "start_bytes": max(rates[node].start_bytes for node in used),

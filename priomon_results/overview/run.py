@@ -44,6 +44,7 @@ from priomon_results.measure.caveats import (
     find_caveats,
 )
 from priomon_results.measure.entry import Summary
+from priomon_results.measure.node_rates import UNMETERED_KEY
 from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.saving import (
     explain_missing_factors,
@@ -57,7 +58,11 @@ from priomon_results.overview.faults import (
     describe_split,
     describe_unnoticed,
 )
-from priomon_results.overview.groups import describe_worst_lags, name_straggler
+from priomon_results.overview.groups import (
+    describe_recurring_faults,
+    describe_worst_lags,
+    name_straggler,
+)
 from priomon_results.overview.spikes import describe_spikes
 from priomon_results.overview.tree import (
     describe_imagined_firewalls,
@@ -195,6 +200,8 @@ def describe_scope(run: Run) -> list[str]:
     """Say which time, nodes and alarms the headline measures leave out, if any."""
     summary, truth = run.summary, run.summary.get("truth") or {}
     result = [describe_warmup(summary)]
+    if summary.get("budget_used") and "node_groups" not in summary:  # or else below their table
+        result += describe_recurring_faults(run)
     limits = []
     if summary.get("within_bound") and truth.get("against") != "workload":
         limits.append("against the samples")
@@ -245,11 +252,16 @@ def compare_with_cluster(summary: Summary) -> list[str]:
     if not cluster or summary[BYTES_KEY] is None:
         return []
     real, model = cluster["gossip_bytes_per_second"], summary[BYTES_KEY]
-    sent = f"sent {format_bytes(real)}/s of gossip per machine"
+    machine, node = "machine", "node"
+    if metered := cluster.get("metered_machines", 0):  # they are not recorded
+        machine = "machine without a data budget"
+        if (unmetered := summary.get(UNMETERED_KEY)) is not None:
+            model, node = unmetered, "node without a data budget"
+    sent = f"sent {format_bytes(real)}/s of gossip per {machine}"
     sends = f"this model sends {format_bytes(model)}/s"
     if changed := cluster["changed"]:
         result = [
-            f"Prediction: with your changes to {format_names(changed)}, {sends} per node.",
+            f"Prediction: with your changes to {format_names(changed)}, {sends} per {node}.",
             f"As recorded, your {cluster['machines']:,} machines {sent}.",
         ]
     else:
@@ -260,10 +272,11 @@ def compare_with_cluster(summary: Summary) -> list[str]:
                 "That is a poor match. Unless other seeds (--seeds 1..5) come closer, "
                 "treat the model's predictions as rough."
             )
-    if cluster["recorded_machines"] < cluster["machines"]:
+    recorded, total = cluster["recorded_machines"], cluster["machines"] - metered
+    if recorded < total:
         result.append(
-            f"The measurement covers {cluster['recorded_machines']:,} of {cluster['machines']:,} "
-            "machines; the others may forward more or fewer updates."
+            f"The measurement covers {recorded:,} of {total:,} {'such ' * bool(metered)}machines; "
+            "the others may forward more or fewer updates."
         )
     rates = sorted(cluster["other_bytes_per_second"].items(), key=lambda item: -item[1])
     others = [f"{format_bytes(rate)}/s for {purpose}" for purpose, rate in rates]
@@ -321,7 +334,7 @@ def _network_conditions(run: Run, has_lost: bool) -> list[str]:
     network = run.parameters.get("network", {})
     conditions = []
     loss, bandwidth = (network.get(name) or {} for name in ("loss", "bandwidth"))
-    if _groups_set(run, "loss", "0%"):
+    if _groups_set(run, "loss", "0 %"):
         conditions.append("packet loss by group")
     elif "loss" in (network.get("regions") or {}):
         conditions.append("packet loss by region")

@@ -19,7 +19,7 @@ from priomon_results.measure.catalog import describe_warmup, metrics_of, reporte
 from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import with_saving_runs
-from priomon_results.overview.groups import group_metric_section, group_section
+from priomon_results.overview.groups import group_lag_section, group_metric_section, group_section
 from priomon_results.overview.purposes import purpose_section
 from priomon_results.overview.run import (
     compare_with_cluster,
@@ -165,7 +165,12 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
     else:
         run = _read_last_run(summaries)
         _print_lines(_render_groups(run))
-        for create_section in (metric_section, group_metric_section, error_section):
+        for create_section in (
+            group_lag_section,
+            metric_section,
+            group_metric_section,
+            error_section,
+        ):
             print_section(create_section(run))
         _print_purposes(summaries)
         print_section(_details_section(title, first))

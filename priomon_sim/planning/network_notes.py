@@ -8,37 +8,31 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Set
 from itertools import chain
-from math import inf
-
-import yaml
 
 from priomon_core.config import DETECTORS_WITH_TICKS, FILTERS, LONG_PERIOD_NS
 from priomon_core.strategy import needs_streams
 from priomon_core.tree import Tree
 from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
-from priomon_sim.faults.targets import parse_targets
 from priomon_sim.hooks import find_hook
-from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkChange, LinkModel
+from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkModel
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.network.routes import ActiveFault, Pair
 from priomon_sim.planning.crash_notes import note_forwarding_vertices, note_undetected_crashes
 from priomon_sim.planning.network_plan import NetworkPlan, Rule
 from priomon_sim.planning.sampling import note_frequent_refreshes, note_idle_checks
 from priomon_sim.planning.timeline import Timeline
-from priomon_sim.scenario.errors import join_words
 from priomon_sim.scenario.faults import Churn, Degrade
 from priomon_sim.scenario.gossip import ALL_STRATEGIES, MetricSettings
 from priomon_sim.scenario.model import Scenario
-from priomon_sim.scenario.network import Conditions, Network
+from priomon_sim.scenario.network import Network
 
 ALL_REPLACED = "has no effect between neighbours, because each link has its own value"
-CHANGES_EDGES = "applies to the edges at its nodes; before 0.5.0, it applied to their whole paths"
 
 
 def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> list[str]:
-    """Return notes on the settings that have no effect, or another one than before 0.5.0."""
+    """Return notes on the settings that have no effect, or less than they seem to."""
     can_detect = scenario.level == "replica" and not _uses_tcp(scenario)
-    notes = [
+    return [
         *network.notes,
         *_note_replaced_conditions(scenario, network),
         *_note_idle_conditions(scenario, network, timeline),
@@ -52,10 +46,6 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *(note_undetected_crashes(scenario, timeline) if can_detect else ()),
         *note_forwarding_vertices(network, timeline),
     ]
-    if not scenario.groups:  # those releases had no groups
-        notes += _note_changed_rules(scenario, network)
-        notes += _note_changed_faults(scenario, network, timeline)
-    return notes
 
 
 def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Iterator[str]:
@@ -140,7 +130,7 @@ def _note_idle_conditions(
     scenario: Scenario, network: NetworkPlan, timeline: Timeline
 ) -> Iterator[str]:
     """Note the conditions that need a bandwidth or datagrams, and have none."""
-    degrades = list(_find_degrades(scenario, timeline))
+    degrades = list(find_degrades(scenario, timeline))
     # Each layer's setting, its keys, and the links that it applies to.
     layers: list[tuple[str, list[str], Iterable[LinkModel]]] = [
         ("network", _changed_defaults(scenario), _all_models(network))
@@ -155,7 +145,7 @@ def _note_idle_conditions(
             (
                 f"faults[{number}].conditions",
                 fault.conditions.given,
-                _models_of_fault(active, network),
+                list_fault_models(active, network),
             )
         )
 
@@ -234,7 +224,7 @@ def _models_of_rule(rule: Rule, network: NetworkPlan) -> Iterator[LinkModel]:
     yield from (network.paths[pair].apply(IDEAL_LINK) for pair in rule.paths)
 
 
-def _models_of_fault(fault: ActiveFault, network: NetworkPlan) -> Iterator[LinkModel]:
+def list_fault_models(fault: ActiveFault, network: NetworkPlan) -> Iterator[LinkModel]:
     yield from map(network.model, fault.edges)
     if fault.nodes:
         yield network.default
@@ -244,7 +234,7 @@ def _models_of_fault(fault: ActiveFault, network: NetworkPlan) -> Iterator[LinkM
         )
 
 
-def _find_degrades(
+def find_degrades(
     scenario: Scenario, timeline: Timeline
 ) -> Iterator[tuple[int, Degrade, ActiveFault]]:
     for number, action in timeline.first_actions.items():
@@ -271,69 +261,3 @@ def _announces_leaves(scenario: Scenario) -> bool:
         return True
     protocol = scenario.classes.get(scenario.gossip.strategy)
     return protocol is not None and find_hook(protocol, "leaving") is not None
-
-
-def _note_changed_rules(scenario: Scenario, network: NetworkPlan) -> Iterator[str]:
-    replaced: set[Pair | int] = set(network.blocked)
-    for number, rule in reversed(list(enumerate(network.rules))):
-        setting, link = f"network.links[{number}]", scenario.network.links[number]
-        models = [network.model(pair) for pair in rule.links if pair not in replaced]
-        for line in set(rule.lines) & network.lines.keys() - replaced:
-            models.append(LinkChange(network.lines[line], QUEUE_KEYS).apply(rule.change.values))
-        replaced.update(rule.links, rule.lines)
-        if rule.paths:
-            yield f"{setting} applies end to end; before 0.5.0, it applied per hop or not at all"
-        elif network.is_underlay and rule.links and not network.graph.conditions:
-            yield f"{setting} {CHANGES_EDGES}"
-        if not (network.regions or scenario.network.groups):  # no earlier release had these
-            yield from _note_kept_keys(setting, link, scenario.network, rule.change.values, models)
-
-
-def _note_changed_faults(
-    scenario: Scenario, network: NetworkPlan, timeline: Timeline
-) -> Iterator[str]:
-    for number, churn in enumerate(scenario.faults):
-        if isinstance(churn, Churn) and parse_targets(str(churn.nodes)).is_random:
-            yield f"faults[{number}].nodes is drawn once; before 0.5.0, any node could go down"
-    degrades = [each for each in _find_degrades(scenario, timeline) if each[1].nodes]
-    for position, (number, fault, active) in enumerate(degrades):
-        setting = f"faults[{number}]"
-        if network.is_underlay and not network.graph.conditions:
-            yield f"{setting} {CHANGES_EDGES}"
-        models = list(_models_of_fault(active, network))
-        for _, earlier, other in degrades[:position]:
-            if other.change and (not earlier.lasts or earlier.at + earlier.lasts > fault.at):
-                models.append(other.change.values)
-        if active.change:
-            yield from _note_kept_keys(
-                setting, fault.conditions, Network(), active.change.values, models
-            )
-
-
-def _note_kept_keys(
-    setting: str,
-    conditions: Conditions,
-    defaults: Network,
-    former: LinkModel,
-    models: list[LinkModel],
-) -> Iterator[str]:
-    """Note the omitted keys in which links differ from the `former` meaning of a setting.
-
-    Those keys used to take their values from `defaults`.
-    """
-    kept = [
-        key
-        for key in Conditions.model_fields
-        if key not in (*conditions.given, "burst")
-        and any(getattr(model, key) != getattr(former, key) for model in models)
-    ]
-    if kept:
-        values = defaults.model_dump(mode="json", by_alias=True, include=set(kept))
-        for key, value in values.items():
-            if isinstance(value, dict) and value.get("kind") in ("constant", "bernoulli"):
-                _, values[key] = value.values()  # the short form, such as `latency: 1 ms`
-        keys = yaml.safe_dump(values, default_flow_style=True, sort_keys=False, width=inf).strip()
-        yield (
-            f"{setting} keeps the {join_words(kept, 'and')} of its links; "
-            f"to reset omitted keys as before 0.5.0, add {keys} to its conditions"
-        )

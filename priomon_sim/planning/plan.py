@@ -10,6 +10,7 @@ import numpy as np
 
 from priomon_core.config import SEAL_OVERHEAD, UDP_IPV4_HEADERS
 from priomon_core.errors import SettingError
+from priomon_sim.compat.network_notes import note_changed_meanings
 from priomon_sim.faults.actions import announce_changes
 from priomon_sim.network import topology
 from priomon_sim.network.links import Links
@@ -73,6 +74,7 @@ def create_plan(scenario: Scenario) -> Plan:
     timeline = plan_faults(scenario, names, graph)
     measured, export_notes = read_measured(scenario)
     notes = [*export_notes, *graph.notes, *find_notes(scenario, network, timeline)]
+    notes += note_changed_meanings(scenario, network, timeline)
     latency = None
     if scenario.level == "array":
         latency = SteppedLatency(scenario.gossip, network.default, network.regions)

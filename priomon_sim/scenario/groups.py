@@ -31,6 +31,7 @@ from priomon_sim.scenario.workload import Workload
 NAME = re.compile(r"[a-z][a-z0-9_]*")  # no hyphens, so that web-* cannot match web-eu-0
 RESERVED_NAME = re.compile(r"all|down|not|of|none|auto|kind|node\d*")
 MAX_GROUPS = 100  # the network has a model for each pair of groups
+PROTOCOL_KEYS = {"data", "metrics"}  # the other keys describe the machines and their lines
 UNLIMITED = 0  # the value of `bandwidth: none`
 # Keys that users expect a group to have, each with the alternative.
 REFUSED_KEYS = {

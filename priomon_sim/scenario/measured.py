@@ -51,6 +51,7 @@ def read_measured(scenario: Scenario) -> tuple[dict[str, Any], list[str]]:
     before, after = _dump(exported, cluster.sha256.get), _dump(scenario, hash_input)
     changed = [key for key in before | after if before.get(key) != after.get(key)]
     figures = cluster.model_dump(exclude={"notes", "settings", "sha256"})
+    figures["metered_machines"] = sum(map(bool, exported.assign_budgets(exported.node_names())))
     return {"measured": figures | {"changed": changed}}, cluster.notes
 
 

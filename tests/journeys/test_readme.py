@@ -28,7 +28,7 @@ QUESTIONS = {
 def test_run_validate_and_sweep(clone):
     with following("README.md") as commands:
         commands.leave_out("priomon up$")  # the monitoring tutorial begins with it
-        commands.take("outage.yaml")  # see tests/test_readme.py
+        commands.leave_out(".* outage.yaml")  # see tests/test_readme.py
         assert commands.take("live-grid") in Commands(GUIDE).remaining  # which has a journey
         commands.remaining.append("python -m priomon_sim sweep scenarios/period.yaml")
 

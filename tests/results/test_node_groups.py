@@ -11,13 +11,14 @@ from priomon_core.metrics import CPU
 from priomon_results.comparison.agreement import compare_summaries
 from priomon_results.measure.fleet import Fleet, Group, weigh_groups
 from priomon_results.measure.latency import Latencies
-from priomon_results.overview.groups import group_section
-from priomon_results.overview.run import introduce, list_details
+from priomon_results.overview.groups import group_lag_section, group_section
+from priomon_results.overview.run import describe_scope, introduce, list_details
 from priomon_results.plots.by_node import plot_lag_by_node, plot_traffic_by_node
 from priomon_results.plots.distribution import plot_dissemination
 from priomon_results.plots.run import plot_topology
 from priomon_results.plots.values import plot_values
 from priomon_sim.cli.tables import print_overview
+from priomon_sim.scenario.gossip import BUILT_IN_METRICS
 from priomon_sim.sweeps.goals import available_measures, parse_goals
 
 FLEET = {
@@ -49,6 +50,8 @@ MEASURES = {  # by the column of the view
     "alarms": "alarms",
     "alarm_accuracy_percent": "alarm accuracy",
     "called_dead": "called dead",
+    "reaction_seconds": "reaction time p50",
+    "accuracy_percent": "accuracy",
 }
 
 
@@ -58,15 +61,69 @@ def run():
 
 
 def test_table_fits_80_columns_with_a_line_for_each_group(run, capsys, monkeypatch):
-    monkeypatch.setattr("priomon_sim.cli.tables._read_last_run", lambda _: run._rows.run)
-    print_overview([{**run.summary, "notes": []}])
+    groups = {name: each for name, each in run.node_groups.items() if len(name) <= 6}
+    shown = replace(run._rows.run, summary=run.summary | {"node_groups": groups})
+    monkeypatch.setattr("priomon_sim.cli.tables._read_last_run", lambda _: shown)
+    print_overview([{**shown.summary, "notes": []}])
     lines = capsys.readouterr().out.splitlines()
     assert max(map(len, lines)) <= 80
-    rows = group_section(run._rows.run).rows
-    assert [(row[0], len(row)) for row in rows] == [(name, 10) for name in FLEET["groups"]]
+    rows = group_section(shown).rows
+    assert [(row[0], len(row)) for row in rows] == [(name, 10) for name in groups]
     assert all(" ".join(row).split() in map(str.split, lines) for row in rows)
     assert re.fullmatch(r"[\d.]+ shops-[01]", rows[1][4])
     assert rows[1][-2:] == ["100% of 4", "0"]
+
+
+def read_column(run, heading):
+    section = group_section(run._rows.run)
+    return {row[0]: row[section.headings.index(heading)] for row in section.rows}
+
+
+def test_table_shows_a_delay_that_idle_machines_do_not_flatter():
+    """Values change every 10 s, and samples are frequent, so the delay is that of the line."""
+    idle = {"kind": "synthetic", "every": 10}
+    calm = idle | {name: {"model": "constant", "value": 20} for name in BUILT_IN_METRICS}
+    groups = {"office": {"count": 3, "workload": calm}, "shops": {"count": 1, "latency": "300 ms"}}
+    settings = {"sample_every": "50 ms", "metrics": dict.fromkeys(BUILT_IN_METRICS, "critical")}
+    run = sim.run(groups=groups, workload=idle, duration=60, start="known", **settings, quiet=True)
+    times = read_column(run, "Reaction\ntime")
+    assert times["office"] == "-" and 0.3 <= float(times["shops"].removesuffix(" s")) < 0.45
+    assert read_column(run, "\nAccuracy")["office"] == "100%"
+    _, (_, sees, seen) = group_lag_section(run._rows.run).rows
+    lags = run.node_groups["shops"]["lag_seconds"]
+    assert [float(sees), float(seen)] == pytest.approx([lags["observer"], lags["origin"]], abs=1e-3)
+    note = group_section(run._rows.run).note
+    assert "gossip only" in note and "faults" not in note and "later" not in note
+    assert "packet loss by group" not in " ".join(introduce(run._rows.run))
+
+
+@pytest.mark.parametrize(
+    ("lags", "words"),
+    [
+        ({"shops": 0.9}, None),
+        ({"office": 10, "shops": 12, "storage": 10, "cloud": 10}, None),
+        ({"office": 6, "shops": 15, "storage": 6, "cloud": 6}, "of shops see .* 15 s, against 6 s"),
+        ({"office": 4, "shops": 8}, "of office and shops see .* 5 s, against 0.1 s"),
+    ],
+)
+def test_sentence_names_the_groups_that_see_the_others_late(run, lags, words):
+    groups = {
+        name: each | {"lag_seconds": {"observer": lags.get(name, 0.1) if each["nodes"] else None}}
+        for name, each in run.node_groups.items()
+    }
+    note = group_section(replace(run._rows.run, summary=run.summary | {"node_groups": groups})).note
+    assert re.search(words, note) if words else "later" not in note
+
+
+def test_monthly_figures_say_once_that_they_repeat_the_faults(run):
+    def count(summary):
+        shown = replace(run._rows.run, summary=summary)
+        text = " ".join([group_section(shown).note, *describe_scope(shown)])
+        return len(re.findall(r"faults all month.*?--set 'faults=\[\]'", text))
+
+    ungrouped = {key: value for key, value in run.summary.items() if key != "node_groups"}
+    assert count(run.summary) == count(ungrouped) == 1
+    assert count(ungrouped | {"budget_used": None}) == 0
 
 
 def test_table_with_long_names_comes_in_two_parts(run, capsys, monkeypatch):
