@@ -20,13 +20,17 @@ def note_different_speeds(first: Settings, second: Settings) -> list[str]:
 
 
 def find_implied_step(settings: Settings) -> Any:
-    """Return the duration of the workload's rows, unless the workload has a speed of its own."""
+    """Return the duration of the rows of a workload that has no speed of its own, if one is in use.
+
+    The scenario's workload comes before those of its groups.
+    """
     own = [group.get("workload") for group in settings.get("groups", {}).values()]
-    # All workloads of a run have equally long rows, so any of them tells.
-    workload = next((each for each in own if isinstance(each, dict)), settings.get("workload"))
-    every = workload.get("every", "sample") if isinstance(workload, dict) else "sample"
-    if every not in ("sample", "period"):
-        return None
-    if every == "sample":
-        every = settings.get("sample_every", "period")
-    return settings.get("gossip", {}).get("period") if every == "period" else every
+    workloads: list[Any] = [each for each in own if isinstance(each, dict)]
+    if not own or len(workloads) < len(own):
+        workloads.append(settings.get("workload"))
+    for workload in reversed(workloads):
+        every = workload.get("every", "sample") if isinstance(workload, dict) else "sample"
+        if every in ("sample", "period"):
+            every = settings.get("sample_every", "period") if every == "sample" else every
+            return settings.get("gossip", {}).get("period") if every == "period" else every
+    return None

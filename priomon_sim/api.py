@@ -67,6 +67,7 @@ from priomon_sim.runner.global_state import apply_shared_state
 from priomon_sim.runner.processes import Process, Processes
 from priomon_sim.runner.progress import print_notes, run_progress
 from priomon_sim.runner.replay import ReplayRecorder
+from priomon_sim.scenario.added_groups import list_groups, warn_about_added_groups
 from priomon_sim.scenario.document import Scenario, validate_source, warn_about_units
 from priomon_sim.scenario.errors import ScenarioWarning
 from priomon_sim.scenario.parameters import Seconds as Seconds
@@ -479,9 +480,11 @@ def _merge_settings(
         source = read_yaml(file)
         source.data.setdefault("name", file.stem)
         folder = file.parent
+    groups = list_groups(source)
     for path, value in _flatten((), _inline_graph(settings)):
         source.put(path, _to_yaml_value(value), location, location)
     warn_about_units(source)
+    warn_about_added_groups(source, groups)
     return source, folder
 
 

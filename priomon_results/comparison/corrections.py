@@ -54,6 +54,11 @@ CORRECTIONS = (
     ),
     Correction("0.11.0", "the busiest node's rate included its downtime", _has_downtime),
     Correction("0.11.0", "an early fault left the warm-up in all figures", _has_early_fault),
+    Correction(
+        "0.12.0",
+        "a group did not take the recorded machines that are named after it",
+        lambda summary: summary.get("node_groups") and summary.get("replayed_machines"),
+    ),
 )
 
 

@@ -21,7 +21,7 @@ from priomon_results.measure.staleness import Publications, to_positions
 
 
 class Workload(Protocol):
-    """The values that the machines really have. They change about every `step` ns."""
+    """The values that the machines really have. They change at most about every `step` ns."""
 
     step: int
 

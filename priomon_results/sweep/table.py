@@ -100,6 +100,7 @@ class SweepRow:
     lacks_changes: bool = False
     missing: str = "never"
     extremes: tuple[float | None, float | None] = (None, None)
+    lacks_members: bool = False  # the measure is that of an empty group
 
     @property
     def is_live(self) -> bool:
@@ -114,7 +115,7 @@ class SweepRow:
 
     def __str__(self) -> str:
         if self.lacks_changes:
-            return NO_CHANGES
+            return PLACEHOLDER if self.lacks_members else NO_CHANGES
         factor = 100 if self.measure in SHARE_MEASURES else 1
         low, high = self.interval
         middle = None if self.median is None else factor * self.median
@@ -286,11 +287,17 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
             lacks_changes=bool(lacks),
             missing=words.get((point, measure), "never"),
             extremes=(by_seed[0], by_seed[-1]) if by_seed else (None, None),
+            lacks_members=bool(lacks) and _is_empty_group(point, measure, values),
         )
         rows.append(row)
     custom = custom_measure_names(store, sweep.id)
     slowdown = describe_slowdown(store, sweep.id) if MODE in sweep.units else ""
     return SweepTable(sweep, rows, custom, _find_percent_paths(store, sweep.id), slowdown)
+
+
+def _is_empty_group(point: int, measure: str, values: Mapping[tuple[int, str], Any]) -> bool:
+    subject, colon, _ = measure.partition(": ")  # a group, a metric, or both
+    return bool(colon) and {*values.get((point, f"{subject.split()[0]}: nodes"), ())} == {0}
 
 
 def _find_percent_paths(store: Store, sweep: int) -> set[str]:
@@ -564,7 +571,7 @@ def _explain_fault_times(table: SweepTable) -> list[str]:
 
 def _format_median(row: SweepRow) -> str:
     if row.median is None:
-        return NO_CHANGES if row.lacks_changes else row.missing
+        return str(row) if row.lacks_changes else row.missing
     if row.measure in SHARE_MEASURES:
         return format_percent(row.median)
     return f"{format_number(row.median)} {row.unit}".replace(" %", "%").rstrip()

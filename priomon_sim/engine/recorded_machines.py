@@ -2,7 +2,8 @@
 
 A run has one *replay* per node. Replay i is machine i of the trace, and further replays repeat the
 machines from random offsets. A node gets the replay of the machine that has its name, and the other
-nodes take the remaining replays in order.
+nodes take the remaining replays in order. For machines that are named after a group, see
+group_machines.py.
 """
 
 from __future__ import annotations
@@ -22,14 +23,11 @@ PADDING = re.compile(r"(?<=^node)0+(?=\d+$)")  # node07 is node7 in a larger clu
 
 def assign_replays(trace: Trace, names: Sequence[str]) -> tuple[Trace, list[int]]:
     """Return the trace with the replayed machines first, and the number of each node's replay."""
-    hosts = [trace.hosts.get(machine, machine) for machine in trace.nodes]
     if sorted(names) == numbered_names(len(names)):
         # The user did not choose these names, so they do not choose the machines.
-        matches = _match_machines(names, trace.nodes, hosts)
+        matches = _match_machines(names, trace.nodes, _list_hosts(trace))
     else:
-        matches = _match_machines(
-            names, [*map(vertex_name, trace.nodes)], [*map(vertex_name, hosts)]
-        )
+        matches = match_chosen_names(trace, names)
         if not matches and len(trace.nodes) > 1:
             note = (
                 "no recorded machine has a node's name, so the nodes take them in order: "
@@ -45,6 +43,16 @@ def assign_replays(trace: Trace, names: Sequence[str]) -> tuple[Trace, list[int]
     if matches:
         trace = replace(trace, notes=[*trace.notes, *_note_matches(names, matches, own)])
     return trace, replays
+
+
+def match_chosen_names(trace: Trace, names: Sequence[str]) -> dict[int, int]:
+    """Return the machine that has a node's name, by node, for names that the user has chosen."""
+    machines, hosts = ([*map(vertex_name, each)] for each in (trace.nodes, _list_hosts(trace)))
+    return _match_machines(names, machines, hosts)
+
+
+def _list_hosts(trace: Trace) -> list[str]:
+    return [trace.hosts.get(machine, machine) for machine in trace.nodes]
 
 
 def reorder_machines(trace: Trace, order: Sequence[int]) -> Trace:

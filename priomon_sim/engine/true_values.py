@@ -39,30 +39,37 @@ class TrueValues:
 
     Attributes:
         series: By node: float64 [rows, metrics]. The rows repeat if the run is longer.
-        step: The duration of a row.
+        row_lengths: By node: the duration of a row.
+        step: The shortest of those.
         phases: By node: see `draw_phases`. By default, rows change halfway between the multiples
-            of `step`, so that a node that samples once per step reads each row in turn.
+            of their length, so that a node that samples at that interval reads each row in turn.
         spikes: By node, for the nodes that have any.
         is_sampled: Whether the rows are real agents' samples, between which nothing is known.
 
-    With `averaging`, nodes read some metrics as means of several rows.
+    With `averaging`, nodes read some metrics as means of several rows. That argument and `step`
+    have one value for all nodes, or a list with one for each.
     """
 
     def __init__(
         self,
         series: Sequence[NDArray[np.float64]],
-        step: int,
+        step: int | list[int],
         phases: Sequence[int] | None = None,
         spikes: Iterable[tuple[int, Spike]] = (),
         is_sampled: bool = False,
-        averaging: Averaging | None = None,
+        averaging: Averaging | list[Averaging | None] | None = None,
     ) -> None:
         self.series = [np.asarray(rows, np.float64) for rows in series]
-        self.step = step
-        self.phases = [step // 2] * len(series) if phases is None else phases
+        self.row_lengths = step if isinstance(step, list) else [step] * len(series)
+        self.step = min(step) if isinstance(step, list) else step
+        self.phases = [length // 2 for length in self.row_lengths] if phases is None else phases
         self.is_sampled = is_sampled
-        self._means = [RowMeans(rows, averaging) for rows in self.series] if averaging else []
-        self._averaged = averaging.metrics if averaging else ()
+        averagings = averaging if isinstance(averaging, list) else [averaging] * len(series)
+        self._means = [
+            RowMeans(rows, each) if each else None
+            for rows, each in zip(self.series, averagings, strict=True)
+        ]
+        self._averaged = [each.metrics if each else () for each in averagings]
         self.spikes: dict[int, Spikes] = {}
         for node, spike in spikes:
             self.spikes_of(node).add(spike)
@@ -73,39 +80,39 @@ class TrueValues:
 
     def _read_row(self, node: int, metric: int, time: int) -> float:
         rows = self.series[node]
-        return rows.item((time + self.phases[node]) // self.step % len(rows), metric)
+        return rows.item((time + self.phases[node]) // self.row_lengths[node] % len(rows), metric)
 
     def sample(self, node: int, now: int) -> list[float]:
         """Take a sample of a node's metrics."""
-        rows, row = self.series[node], (now + self.phases[node]) // self.step
+        rows, row = self.series[node], (now + self.phases[node]) // self.row_lengths[node]
         values: list[float] = rows[row % len(rows)].tolist()
-        if self._means:
-            self._means[node].apply_to_sample(values, row)
+        if means := self._means[node]:
+            means.apply_to_sample(values, row)
         if node in self.spikes:
             self.spikes[node].apply(values, now)
         return values
 
     def check(self, node: int, metrics: Iterable[int], now: int) -> dict[int, Reading]:
         """Read some of a node's metrics between two samples, without affecting those."""
-        rows, row = self.series[node], (now + self.phases[node]) // self.step
+        rows, row = self.series[node], (now + self.phases[node]) // self.row_lengths[node]
         readings: dict[int, Reading] = {}
         for metric in metrics:
             readings[metric] = rows.item(row % len(rows), metric)
-        if self._means:
-            self._means[node].apply_to_check(readings, row)
+        if means := self._means[node]:
+            means.apply_to_check(readings, row)
         if node in self.spikes:
             self.spikes[node].apply_to_check(readings, now)
         return readings
 
     def calm_until(self, node: int, metric: int, threshold: float, now: int) -> int:
         """Return a time before which only a spike can take a reading across a threshold."""
-        if metric in self._averaged:  # a mean also depends on earlier rows
+        if metric in self._averaged[node]:  # a mean also depends on earlier rows
             return now
-        rows, row = self.series[node], (now + self.phases[node]) // self.step
+        rows, row = self.series[node], (now + self.phases[node]) // self.row_lengths[node]
         ahead = rows[row % len(rows) :, metric][:LOOK_AHEAD_ROWS]
         is_calm = np.isfinite(ahead) & ((ahead >= threshold) == (ahead[0] >= threshold))
         calm_rows = len(ahead) if is_calm.all() else int(is_calm.argmin())
-        return (row + calm_rows) * self.step - self.phases[node]
+        return (row + calm_rows) * self.row_lengths[node] - self.phases[node]
 
     def note_sample(self, node: int, now: int) -> None:
         """Record that a real agent has taken a sample; see `Spikes`."""
@@ -114,8 +121,8 @@ class TrueValues:
 
     def note_restart(self, node: int, now: int) -> None:
         """Record that a node has started again; see `Spikes`."""
-        if self._means:
-            self._means[node].note_restart()
+        if means := self._means[node]:
+            means.note_restart()
         if node in self.spikes:
             self.spikes[node].note_restart(now)
 
@@ -126,13 +133,13 @@ class TrueValues:
 
         The times rise from `start`. Each row holds until the next time, and may equal the next row.
         """
-        rows, phase = self.series[node], self.phases[node]
-        first_change = start + self.step - (start + phase) % self.step
-        times = np.append(np.int64(start), np.arange(first_change, end, self.step, dtype=np.int64))
+        rows, phase, step = self.series[node], self.phases[node], self.row_lengths[node]
+        first_change = start + step - (start + phase) % step
+        times = np.append(np.int64(start), np.arange(first_change, end, step, dtype=np.int64))
         spikes = list(self.spikes[node].between(start, end)) if node in self.spikes else []
         if edges := [at for spike in spikes for at in (spike.start, spike.end) if start < at < end]:
             times = np.union1d(times, edges)
-        values = rows[(times + phase) // self.step % len(rows)]
+        values = rows[(times + phase) // step % len(rows)]
         for spike in spikes:
             first, last = times.searchsorted([spike.start, spike.end])
             values[first:last, spike.metric] = spike.value

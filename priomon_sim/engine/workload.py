@@ -7,7 +7,7 @@ it, and a longer run starts with the same values as a shorter one.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache
 from pathlib import Path
@@ -20,6 +20,7 @@ from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import Metric
 from priomon_results import workload_speed
 from priomon_results.formatting import format_duration, format_number
+from priomon_sim.engine.group_machines import assign_group_replays, find_group_machines
 from priomon_sim.engine.recorded_machines import assign_replays, reorder_machines
 from priomon_sim.inputs.folders import list_data_files
 from priomon_sim.inputs.trace import Trace, read_trace
@@ -39,6 +40,7 @@ from priomon_sim.scenario.workload import (
     Workload,
 )
 from priomon_sim.scenario.workload import Trace as TraceSettings
+from priomon_sim.scenario.yaml_source import format_path
 
 SPARE_ROWS = 2  # a run starts and ends in the middle of a row
 CACHED_TRACES = 8
@@ -71,11 +73,13 @@ def note_implied_speed(scenario: Scenario) -> list[str]:
     """Return a note if the gossip period or the sampling interval has changed the workload."""
     if find_implied_step(scenario) in (None, GossipSettings().period):
         return []
-    cause, line = "sampling interval", "workload.every: 1 s"
-    if scenario.workload is None:
-        line = "workload: {kind: synthetic, every: 1 s}"
-    elif scenario.workload.kind == "trace":
-        cause, line = "gossip period", "workload.every: recorded"
+    implied = [item for item in scenario.list_workloads().items() if item[1].every is None]
+    cause, line = "sampling interval", "workload: {kind: synthetic, every: 1 s}"
+    if implied:
+        path, workload = implied[-1]
+        line = f"{format_path(path)}.every: 1 s"
+        if workload.kind == "trace":
+            cause, line = "gossip period", f"{format_path(path)}.every: recorded"
     return [
         f"the workload changes once per {cause}, so a longer one looks more accurate than "
         f"it is; set `{line}`"
@@ -122,8 +126,11 @@ def create_rows(
     window = Random(f"{seed} window")
     position = window.random()
     names = names or scenario.node_names()
+    has_choice, named = len(trace.nodes) > 1, find_group_machines(trace, scenario.groups)
     if workload.random_window:
         trace, replays = shuffle_machines(trace, window), [*range(nodes)]
+    elif named:
+        trace, replays = assign_group_replays(trace, names, named)
     else:
         trace, replays = assign_replays(trace, names)
     trace = close_pauses(trace, nodes)
@@ -136,20 +143,20 @@ def create_rows(
     start = 0
     if workload.random_window:
         trace, start = move_window(trace, position, steps)
-    else:
+    elif not named:  # a random window would ignore the names
         reading.append(coverage_note(trace, nodes, steps))
     notes = [replay_note(trace, nodes, steps, start)]
     if any(reading):
         notes.append("; ".join(filter(None, reading)))
     notes += [f"the trace may be misread: {warning}" for warning in trace.warnings]
-    series = replay_series(trace, nodes, seed, steps)
+    series = replay_series(trace, replays, seed, steps)
     notes += remove_marks(series)
     notes += note_coarse_rows(step, every)
     summary = {}
-    if len(trace.nodes) > 1:
+    if has_choice:
         machines = (trace.nodes[replay % len(trace.nodes)] for replay in replays)
         summary["replayed_machines"] = dict(sorted(zip(names, machines, strict=True)))
-    return WorkloadRows([series[replay] for replay in replays], step, notes, summary)
+    return WorkloadRows(series, step, notes, summary)
 
 
 def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:
@@ -236,11 +243,11 @@ def move_window(trace: Trace, position: float, steps: int) -> tuple[Trace, int]:
     return replace(trace, series=series), starts[0]
 
 
-def replay_series(trace: Trace, nodes: int, seed: int, steps: int) -> list[Series]:
-    """Return `steps` recorded rows for each node. The recording repeats if it is too short.
+def replay_series(trace: Trace, replays: Iterable[int], seed: int, steps: int) -> list[Series]:
+    """Return `steps` recorded rows for each replay. The recording repeats if it is too short.
 
-    For each recorded machine, one node replays its rows from the start. If there are more nodes
-    than machines, the extra nodes start at random offsets, which are distinct as long as there are
+    Replay i has the rows of machine i from the start. The replays after the last machine go
+    through the machines again, from random offsets, which are distinct as long as there are
     enough rows. Machines on one clock all start over when the last of them ends.
     """
     # Offset 0 is left out, because the machine's first node uses it.
@@ -250,8 +257,8 @@ def replay_series(trace: Trace, nodes: int, seed: int, steps: int) -> list[Serie
     ]
     lap = max((len(trace.series[machine]) for machine in trace.aligned), default=steps)
     replayed = []
-    for node in range(nodes):
-        repeat, machine = divmod(node, len(trace.series))
+    for replay in replays:
+        repeat, machine = divmod(replay, len(trace.series))
         recorded = trace.series[machine]
         choices = offsets[machine]
         rows = np.arange(steps) % (lap if machine in trace.aligned else steps)

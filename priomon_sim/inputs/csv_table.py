@@ -67,6 +67,7 @@ DATE_TIME = re.compile(
 )
 MONTH_NAME = re.compile("jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec", re.IGNORECASE)
 DAY_AND_MONTH = re.compile(r"(\d\d?)([-/.])(\d\d?)\b")  # in either order
+ANNOTATIONS = ("#group", "#datatype", "#default")  # InfluxDB writes them above each table
 ZONE_NAME = re.compile(r" [A-Za-z]{2,5}$")
 # Spreadsheets store a time as the number of days since 1899-12-30.
 SERIAL_1970, SERIAL_2100 = 25_569, 73_051
@@ -297,6 +298,8 @@ class CsvTable:
             is_declaration = line == 1 and cells[0].startswith("sep=")
             if line <= self.header_line or is_declaration or is_comment or is_unit_row:
                 continue
+            if cells[0] in ANNOTATIONS or (self.header_line and cells == self.names):
+                continue  # another table begins
             if len(cells) < width - self.names.count("") or any(cells[width:]):
                 raise self.error(
                     line, f"found {len(cells)} cells, expected {width} as in the header"

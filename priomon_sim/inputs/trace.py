@@ -10,7 +10,7 @@ each machine's rows must be sorted by time, in either direction. The steps are:
     trace_pauses.py                 skips the pauses between the files of a host
     trace_clock.py                  puts the series on one clock
 
-Exports from PrioMon, sysstat (`sadf -d`), Netdata and Grafana are recognised automatically.
+Exports from PrioMon, sysstat (`sadf -d`), Netdata, Grafana and InfluxDB are recognised.
 """
 
 from __future__ import annotations

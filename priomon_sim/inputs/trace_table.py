@@ -14,6 +14,7 @@ from priomon_sim.inputs.trace_columns import (
     find_first_column,
     find_formula,
 )
+from priomon_sim.inputs.trace_influx import find_influx_formulas, list_query_columns
 from priomon_sim.inputs.trace_layout import missing_time_error
 from priomon_sim.inputs.trace_order import (
     MIN_UNIX_SECONDS,
@@ -28,7 +29,11 @@ from priomon_sim.inputs.trace_rows import (
     NAME_THE_MACHINES,
     MachineRows,
 )
-from priomon_sim.inputs.trace_wide import find_column_per_machine, find_series_column
+from priomon_sim.inputs.trace_wide import (
+    find_column_per_machine,
+    find_series_column,
+    note_machine_columns,
+)
 from priomon_sim.suggestions import join_words
 
 HISTORY_COLUMNS = ["time", "node"]  # `priomon history --csv` begins with these, and has Unix times
@@ -74,12 +79,13 @@ def read_table(table: CsvTable, reading: Reading) -> dict[str, MachineRows]:
         if table.detect_serial_dates(name, index, node_index):
             notes.append(f"the column {name!r} was read as spreadsheet dates (days since 1900)")
 
-    used = {node_index, *(index for index, _ in time_columns)}
-    formulas = {}
-    for metric, columns in metrics.items():
-        if formula := find_formula(table, metric, reading.units[metric], columns):
-            formulas[metric] = formula
-            used |= formula.indexes
+    used = {node_index, *(index for index, _ in time_columns), *list_query_columns(table)}
+    formulas = find_influx_formulas(table, node_index, reading) or {
+        metric: formula
+        for metric, columns in metrics.items()
+        if (formula := find_formula(table, metric, reading.units[metric], columns))
+    }
+    used.update(*(formula.indexes for formula in formulas.values()))
     if node_index is None and not formulas:
         used.add(node_index := find_series_column(table))
     clocks = [] if time_columns and formulas else [*find_clocks(table, used, node_index, reading)]
@@ -150,9 +156,7 @@ def _assign_columns(
         sources = {missing[0]: list_names(list(layout))}
         if len(layout) > 1:
             _warn_of_clock_names(table, used, reading)
-            reading.notes.append(
-                f"each of the {len(layout):,} columns was read as the {missing[0]} of one machine"
-            )
+            reading.notes.append(note_machine_columns(layout, missing[0]))
     elif len(missing) == len(metrics) and width == 1:
         others = ", ".join(f"{metric}: {{enabled: false}}" for metric in missing[1:])
         raise table.error(

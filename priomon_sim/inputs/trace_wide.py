@@ -6,7 +6,7 @@ is not used.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Set
+from collections.abc import Collection, Iterable, Set
 
 from priomon_sim.inputs.cells import (
     MISSING_VALUES,
@@ -28,6 +28,7 @@ COMPONENT_WORDS = {
     *("idle", "iowait", "free", "total", "available", "avail", "cached", "buffers"),
     *("recv", "trans", "receive", "transmit", "rx", "tx"),
 }
+STATISTICS = {"average", "minimum", "maximum", "sum", "samplecount"}  # of CloudWatch
 NAME_THE_VALUES = "if it is not a machine's values, name the right column in workload.columns"
 
 
@@ -36,7 +37,7 @@ def find_series_column(table: CsvTable) -> int | None:
     if table.keys.count(SERIES_COLUMN) != 1:
         return None
     index = table.keys.index(SERIES_COLUMN)
-    return index if _is_text(table, index) and not _has_components({*table.cells(index)}) else None
+    return index if _is_text(table, index) and not has_components({*table.cells(index)}) else None
 
 
 def find_column_per_machine(
@@ -47,7 +48,7 @@ def find_column_per_machine(
     # If all columns have text, reading them reports the line at fault.
     columns = [(index, name) for index, name in free if not _is_text(table, index)] or free
     names = [name for _, name in columns]
-    if not columns or _has_components(names):
+    if not columns or has_components(names):
         raise table.error(
             table.header_line,
             f"cannot tell which columns make up {metric}; name them in workload.columns",
@@ -66,6 +67,14 @@ def find_column_per_machine(
     }
 
 
+def note_machine_columns(names: Collection[str], metric: str) -> str:
+    """Return the note for several columns that have become machines."""
+    note = f"each of the {len(names):,} columns was read as the {metric} of one machine"
+    if STATISTICS.isdisjoint(map(column_key, names)):
+        return note
+    return f"{note} (if they are statistics of one machine, name one in `workload.columns`)"
+
+
 def _is_text(table: CsvTable, index: int) -> bool:
     """Return whether a column has some text, and not a single number."""
     has_text = False
@@ -76,7 +85,8 @@ def _is_text(table: CsvTable, index: int) -> bool:
     return has_text
 
 
-def _has_components(names: Iterable[str]) -> bool:
+def has_components(names: Iterable[str]) -> bool:
+    """Return whether any name is that of a part of a metric, such as `idle`."""
     return any(word in COMPONENT_WORDS for name in names for word in column_key(name).split("_"))
 
 

@@ -18,6 +18,7 @@ from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkModel
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.network.routes import ActiveFault, Pair
 from priomon_sim.planning.crash_notes import note_forwarding_vertices, note_undetected_crashes
+from priomon_sim.planning.join_notes import note_leftover_nodes
 from priomon_sim.planning.network_plan import NetworkPlan, Rule
 from priomon_sim.planning.sampling import note_frequent_refreshes, note_idle_checks
 from priomon_sim.planning.timeline import Timeline
@@ -43,6 +44,7 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *_note_idle_suspicion_unit(scenario),
         *_note_missing_ticks(scenario),
         *_note_idle_faults(scenario, timeline),
+        *note_leftover_nodes(scenario, network.names, timeline),
         *(note_undetected_crashes(scenario, timeline) if can_detect else ()),
         *note_forwarding_vertices(network, timeline),
     ]

@@ -19,8 +19,10 @@ MAX_SUBDIVISIONS = 100  # limits the work for a mean, at the price of rounding a
 MIN_ROWS_PER_MEAN, ADVISED_ROWS_PER_MEAN = 5, 20
 
 
-def expand_spikes(scenario: Scenario, timeline: Timeline, step: int) -> list[tuple[int, Spike]]:
-    """Return the spikes, each with one of its nodes. A row of the workload lasts `step` ns."""
+def expand_spikes(
+    scenario: Scenario, timeline: Timeline, row_lengths: Sequence[int]
+) -> list[tuple[int, Spike]]:
+    """Return the spikes, each with one of its nodes. `row_lengths` is by node, in ns."""
     columns = {metric.name: column for column, metric in enumerate(scenario.enabled_metrics())}
     lengths = defaultdict(set)
     for fault, node, _ in timeline.spikes:
@@ -31,7 +33,7 @@ def expand_spikes(scenario: Scenario, timeline: Timeline, step: int) -> list[tup
         end = until if fault.lasts else NEVER
         spike = Spike(columns[fault.metric], fault.value, fault.at, end, fault.exact)
         if fault.exact and scenario.metrics[fault.metric].average:
-            own_step = _find_common_step([step, *lengths[node, fault.metric]])
+            own_step = _find_common_step([row_lengths[node], *lengths[node, fault.metric]])
             if averaging := plan_averaging(scenario, own_step):
                 spike = replace(spike, step=own_step, check_window=averaging.check_rows * own_step)
         spikes.append((node, spike))
@@ -43,11 +45,18 @@ def _find_common_step(lengths: Sequence[int]) -> int:
     return max(gcd(*lengths), min(lengths) // MAX_SUBDIVISIONS, MIN_STEP_NS)
 
 
-def note_inexact_spikes(scenario: Scenario, timeline: Timeline, step: int) -> Iterator[str]:
+def note_inexact_spikes(
+    scenario: Scenario, timeline: Timeline, row_lengths: Sequence[int]
+) -> Iterator[str]:
     """Yield a note if samples show more of a spike than they would of a real load."""
     faults = [fault for fault, _, _ in timeline.spikes if not fault.exact]
     short = [fault for fault in faults if (fault.lasts or NEVER) < scenario.sample_interval]
-    diluted = faults if plan_averaging(scenario, step) else short
+    averaged = {length for length in {*row_lengths} if plan_averaging(scenario, length)}
+    diluted = short + [
+        fault
+        for fault, node, _ in timeline.spikes
+        if not fault.exact and row_lengths[node] in averaged
+    ]
     effects = ["lengthened to the next sample"] if short else []
     if any(scenario.metrics[fault.metric].average for fault in diluted):
         effects.append("not averaged")
@@ -56,20 +65,22 @@ def note_inexact_spikes(scenario: Scenario, timeline: Timeline, step: int) -> It
             f"unlike a real load, a {'short ' if short else ''}spike is {' and '.join(effects)}; "
             "give it `exact: true`"
         )
-    yield from _note_early_spikes(scenario, timeline, step)
+    yield from _note_early_spikes(scenario, timeline, row_lengths)
 
 
-def _note_early_spikes(scenario: Scenario, timeline: Timeline, step: int) -> Iterator[str]:
+def _note_early_spikes(
+    scenario: Scenario, timeline: Timeline, row_lengths: Sequence[int]
+) -> Iterator[str]:
     """Yield a note if a mean has so few rows that an exact spike fills much of it at once."""
     metrics = scenario.enabled_metrics()
     checked = select_checked(metrics, scenario.sample_interval, scenario.alarm_interval)
-    for _, spike in expand_spikes(scenario, timeline, step):
+    for node, spike in expand_spikes(scenario, timeline, row_lengths):
         name = metrics[spike.metric].name
         if not (spike.is_exact and scenario.metrics[name].average):
             continue
         is_checked = spike.metric in checked
         window = find_check_window(scenario) if is_checked else scenario.sample_interval
-        row = min(spike.step or step, window)
+        row = min(spike.step or row_lengths[node], window)
         if window < MIN_ROWS_PER_MEAN * row:
             shorter = f"{max(1, window // ADVISED_ROWS_PER_MEAN // MIN_STEP_NS)} ms"
             advice = f"set `workload.every: {shorter}`"

@@ -75,9 +75,9 @@ class ClusterPlan(Plan):
     alarm_every: int = 0  # ns, or 0 for no checks between samples
     # See `TrueValues` for these four. There are no series if agents measure their machines.
     series: Series | None
-    step: int
+    row_lengths: list[int]
     phases: list[int] | None  # None if the series are real agents' samples
-    averaging: Averaging | None = None
+    averagings: list[Averaging | None]
     spikes: Sequence[tuple[int, Spike]] = ()  # each with one of its nodes
     workload_summary: dict[str, Any] = field(default_factory=dict)  # see `WorkloadRows`
     link: links.LinkModel  # the default model
@@ -89,6 +89,11 @@ class ClusterPlan(Plan):
     budgets: list[int]  # by node: its data budget in bytes per month, or 0
     seed_node: int | None = None  # with `start: seed`
     history_bytes: int = 0  # the memory that grows with the duration of the run
+
+    @property
+    def step(self) -> int:
+        """The duration (ns) of the shortest rows."""
+        return min(self.row_lengths)
 
     def find_strangers(self, node: int) -> frozenset[int]:
         """Return the nodes whose addresses a node has to learn.
@@ -122,11 +127,11 @@ class ClusterPlan(Plan):
             return None
         return TrueValues(
             self.series,
-            self.step,
+            self.row_lengths,
             self.phases,
             plan_spikes(self),
             is_sampled=self.phases is None,
-            averaging=self.averaging,
+            averaging=self.averagings,
         )
 
     @property
@@ -169,7 +174,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
 
     notes: list[str] = []
     workload_summary: dict[str, Any] = {}
-    step, is_sampled = sample_every, series is not None
+    row_lengths, is_sampled = [sample_every] * scenario.nodes, series is not None
     if series is not None:
         _check_series(series, scenario.nodes, len(metrics))
         notes.append(
@@ -177,7 +182,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
             f"(at least {min(map(len, series)):,} samples each)."
         )
     elif scenario.workload is not None:
-        series, step, notes, workload_summary = create_fleet_rows(
+        series, row_lengths, notes, workload_summary = create_fleet_rows(
             scenario, scenario.workload, metrics, sample_every
         )
     else:
@@ -189,12 +194,13 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     plan.notes[:0] = notes
     if series is not None and not is_sampled:
         plan.notes.extend(note_implied_speed(scenario))
-        plan.notes.extend(note_instant_samples(scenario, step))
-    plan.notes.extend(note_inexact_spikes(scenario, plan.timeline, step))
+        plan.notes.extend(note_instant_samples(scenario, min(row_lengths)))
+    plan.notes.extend(note_inexact_spikes(scenario, plan.timeline, row_lengths))
     plan.notes.extend(note_undelayed_metrics(scenario))
 
-    phases = draw_fleet_phases(scenario, step)
-    if averaging := plan_averaging(scenario, step):
+    phases = draw_fleet_phases(scenario, row_lengths)
+    averagings = {length: plan_averaging(scenario, length) for length in {*row_lengths}}
+    if averaging := averagings[min(row_lengths)]:
         workload_summary["averaged_metrics"] = [metrics[index].name for index in averaging.metrics]
 
     gossip = scenario.gossip.settings()
@@ -216,10 +222,10 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
         gossip=replace(gossip, datagram_limit=gossip.datagram_limit - seal),
         sample_every=sample_every,
         alarm_every=scenario.alarm_interval,
-        averaging=averaging,
+        averagings=[averagings[length] for length in row_lengths],
         series=series,
-        step=step,
-        spikes=expand_spikes(scenario, plan.timeline, step),
+        row_lengths=row_lengths,
+        spikes=expand_spikes(scenario, plan.timeline, row_lengths),
         workload_summary=workload_summary,
         phases=None if is_sampled else phases,
         link=network.default,

@@ -7,8 +7,6 @@ The sections that pass are then checked for conflicts, so that one mistake does 
 from __future__ import annotations
 
 import re
-import sys
-import warnings
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import cache
@@ -20,11 +18,12 @@ from pydantic import ValidationError
 from pydantic.json_schema import GenerateJsonSchema
 
 from priomon_core.config import CLASS_PATH
+from priomon_sim.scenario.added_groups import list_groups, warn_about_added_groups
 from priomon_sim.scenario.bare_words import allow_bare_words, expand_bare_words
 from priomon_sim.scenario.classes import find_plugins
 from priomon_sim.scenario.consistency import find_conflicts
 from priomon_sim.scenario.error_messages import explain_errors, fix_quotes_and_case
-from priomon_sim.scenario.errors import Problem, ScenarioError, ScenarioWarning
+from priomon_sim.scenario.errors import Problem, ScenarioError, warn_user
 from priomon_sim.scenario.examples import TAG_KEYS
 from priomon_sim.scenario.model import Scenario as Scenario
 from priomon_sim.scenario.model import find_source_file as find_source_file
@@ -82,6 +81,7 @@ def read_source(
     file is not valid YAML.
     """
     source = read_yaml(path)
+    groups = list_groups(source)
     problems: list[Problem] = []
     for name, text in overrides:
         try:
@@ -89,6 +89,7 @@ def read_source(
         except ScenarioError as error:
             problems += error.problems
     warn_about_units(source)
+    warn_about_added_groups(source, groups)
     default_name = re.sub(r"[^\w.-]+", "-", normalize("NFC", path.stem)).lstrip("._-")
     source.data.setdefault("name", default_name or "scenario")
     return source, problems
@@ -96,13 +97,6 @@ def read_source(
 
 def warn_about_units(source: Source) -> None:
     """Warn about numbers that probably lack a unit, such as `latency: 10` or `loss: 1`."""
-    # Attribute the warning to the first caller outside this package: the user's script or notebook.
-    stack_level = 1
-    frame = sys._getframe()
-    while frame.f_back and frame.f_globals.get("__name__", "").startswith("priomon_sim."):
-        stack_level += 1
-        frame = frame.f_back
-
     for path, location in source.values.items():
         value = source.value_at(path)
         if isinstance(value, str):
@@ -116,7 +110,7 @@ def warn_about_units(source: Source) -> None:
             message = "1 means 100%; if you mean one percent, write 1%"
         else:
             continue
-        warnings.warn(str(location.problem(path, message)), ScenarioWarning, stacklevel=stack_level)
+        warn_user(location.problem(path, message))
 
 
 def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = ()) -> Scenario:

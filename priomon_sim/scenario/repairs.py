@@ -30,6 +30,7 @@ from priomon_sim.scenario.examples import (
     walk_paths,
 )
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS
+from priomon_sim.scenario.group_examples import fit_groups, name_groups
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path, parse_scalar
@@ -108,15 +109,14 @@ def repair_key(path: YamlPath, source: Source, known: Collection[str]) -> tuple[
         if line := _write_value(target, value, written):
             return target, line
     if sibling:
-        return (*parent, sibling), _show_example(
-            (*parent, sibling), (key, value, written if parent else "")
-        )
+        words = (key, value, written if parent else "")
+        return (*parent, sibling), _show_example((*parent, sibling), words, source)
     if targets and targets[0][-1] != key:  # another word for a setting whose values differ
-        return targets[0], _show_example(targets[0], value)
+        return targets[0], _show_example(targets[0], value, source)
     if isinstance(value, dict) and not parent:  # a needless section, such as `simulation`
         inner = {name: each for name, each in value.items() if _is_valid({name: each})}
         return (), "\n".join(_format_line({name: each}) for name, each in inner.items())
-    return (), _show_example(path, written)
+    return (), _show_example(path, written, source)
 
 
 def repair_value(path: YamlPath, source: Source) -> str:
@@ -126,7 +126,7 @@ def repair_value(path: YamlPath, source: Source) -> str:
         written = source.value_at(path[:-1] or path)
         if line := _write_value(path, source.value_at(path), written, is_refused=True):
             return line
-    return _show_example(path, written)
+    return _show_example(path, written, source)
 
 
 def read_with_key(path: YamlPath, source: Source) -> Any:
@@ -249,6 +249,8 @@ def _write_value(path: YamlPath, value: Any, written: object, is_refused: bool =
 
 def _respell(path: YamlPath, value: Any) -> Iterator[Any]:
     """Yield other ways to write what a value may mean."""
+    if path[-1] == "reaches":  # any text would pass for a group's name
+        return
     if value is False or value in ("off", "unlimited", {"enabled": False}):
         yield "none"
     elif isinstance(value, (int, float)):
@@ -279,9 +281,13 @@ def _place(path: YamlPath, value: Any, written: object) -> Iterator[dict[str, An
         yield example
 
 
-def _show_example(path: YamlPath, written: object) -> str:
+def _show_example(path: YamlPath, written: object, source: Source) -> str:
     """Return a line with a usual value for the setting at `path`, or for its section."""
     example = find_example(path, written)
+    if isinstance(groups := source.data.get("groups"), dict) and groups:
+        if path[0] == "groups":
+            return _format_line({"groups": fit_groups(path, written, groups)})
+        example = name_groups(example, groups)
     if example and path[-1] in TAG_KEYS:  # a kind is shown with its keys
         return _format_line(example)
     for settings in (example, _list_defaults()):

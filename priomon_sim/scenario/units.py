@@ -26,6 +26,21 @@ NUMBER = r"[-+]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][-+]?[0-9]{1,3})?"
 QUANTITY = re.compile(rf"\s*({NUMBER})\s*([^\s\d]*)\s*")
 # A comma before exactly three digits is not matched, because it could be a thousands separator.
 DECIMAL_COMMA = re.compile(r"^(\s*[-+]?\d+),(\d{1,2}|\d{4,})(?!\d)")
+# Other spellings that can mean only one unit. Mb/s is not among them, because many mean MB/s by it.
+OTHER_SPELLINGS = {
+    re.compile(r"(?<=[\d\s])[kK](?:bps|[bB]it/s)\s*$"): "kbit/s",
+    re.compile(r"(?<=[\d\s])[mM](?:bps|[bB]it/s)\s*$"): "Mbit/s",
+    re.compile(r"(?<=[\d\s])[gG](?:bps|[bB]it/s)\s*$"): "Gbit/s",
+    re.compile(r"(?<=[\d\s])bps\s*$"): "bit/s",
+    re.compile(r"(?<=B)(?i:\s*(?:/|\sper\s)\s*mo(?:nth)?)\s*$"): "/month",
+}
+
+
+def _split_quantity(text: str) -> re.Match[str] | None:
+    """Match a number and its unit, which gets its usual spelling."""
+    for pattern, usual in OTHER_SPELLINGS.items():
+        text = pattern.sub(usual, text)
+    return QUANTITY.fullmatch(text)
 
 
 @dataclass(frozen=True, eq=False)
@@ -48,7 +63,7 @@ class Quantity:
         """Convert a number or a string with a unit to base units. Raises `SettingError`."""
         match = None
         if isinstance(value, (int, float, str)) and not isinstance(value, bool):
-            match = QUANTITY.fullmatch(DECIMAL_COMMA.sub(r"\1.\2", str(value)))
+            match = _split_quantity(DECIMAL_COMMA.sub(r"\1.\2", str(value)))
         if not match:
             raise SettingError(f"found {describe_value(value)}, expected {self._example()}")
         number, unit = match.groups()
@@ -190,13 +205,18 @@ def to_plain_value(value: Any) -> tuple[PlainValue, str]:
     if not isinstance(value, str):
         return json.dumps(value), ""
     quantity = _quantity_of(value)
-    if quantity is None:
+    if quantity is None or quantity not in TABLE_UNITS:  # tables show a budget as it was written
         return value, ""
     factor, unit = TABLE_UNITS[quantity]
     try:
         return float(Decimal(str(quantity.parse(value))) * Decimal(str(factor))), unit
     except SettingError:  # out of range, which the setting's own validation will report
         return value, ""
+
+
+def to_axis_value(path: str, value: Any) -> tuple[PlainValue, str]:
+    """Return `to_plain_value` for a varied setting. A description such as "10 Mbps" stays text."""
+    return (value, "") if path == "description" else to_plain_value(value)
 
 
 def interpolate(start: Any, stop: Any, fraction: float, scale: str) -> Any:
@@ -244,10 +264,12 @@ def _is_finite_number(value: object) -> bool:
 
 def _quantity_of(value: Any) -> Quantity | None:
     """Return the kind of quantity, such as `DURATION`, that a string's unit implies, or None."""
-    match = QUANTITY.fullmatch(value) if isinstance(value, str) else None
+    match = _split_quantity(value) if isinstance(value, str) else None
     if match is None:
         return None
-    return next((quantity for quantity in TABLE_UNITS if match[2] in quantity.units), None)
+    return next(
+        (quantity for quantity in (*TABLE_UNITS, BUDGET) if match[2] in quantity.units), None
+    )
 
 
 def sample_unit_cube(

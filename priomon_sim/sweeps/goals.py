@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 
 from priomon_core.config import SECOND
@@ -17,6 +17,7 @@ from priomon_results.measure.catalog import resolve_measure_name
 from priomon_results.measure.entry import SINGULAR_UNITS, Goal, Measure
 from priomon_results.measure.names import measure_identifier
 from priomon_sim.scenario.document import Scenario
+from priomon_sim.scenario.errors import warn_user
 from priomon_sim.scenario.units import DURATION, NUMBER, RATE, SIZE, Quantity
 
 GOAL_PATTERN = re.compile(
@@ -39,12 +40,28 @@ QUANTITIES: dict[str, tuple[Quantity, int]] = {
 
 def available_measures(scenario: Scenario) -> dict[str, Measure]:
     """Return the measures that goals for this scenario can use, keyed by identifier."""
+    return {measure_identifier(measure.name): measure for measure in _list_measures(scenario)}
+
+
+def warn_about_ambiguous(scenario: Scenario, chosen: Iterable[Measure]) -> None:
+    """Warn about each measure of a group that has taken another measure's identifier."""
+    measures = _list_measures(scenario) if scenario.groups else []
+    for measure in chosen:
+        identifier = measure_identifier(measure.name)
+        for other in measures:
+            if other.name != measure.name and measure_identifier(other.name) == identifier:
+                warn_user(
+                    f"{identifier} is ambiguous, and was read as {measure.name!r}; "
+                    f"if you mean {other.name!r}, give the group another name"
+                )
+
+
+def _list_measures(scenario: Scenario) -> list[Measure]:
     units = {metric.name: metric.unit for metric in scenario.enabled_metrics()}
     settings = scenario.dump()
     entries = catalog.built_in_entries(catalog.Subjects(units, [*scenario.groups]))
     measures = catalog.measures_in(each for each in entries if each.applies.to_scenario(settings))
-    measures += [catalog.metric_error_measure(name, unit) for name, unit in units.items()]
-    return {measure_identifier(measure.name): measure for measure in measures}
+    return measures + [catalog.metric_error_measure(name, unit) for name, unit in units.items()]
 
 
 def find_measure(text: str, known: Mapping[str, Measure]) -> Measure:

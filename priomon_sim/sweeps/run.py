@@ -41,7 +41,7 @@ from priomon_sim.runner.pools import (
 )
 from priomon_sim.runner.progress import RunCounts, print_notes, sweep_progress
 from priomon_sim.scenario.model import Scenario
-from priomon_sim.scenario.units import to_plain_value
+from priomon_sim.scenario.units import to_axis_value
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.isolation import IsolatedRunner
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point
@@ -198,7 +198,7 @@ def _describe_plan(plan: Plan) -> tuple[Sweep, list[stored.Point]]:
         parameters = dict(point.values)
         if hashes := inputs.of_values(point.values):
             parameters[FILE_HASHES_KEY] = hashes
-        axes = {path: to_plain_value(value)[0] for path, value in point.values.items()}
+        axes = {path: to_axis_value(path, value)[0] for path, value in point.values.items()}
         return stored.Point(point.number, seed, parameters, axes, point.is_baseline, point.baseline)
 
     return describe_plan(plan), [to_stored(point, seed) for point, seed in plan.runs()]

@@ -32,7 +32,12 @@ from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.workload import Trace
 from priomon_sim.scenario.yaml_source import format_path
-from priomon_sim.sweeps.goals import available_measures, find_measure, parse_goals
+from priomon_sim.sweeps.goals import (
+    available_measures,
+    find_measure,
+    parse_goals,
+    warn_about_ambiguous,
+)
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point, fill_missing_values
 from priomon_sim.sweeps.recheck import LeakCheck
 from priomon_sim.sweeps.run import ProgressCallback, SweepPool, run_sweep, store_plan
@@ -102,6 +107,7 @@ def load_problem(
         objective = find_measure(minimise, measures)
     except SettingError as error:
         raise SettingError(f"--minimise {minimise}: {error}") from None
+    warn_about_ambiguous(scenario, [objective, *(goal.measure for goal in parsed_goals)])
     if all(goal.measure == objective for goal in parsed_goals):
         raise SettingError(
             f"--goal: all goals are about {minimise}, which is being minimised; "

@@ -225,23 +225,23 @@ def recording(*lengths: int, filled: int = 0) -> Trace:
 
 
 def test_each_node_replays_its_own_recorded_machine_in_a_loop() -> None:
-    first, second = replay_series(recording(3, 5), 2, 1, 7)
+    first, second = replay_series(recording(3, 5), range(2), 1, 7)
     assert first[:, 0].tolist() == [0, 1, 2, 0, 1, 2, 0]
     assert second[:4, 0].tolist() == [1000, 1001, 1002, 1003]
 
 
 def test_nodes_that_replay_the_same_recorded_machine_start_at_different_offsets() -> None:
-    replayed = [series[:, 0] for series in replay_series(recording(50), 50, 1, 60)]
+    replayed = [series[:, 0] for series in replay_series(recording(50), range(50), 1, 60)]
     assert sorted(int(row[0]) for row in replayed) == list(range(50))
     assert all((np.diff(row) % 50 == 1).all() for row in replayed)
-    assert np.array_equal(replay_series(recording(50), 50, 1, 9)[7][:, 0], replayed[7][:9])
-    assert [series[0, 0] for series in replay_series(recording(50), 50, 2, 1)] != [
+    assert np.array_equal(replay_series(recording(50), range(50), 1, 9)[7][:, 0], replayed[7][:9])
+    assert [series[0, 0] for series in replay_series(recording(50), range(50), 2, 1)] != [
         row[0] for row in replayed
     ]
 
 
 def test_recorded_machines_are_assigned_round_robin_even_if_one_has_a_single_row() -> None:
-    first_values = [int(series[0, 0]) for series in replay_series(recording(1, 4), 9, 1, 1)]
+    first_values = [int(series[0, 0]) for series in replay_series(recording(1, 4), range(9), 1, 1)]
     assert [value // 1000 for value in first_values] == [0, 1, 0, 1, 0, 1, 0, 1, 0]
     assert {first_values[node] for node in (3, 5, 7)} == {1001, 1002, 1003}
 

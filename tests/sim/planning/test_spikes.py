@@ -98,8 +98,8 @@ def test_exact_spikes_are_read_like_the_same_values_in_a_trace(seed):
     rows = np.array(plan.series)
     for node, spike in plan.spikes:
         rows[node, spike.start // plan.step : spike.end // plan.step, spike.metric] = spike.value
-    spiked = TrueValues(plan.series, plan.step, [0, 0], plan.spikes, averaging=plan.averaging)
-    traced = TrueValues(rows, plan.step, [0, 0], averaging=plan.averaging)
+    spiked = TrueValues(plan.series, plan.step, [0, 0], plan.spikes, averaging=plan.averagings)
+    traced = TrueValues(rows, plan.step, [0, 0], averaging=plan.averagings)
     for tick, now in enumerate(range(SECOND + random.randrange(SECOND), 130 * SECOND, SECOND // 4)):
         if tick % (4 * period) == 0:
             assert spiked.sample(0, now) == traced.sample(0, now)

@@ -55,7 +55,7 @@ def test_machines_keep_their_speed_at_a_long_period(tmp_path, workload):
     (tmp_path / "slow.yaml").write_text(f"defaults: agent\ngossip: {{period: 60 s}}\n{workload}")
     plan = plan_cluster(sim.load(tmp_path / "slow.yaml", **SMALL))
     assert plan.step == pytest.approx(SECOND, rel=0.01)
-    assert plan.averaging.metrics == (0, 2)
+    assert plan.averagings[0].metrics == (0, 2)
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from priomon_sim.sweeps.plan import load_plan
 
 FAULT = {"kind": "degrade", "at": 0, "nodes": "all", "conditions": {"loss": "10%"}}
 SETTINGS = {"nodes": 3, "duration": "3 s", "network": {"latency": "200 ms"}, "faults": [FAULT]}
-NOTE = "faults[0] keeps the latency"
+NOTE = "If this file was written for 0.4.0 or earlier: faults[0] keeps the latency"
 
 
 class Flood(sim.Protocol):

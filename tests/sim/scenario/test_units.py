@@ -91,9 +91,9 @@ def test_parse_converts_to_base_units(quantity: Quantity, text: object, value: f
         ),
         (
             RATE,
-            "10 Mbps",
+            "10 Mb/s",
             (
-                "found 10 Mbps, expected a rate in Mbit/s, kbit/s, Gbit/s, bit/s, MB/s, kB/s, "
+                "found 10 Mb/s, expected a rate in Mbit/s, kbit/s, Gbit/s, bit/s, MB/s, kB/s, "
                 "GB/s or B/s"
             ),
         ),

@@ -1,13 +1,21 @@
 """Tests sweeps, overrides and goals over groups, as people type them."""
 
 import json
+import warnings
 
 import pytest
 
 import priomon_sim as sim
 from priomon_core.errors import SettingError
+from priomon_results.store import Store
+from priomon_results.sweep.table import read_table
 from priomon_sim.runner.baselines import check_baseline
+from priomon_sim.scenario.document import load
+from priomon_sim.scenario.errors import ScenarioError, ScenarioWarning
+from priomon_sim.scenario.groups import NodeGroup
+from priomon_sim.scenario.units import BUDGET, RATE
 from priomon_sim.sweeps.plan import load_plan
+from priomon_sim.tune.search import load_problem
 
 SHOPS = {"count": 2, "data": "2 GB/month"}
 FLEET = {"duration": 10, "groups": {"office": {"count": 2}, "shops": SHOPS}}
@@ -47,3 +55,117 @@ def test_points_share_a_baseline_unless_their_machines_differ(file, path, values
 def test_baseline_needs_the_same_lines(file):
     with pytest.raises(SettingError, match="groups differs"):
         check_baseline(sim.load(file), sim.load(file, groups={"shops": {"loss": "1%"}}))
+
+
+ADDITIONS = {
+    "--set": lambda file, name: load(file, [(f"groups.{name}.count", "3")]),
+    "--set of a mapping": lambda file, name: load(file, [(f"groups.{name}", "{count: 3}")]),
+    "grid": lambda file, name: plan_sweep(file, grid={f"groups.{name}.count": [1, 2]}),
+    "list": lambda file, name: plan_sweep(file, list=[{f"groups.{name}": {"count": 1}}]),
+    "Python": lambda file, name: sim.load(file, groups={name: {"count": 3}}),
+    "Python on a scenario": lambda file, name: sim.load(
+        sim.load(**FLEET), groups={name: {"count": 3}}
+    ),
+}
+
+
+@pytest.mark.parametrize("way", ADDITIONS)
+def test_added_group_gets_a_warning_only_if_its_name_is_close_to_another(file, way):
+    with pytest.warns(ScenarioWarning, match="new group 'shop'; did you mean 'shops'") as caught:
+        ADDITIONS[way](file, "shop")
+    assert len(caught) == 1
+    with warnings.catch_warnings(action="error"):
+        ADDITIONS[way](file, "shops")
+        ADDITIONS[way](file, "lab")
+
+
+def test_similar_groups_that_are_written_together_or_replace_others_get_no_warning(file):
+    with warnings.catch_warnings(action="error"):
+        sim.load(duration=1, groups={"shop": SHOPS, "shops": SHOPS})
+        load(file, [("groups", "{shop: {count: 3}}")])
+
+
+def test_tune_warns_of_a_misspelt_group_and_of_an_ambiguous_goal(file):
+    overrides = [
+        ("groups.shop.count", "1"),
+        ("groups.critical.count", "1"),
+        ("metrics.cpu", "critical"),
+    ]
+    with pytest.warns(ScenarioWarning) as caught:
+        load_problem(file, overrides, ["critical_reaction_time <= 1 s"], "bytes", [], 1)
+    assert "did you mean 'shops'" in str(caught[0].message)
+    assert "ambiguous" in str(caught[-1].message)
+
+
+@pytest.mark.parametrize(
+    ("group", "goal"),
+    [("alarm", "alarm_accuracy >= 90%"), ("critical", "critical_reaction_time <= 1 s")],
+)
+def test_goal_that_a_group_takes_over_keeps_its_meaning_with_a_warning(file, group, goal):
+    metrics = {"cpu": {"priority": "critical", "alarm": 90}}
+    file.write_text(
+        json.dumps(
+            {"duration": 10, "groups": {group: SHOPS}, "metrics": metrics, "defaults": "agent"}
+        )
+    )
+    with pytest.warns(ScenarioWarning, match=f"ambiguous, and was read as '{group}: "):
+        plan = plan_sweep(file, grid={"gossip.period": [1]}, goal=goal)
+    assert plan.goals[0].measure.name.startswith(f"{group}: ")
+    with warnings.catch_warnings(action="error"):
+        plan_sweep(file, grid={"gossip.period": [1]}, goal=f"{group}_traffic <= 1 kB/s")
+
+
+def test_range_of_budgets(file):
+    axis = {"from": "100 MB/month", "to": "10GB/mo", "points": 3, "scale": "log"}
+    plan = plan_sweep(file, grid={"groups.shops.data": axis})
+    budgets = [plan.base.variant(each.values, 1).groups["shops"].data for each in plan.points]
+    assert budgets == [10**8, 10**9, 10**10]
+    assert plan.units() == {"groups.shops.data": ""}  # stored as text, as in a list
+
+
+def test_spellings_that_can_mean_only_one_unit(file):
+    for text in ("10 Mbps", "10mbps", "10000 Kbps", "0,01 Gbps", "10 MBit/s", "1e7 bps"):
+        assert RATE.parse(text) == 1_250_000
+    for text in ("2GB/mo", "2 GB/Month", "2 GB / month", "2000 MB per month"):
+        assert BUDGET.parse(text) == 2 * 10**9
+    for quantity, text in ((RATE, "10 Mb/s"), (RATE, "10 MBPS"), (BUDGET, "2 gb/mo")):
+        with pytest.raises(SettingError):
+            quantity.parse(text)
+    both = {"description": ["1 Mbps", "2 Mbps"], "groups.shops.bandwidth": ["1 Mbps", "2 Mbps"]}
+    assert plan_sweep(file, zip=both).units() == {
+        "description": "",
+        "groups.shops.bandwidth": "B/s",
+    }
+
+
+def test_empty_group_has_a_dash_in_a_sweep(file, tmp_path):
+    sim.sweep(file, grid={"groups.shops.count": [0, 2]}, seeds=1, folder=tmp_path, quiet=True)
+    with Store(tmp_path / "fleet-sweep.db", readonly=True) as store:
+        empty, full = read_table(store).points()
+    assert {str(empty[name]) for name in ("shops: traffic", "shops cpu: accuracy")} == {"-"}
+    assert str(full["shops storage: reaction time p50"]) == "no changes"
+
+
+@pytest.mark.parametrize(
+    ("name", "group", "line"),
+    [
+        ("web", {"count": 3, "latency": "fast"}, "web: {count: 3, latency: 80 ms}"),
+        ("web", 3, "web: {count: 3}"),
+        ("Web-EU", {"count": 3}, "web_eu: {count: 3}"),
+        ("all", {"count": 3}, "group_all: {count: 3}"),
+        ("web", {"count": 3, "reaches": 5}, "web: {count: 3, reaches: web}"),
+        *(
+            ("web", {"count": 3, key: [[]]}, f"web: {{count: 3, {key}: ")
+            for key in NodeGroup.model_fields
+            if key != "count"
+        ),
+    ],
+)
+def test_example_in_an_error_has_the_users_group_and_works(file, name, group, line):
+    file.write_text(json.dumps({"duration": 10, "groups": {name: group}}))
+    with pytest.raises(ScenarioError) as caught:
+        load(file)
+    example = caught.value.problems[0].example
+    assert example.startswith(f"groups: {{{line}")
+    file.write_text(f"duration: 10\n{example}")
+    load(file)

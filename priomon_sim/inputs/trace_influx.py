@@ -1,0 +1,65 @@
+"""Finds the values in the CSV of InfluxDB 2, which has one value of one series in each row."""
+
+from __future__ import annotations
+
+from priomon_sim.inputs.csv_table import CsvTable
+from priomon_sim.inputs.trace_columns import Formula
+from priomon_sim.inputs.trace_reading import Reading, list_names
+from priomon_sim.inputs.trace_rows import NAME_THE_MACHINES
+from priomon_sim.inputs.trace_wide import has_components
+
+VALUE, FIELD = "_value", "_field"
+QUERY_COLUMNS = ("", "result", "table", "_start", "_stop")
+
+
+def list_query_columns(table: CsvTable) -> set[int]:
+    """Return the columns that describe InfluxDB's query, or none if another program wrote it."""
+    if not {"_time", "table"} <= {*table.names}:
+        return set()
+    return {index for index, name in enumerate(table.names) if name in QUERY_COLUMNS}
+
+
+def find_influx_formulas(
+    table: CsvTable, node_index: int | None, reading: Reading
+) -> dict[str, Formula]:
+    """Return the formula of the only metric. Raises `TraceError`.
+
+    The result is empty if the table has another form, or the user has named its columns.
+    """
+    if not list_query_columns(table) or VALUE not in table.names or any(reading.metrics.values()):
+        return {}
+    metric, *others = reading.metrics
+    if others:
+        disabled = ", ".join(f"{other}: {{enabled: false}}" for other in others)
+        raise table.error(
+            table.header_line,
+            f"this export of InfluxDB has one value in each row; to read it as {metric}, set "
+            f"`metrics: {{{disabled}}}`; for several metrics, add pivot() to the query, and name "
+            "the fields in workload.columns",
+        )
+    _check_one_series(table, node_index)
+    if FIELD in table.names:
+        fields = sorted({*table.cells(table.names.index(FIELD))})
+        if len(fields) > 1 or has_components(fields):
+            raise table.error(
+                table.header_line,
+                f"cannot tell how to get {metric} from {list_names(fields, 3)}; export one field "
+                f"with its values, or name the column {VALUE} in workload.columns",
+            )
+    return {metric: Formula([(table.names.index(VALUE), VALUE)], unit=reading.units[metric])}
+
+
+def _check_one_series(table: CsvTable, node_index: int | None) -> None:
+    """Raise `TraceError` if a tag, such as a disk's path, tells a machine's rows apart."""
+    ignored = (*QUERY_COLUMNS, "_time", VALUE)
+    tags = [index for index, name in enumerate(table.names) if name not in ignored]
+    first_rows: dict[str, list[str]] = {}
+    for line, cells in table.rows():
+        first = first_rows.setdefault("" if node_index is None else cells[node_index], cells)
+        for index in tags:
+            if cells[index] != first[index]:
+                raise table.error(
+                    line,
+                    f"a machine has several series, which differ in {table.names[index]!r}; "
+                    f"filter the query by that column, or, {NAME_THE_MACHINES}",
+                )
