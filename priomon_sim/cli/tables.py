@@ -20,6 +20,7 @@ from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import with_saving_runs
 from priomon_results.overview.groups import group_lag_section, group_metric_section, group_section
+from priomon_results.overview.late_alarms import suggest_why
 from priomon_results.overview.purposes import purpose_section
 from priomon_results.overview.run import (
     compare_with_cluster,
@@ -53,7 +54,7 @@ def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
 
     run = _read_last_run(summaries)
     warnings = [*_wrap(list_warnings(run)), *_wrap(warn_of_seeds(summaries))]
-    warnings += _wrap_notes(summaries)
+    warnings += [*_wrap_notes(summaries), *_suggest_why(summaries)]
     lines = _wrap(introduce(run))
     for sentence in list_faults(run):
         lines += _wrap([sentence])
@@ -110,6 +111,11 @@ def _render_metrics(run: Run, room: int) -> list[str]:
 def _read_last_run(summaries: Sequence[dict[str, Any]]) -> Run:
     with Store(summaries[-1]["database"], readonly=True) as store:
         return with_saving_runs(store.run(), store)
+
+
+def _suggest_why(summaries: Sequence[dict[str, Any]]) -> list[str]:
+    with Store(summaries[-1]["database"], readonly=True) as store:
+        return suggest_why(store.run(), store, SUMMARY_WIDTH)
 
 
 def _print_lines(lines: Sequence[str]) -> None:
@@ -178,7 +184,7 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
         _print_paragraph([*list_warnings(run), *list_details(run)])
         if first["settled"] is False:
             click.echo(describe_warmup(first))
-    _print_lines(_wrap_notes(summaries))
+    _print_lines([*_wrap_notes(summaries), *_suggest_why(summaries)])
 
 
 def _print_purposes(summaries: Sequence[dict[str, Any]]) -> None:

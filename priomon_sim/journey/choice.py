@@ -56,7 +56,7 @@ class ChangeFinder:
             raise SettingError(
                 f"{self._simulation.scenario.name}: no value crossed an alarm threshold after the "
                 "warm-up; choose another change, for example with "
-                f"{plan.names[0]} --metric {plan.metrics[0].name} --at {since / 1e9:g}s"
+                f"{min(plan.names)} --metric {plan.metrics[0].name} --at {since / 1e9:g}s"
             )
         slowest = max(alarms, key=lambda alarm: self._longest.get(alarm[:3], -1))
         return self._describe_alarm(slowest, None)
@@ -73,7 +73,7 @@ class ChangeFinder:
             if (alarm.node, alarm.metric) == (node, metric)
         ]
         published = {(alarm.slot, alarm.version) for alarm in alarms if alarm.version}
-        others = self._list_bound_changes(node, metric)
+        others = self.list_bound_changes(node, metric)
         changes = alarms + [each for each in others if (each.slot, each.version) not in published]
         if not changes:
             plan = self._simulation.plan
@@ -119,7 +119,7 @@ class ChangeFinder:
                 return at, Outcome.ORIGIN_STOPPED
         return now, Outcome.RUN_ENDED
 
-    def _list_bound_changes(self, node: int, metric: int) -> Iterator[Change]:
+    def list_bound_changes(self, node: int, metric: int) -> Iterator[Change]:
         """Yield the changes of one value, as priomon_results/measure/changes.py defines them."""
         driver = self._simulation.driver
         log = driver.publications

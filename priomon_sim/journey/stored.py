@@ -12,6 +12,7 @@ from priomon_results.schema import Run
 from priomon_results.store import Store
 from priomon_sim.runner.experiment import PROCESSES_NOTE
 from priomon_sim.runner.provenance import code_version
+from priomon_sim.scenario.classes import find_plugins
 from priomon_sim.scenario.document import INPUTS_FOLDER, Scenario, validate_source
 from priomon_sim.scenario.fields import hash_file
 from priomon_sim.scenario.yaml_source import Location, Source
@@ -64,14 +65,27 @@ class StoredRun:
 
 def _restore_scenario(run: Run, database: Path) -> Scenario:
     """Return a run's scenario, with the copies of its input files that lie beside the database."""
-    copies = {}
-    for path, digest in run.inputs.items():
-        for copy in sorted((database.parent / INPUTS_FOLDER).glob("*")):
-            if copy.name.endswith(Path(path).name) and hash_file(copy) == digest:
-                copies[path] = f"{INPUTS_FOLDER}/{copy.name}"
+    classes = {name for _, name in find_plugins(dict(run.parameters))}
+    copies = {
+        path: _find_copy(path, digest, database)
+        for path, digest in run.inputs.items()
+        if path not in classes
+    }
     settings = _replace_paths(run.parameters, copies)
     source = Source(settings, {}, {(): Location(f"{database}, run {run.id}")})
     return validate_source(source, database.parent)
+
+
+def _find_copy(path: str, digest: str, database: Path) -> str:
+    """Return the path of an input's copy, from the database's folder. Raises `SettingError`."""
+    folder = database.parent / INPUTS_FOLDER
+    for copy in sorted(folder.glob("*")):
+        if copy.name.endswith(Path(path).name) and hash_file(copy) == digest:
+            return f"{INPUTS_FOLDER}/{copy.name}"
+    raise SettingError(
+        f"{database}: the run cannot be repeated, because {folder} has no unchanged copy of "
+        f"{path}; give the scenario instead, to explain a new run"
+    )
 
 
 def _replace_paths(settings: Any, copies: Mapping[str, str]) -> Any:

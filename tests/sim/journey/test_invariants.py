@@ -65,7 +65,10 @@ def draw_settings(seed):
         },
         "detection": {"detector": "swim"},
         "workload": {"kind": "synthetic"},
-        "metrics": {"cpu": {"alarm": 30, "average": random.random() < 0.5}},
+        "metrics": {
+            "cpu": {"alarm": 30, "average": random.random() < 0.5},
+            "memory": {"alarm": 90},
+        },
         "network": network | maybe(duplicate="20%") | {"loss": random.choice(["0%", "25%"])},
         "measure": {"after": "5 s"},
         "faults": faults,
