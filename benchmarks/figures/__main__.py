@@ -18,6 +18,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from benchmarks.figures import (
+    delays,
     filter_range,
     filters,
     guides,
@@ -95,6 +96,8 @@ GROUPS: dict[str, dict[str, Part]] = {
     "guides": {
         "examples": guides.examples,
         "values": guides.values,
+        "why-alarm": delays.slowest_alarm,
+        "why-shops": delays.shops,
         "sweeps": guides.sweeps,
         "tuning": guides.tuning,
         "notebooks": guides.notebooks,

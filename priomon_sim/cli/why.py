@@ -82,7 +82,7 @@ def why(
 
     \b
     python -m priomon_sim why scenarios/loss20.yaml
-    python -m priomon_sim why scenarios/fleet.yaml office-03 --metric cpu --at "5 min"
+    python -m priomon_sim why scenarios/fleet.yaml office-3 --metric cpu --at "5 min"
     python -m priomon_sim why scenarios/partition.yaml node07 --by node12 --at "30 s"
     """
     from priomon_sim.runner.build import require_replicas
