@@ -74,13 +74,14 @@ def find_journey(
                 break
     plan, start = simulation.plan, max(change.began - 1, 0)
     values = driver.workload.steps(change.node, start, change.began + 1)[1][:, change.metric]
+    averaging = plan.averagings[change.node]
     journey = Journey(
         names=plan.names,
         metric=plan.fleet.metrics_of(change.node)[change.metric],
         change=change,
         before=float(values[0]),
         after=float(values[-1]),
-        is_mean=plan.averaging is not None and change.metric in plan.averaging.metrics,
+        is_mean=averaging is not None and change.metric in averaging.metrics,
         readings=readings.list_readings(),
         observer=question.observer,
         ended=change.ended,
