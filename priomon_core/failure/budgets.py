@@ -13,7 +13,7 @@ it receives nothing until it sends something itself. So these rules apply:
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Callable, Container, Iterable
 from random import Random
 
 from priomon_core.config import NEVER, SECOND
@@ -30,9 +30,19 @@ RECONNECT_INTERVALS = 4  # send intervals between other pings to a departed node
 
 
 class BudgetRules:
-    """Decides which pings and accusations the data budgets allow. All times are in ns."""
+    """Decides which pings and accusations the data budgets allow. All times are in ns.
 
-    def __init__(self, membership: Membership, relays: Relays, random: Random, period: int) -> None:
+    `peers()` returns the keys of the nodes that this one may gossip with.
+    """
+
+    def __init__(
+        self,
+        membership: Membership,
+        relays: Relays,
+        random: Random,
+        period: int,
+        peers: Callable[[], Iterable[int | None]] = list,
+    ) -> None:
         self._membership = membership
         self._replica = membership.replica
         self._relays = relays
@@ -42,6 +52,9 @@ class BudgetRules:
         self._held: dict[int, tuple[Claim, int]] = {}  # see `hold_question`
         self._called_at = -NEVER
         self._calls = 0
+        self._peers = peers
+        self._servers: list[int] = []  # the peers without a budget
+        self._roster: object = None  # for which `_servers` was listed
         self._is_cut_off = False
 
     # Spending
@@ -147,8 +160,8 @@ class BudgetRules:
         """Return the accused nodes that this node, which must be metered, should ping.
 
         `heard_at` is the time of the last message from any node. A node that has heard nothing
-        since it accused another, or has lost all unmetered nodes, may be cut off. It pings the
-        accused in turn, and all of them once that ends.
+        since it accused another, or has lost all its unmetered peers, may be cut off. It pings the
+        accused in turn, and all of them once that ends. Peers that said goodbye count as lost.
         """
         membership, replica = self._membership, self._replica
         accused = {
@@ -161,7 +174,7 @@ class BudgetRules:
         }
         was_cut_off = self._is_cut_off
         unmetered = [key for key in accused if not replica.has_budget(key)]
-        is_left_alone = replica.metered == replica.roster_size
+        is_left_alone = replica.metered == replica.roster_size or self._has_lost_servers()
         if is_left_alone and not unmetered:  # a server that said goodbye may only be restarting
             gone = [key for key in membership.departed if key not in membership.removed]
             unmetered = [key for key in gone if not replica.has_budget(key) and key not in skipped]
@@ -181,3 +194,13 @@ class BudgetRules:
                 left = [key for key in left if membership.peer_states[key].since >= heard_at]
             keys += [key for key in left if not replica.has_budget(key)][-len(keys) :]
         return [keys[self._calls % len(keys)]]
+
+    def _has_lost_servers(self) -> bool:
+        """Return whether all unmetered peers have departed. In an overlay, others may still run."""
+        replica = self._replica
+        if self._roster != replica.roster:
+            self._roster = replica.roster
+            keys = (key for key in self._peers() if key is not None)
+            self._servers = [key for key in keys if not replica.has_budget(key)]
+        departed = self._membership.departed
+        return bool(self._servers) and all(key in departed for key in self._servers)

@@ -1,53 +1,128 @@
-"""The subcommand `incidents`, a chaos test of alert notifications."""
+"""The subcommand `incidents`, which simulates the alerts of a scenario or of a chaos test."""
 
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, TypeVar
 
 import click
 
+from priomon_sim.cli.compile import compile_if_quicker
 from priomon_sim.cli.options import (
     JOBS_OPTION,
     JSON_OPTION,
     NO_PROGRESS_OPTION,
+    SET_OPTION,
     count_workers,
+    parse_overrides,
     parse_seed_range,
 )
+from priomon_sim.shipped import locate_scenario
 
 if TYPE_CHECKING:
-    from priomon_sim.invariants.alerting import AlertingResult
+    from priomon_sim.alerts.recipients import AlertingResult
+
+T = TypeVar("T")
+R = TypeVar("R")
+
+CHAOS_SEEDS = "1..10"
 
 
 @click.command()
+@click.argument(
+    "scenario",
+    required=False,
+    type=click.Path(path_type=Path),
+    callback=lambda _, __, path: path and locate_scenario(path),
+)
+@SET_OPTION
 @click.option(
     "--seeds",
     metavar="FIRST..LAST",
-    default="1..10",
-    show_default=True,
-    help="Seeds to run. Each run has about 30 incidents.",
+    help=f"Seeds to run. [default: the scenario's seed, or {CHAOS_SEEDS} without a scenario]",
 )
 @JOBS_OPTION
 @JSON_OPTION
 @NO_PROGRESS_OPTION
-def incidents(seeds: str, jobs: int | None, as_json: bool, quiet: bool) -> None:
+def incidents(
+    seeds: str | None,
+    jobs: int | None,
+    as_json: bool,
+    quiet: bool,
+    scenario: Path | None = None,
+    overrides: tuple[str, ...] = (),
+) -> None:
     """Measure how reliably notifications are sent during faults.
 
-    Each run simulates a cluster in which nodes crash, are partitioned, restart for an upgrade, and
-    die while sending a notification. It ends with a power failure, after which some nodes do not
-    come back.
+    With SCENARIO, its nodes run the agents' alerting during its own faults and alarms. The command
+    lists each message, the duplicates, the outages that nobody reported, and each group's bytes of
+    shared state. Nothing is stored.
+
+    Without one, each run simulates a cluster in which nodes crash, are partitioned, restart for an
+    upgrade, and die while sending a notification. It has about 30 incidents, and ends with a power
+    failure, after which some nodes do not come back.
+
+    \b
+    python -m priomon_sim incidents scenarios/fleet.yaml
+    python -m priomon_sim incidents --seeds 1..3
     """
-    from priomon_sim.invariants.alerting import AlertingResult, run_chaos_test
+    if scenario is not None:
+        _run_scenario(scenario, overrides, seeds, jobs, as_json, quiet)
+    elif overrides:
+        raise click.UsageError("--set changes a scenario; name one, or leave out --set")
+    else:
+        _run_chaos_test(CHAOS_SEEDS if seeds is None else seeds, jobs, as_json, quiet)
+
+
+def _compute(work: Callable[[T], R], tasks: Sequence[T], jobs: int | None, quiet: bool) -> list[R]:
+    """Return the results of some runs, in the order in which they end."""
     from priomon_sim.runner.pools import compute_all
     from priomon_sim.runner.progress import RunCounts, sweep_progress
 
+    results = []
+    with sweep_progress("runs", quiet) as progress:
+        for result in compute_all(work, tasks, min(count_workers("processes", jobs), len(tasks))):
+            results.append(result)
+            progress(RunCounts(len(tasks), len(results)))
+    return results
+
+
+def _run_scenario(
+    path: Path,
+    overrides: Sequence[str],
+    seeds: str | None,
+    jobs: int | None,
+    as_json: bool,
+    quiet: bool,
+) -> None:
+    from priomon_sim.alerts.report import simulate_alerts
+    from priomon_sim.cli.alert_report import print_report
+    from priomon_sim.runner.progress import print_notes
+    from priomon_sim.scenario.document import load
+
+    chosen: Sequence[int | None] = [None] if seeds is None else parse_seed_range(seeds)
+    scenarios = [load(path, parse_overrides(overrides, seed)) for seed in chosen]
+    compile_if_quicker(scenarios[0])
+    reports = _compute(simulate_alerts, scenarios, jobs, quiet or as_json)
+    reports.sort(key=lambda report: report.seed)
+    if as_json:
+        click.echo(json.dumps({"runs": [report.to_dict() for report in reports]}))
+        return
+    print_notes(reports[0].notes, False)
+    for report in reports:
+        print_report(scenarios[0].name, report)
+
+
+def _run_chaos_test(seeds: str, jobs: int | None, as_json: bool, quiet: bool) -> None:
+    from priomon_sim.alerts.recipients import AlertingResult
+    from priomon_sim.invariants.alerting import run_chaos_test
+
     seed_range = parse_seed_range(seeds)
     total = AlertingResult()
-    with sweep_progress("runs", quiet or as_json) as progress:
-        results = compute_all(run_chaos_test, seed_range, count_workers("processes", jobs))
-        for done, result in enumerate(results, 1):
-            total.add(result)
-            progress(RunCounts(len(seed_range), done))
+    for result in _compute(run_chaos_test, seed_range, jobs, quiet or as_json):
+        total.add(result)
     if as_json:
         _print_json(total)
     else:
@@ -74,7 +149,8 @@ def _print_json(result: AlertingResult) -> None:
 
 def _print_text(result: AlertingResult, runs: int) -> None:
     from priomon_results.stats.quantiles import percentiles
-    from priomon_sim.invariants.alerting import FALSE_DEATHS, FLAWS, LOSS, NODES
+    from priomon_sim.alerts.recipients import FALSE_DEATHS, FLAWS
+    from priomon_sim.invariants.alerting import LOSS, NODES
 
     for finding in sorted(result.findings):
         click.echo(finding)

@@ -7,7 +7,8 @@ import argparse
 import sys
 from collections import defaultdict
 
-from tests.combinations.cases import cover_firewalls, cover_storms, cover_triples
+from tests.combinations.alerts import AlertStory
+from tests.combinations.cases import cover_alerts, cover_firewalls, cover_storms, cover_triples
 from tests.combinations.limits import find_limit
 from tests.combinations.storms import Storm
 from tests.combinations.story import Story
@@ -25,13 +26,15 @@ def main():
     results = defaultdict(list)
     unexpected = []
     kinds = [(Story, cover_triples), (Story, cover_firewalls), (Storm, cover_storms)]
+    kinds.append((AlertStory, cover_alerts))
     for kind, case in [(kind, case) for kind, cover in kinds for case in cover(options.seed)]:
-        features = set(str(case).split("-"))
+        label = f"{case}-alerting" if kind is AlertStory else str(case)
+        features = set(label.split("-"))
         if not features.issuperset(options.wanted) or features.intersection(options.without):
             continue
         outcomes = kind(case, options.seed).run()
         if shown := [str(each) for each in outcomes if each.is_broken or options.all]:
-            print(f"{case}: {', '.join(shown)}", flush=True)
+            print(f"{label}: {', '.join(shown)}", flush=True)
         for outcome in outcomes:
             results[outcome.promise].append((outcome, case))
             if outcome.is_broken and not find_limit(case, outcome.promise):

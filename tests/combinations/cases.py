@@ -58,6 +58,14 @@ def cover_firewalls(seed):
     return _cover(list_all_cases(SHAPES), list_pairs, Random(f"{seed} firewalls"))
 
 
+def cover_alerts(seed):
+    """Return cases for alerting, on a full mesh and behind firewalls, that contain every pair."""
+    cases = list_all_cases(["complete", *SHAPES])
+    # Each node evaluates its alerts every second, so the long stories would take minutes.
+    cases = [case for case in cases if case.period < 60 and not (case.period > 1 and case.budgets)]
+    return _cover(cases, list_pairs, Random(f"{seed} alerts"))
+
+
 def cover_storms(seed):
     """Return storms of alarms that contain every pair."""
     return _cover(list_all_storms(), list_pairs, Random(f"{seed} storms"))

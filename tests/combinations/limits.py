@@ -6,6 +6,7 @@ None of them excuses a false death or a late verdict.
 from tests.combinations.storms import StormCase
 
 ALARMS = ("alarm", "polled alarm", "return", "polled return")
+DURING_FAULT = ("alarm", "polled alarm", "spending")  # the promises that are measured then
 UNSTEADY_FAULTS = ("churn", "degrade", "starve", "flap")
 
 
@@ -16,7 +17,7 @@ def find_limit(case, promise):
     if case.fault in ("churn", "degrade") and promise == "own spending":
         return "a metered node overspends if it keeps restarting, or loses most datagrams"
     may_lose_hub = case.graph in ("star", "hub") and case.victim == "server"
-    if case.budgets and may_lose_hub and promise in (*ALARMS, "spending", "views"):
+    if case.budgets and may_lose_hub and promise in DURING_FAULT:
         return "a metered node keeps searching while its only hub is down"
     if case.budgets and case.fault in UNSTEADY_FAULTS and promise == "spending":
         return "an unsteady peer makes a metered node overspend"

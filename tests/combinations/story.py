@@ -164,6 +164,7 @@ class Story:
         if self.case.graph in SHAPES:
             self._run_to(self.random.choice([0, self.start_ends_at]))
             close_firewalls(self.driver, self.graph)
+            self._note_change()
         self._run_to(self.fault_at + 2)
         self._raise_alarm(self.random.choice([i for i in self.healthy if i in SERVERS]))
         self._run_to(self.fault_at + 40)
@@ -178,6 +179,9 @@ class Story:
         self._run_to(self.now + 30 + 3 * self.turn)
         self._collect_false_deaths()
         return [*self.outcomes, Outcome("deaths", len(self.false_deaths), 0)]
+
+    def _note_change(self):
+        """Follow a fault that the scenario does not have. This is for subclasses."""
 
     def _raise_alarm(self, origin):
         if self.case.alarms:
@@ -199,6 +203,7 @@ class Story:
         observers = [node for node in self._find_connected(self.bystander) if node in SERVERS]
         self.healthy.remove(self.bystander)
         self.driver.stop(self.bystander)
+        self._note_change()
 
         def is_known():
             return all(self._is_gone(node, self.bystander) for node in observers)

@@ -2,7 +2,9 @@
 
 import pytest
 
+from tests.combinations.alerts import AlertStory
 from tests.combinations.cases import (
+    cover_alerts,
     cover_firewalls,
     cover_storms,
     cover_triples,
@@ -26,7 +28,16 @@ def test_cases_contain_every_triple():
 
 @pytest.mark.parametrize("case", CASES + cover_firewalls(SEED), ids=str)
 def test_promises_hold(case):
-    broken = [outcome for outcome in Story(case, SEED).run() if outcome.is_broken]
+    check_outcomes(case, Story(case, SEED).run())
+
+
+@pytest.mark.parametrize("case", cover_alerts(SEED), ids=str)
+def test_each_outage_is_one_alert(case):
+    check_outcomes(case, AlertStory(case, SEED).run())
+
+
+def check_outcomes(case, outcomes):
+    broken = [outcome for outcome in outcomes if outcome.is_broken]
     assert [str(each) for each in broken if not find_limit(case, each.promise)] == []
     if broken:
         pytest.xfail("; ".join(f"{find_limit(case, each.promise)}: {each}" for each in broken))

@@ -29,6 +29,7 @@ OPTIONS = {
 # What each command prints when it has done its job.
 ANSWERS = {
     "sim check": r"ok: [\d,]+ messages",
+    "sim incidents": r"seed \d+: [\d,]+ messages?, .* Shared state",
     "sim play": r"results/\S+/play\.html",
     "sim run": r"nodes gossiped for .* Traffic [\d.]+ \w?B/s .* report: ",
     "sim saving": r"(than the baseline|saturated line|never arrive).* report: ",
@@ -44,7 +45,10 @@ ANSWERS = {
 }
 # The refusals that are justified and tell the user what to do, by the commands that may give them.
 REFUSALS = {
-    "sim (check|play|saving|why)": ["needs nodes that have replicas; use the subcommand run"],
+    "sim (check|incidents|play|saving|why)": [
+        "needs nodes that have replicas; use the subcommand run"
+    ],
+    "sim incidents": ["alerts need failure detection, .*; add --set detection.detector=swim"],
     "sim saving": [
         "is the baseline for savings; choose another strategy",
         "a data budget limits the traffic by itself; .* remove",

@@ -31,6 +31,7 @@ class AlarmCluster:
         scenario = sim.load(nodes=len(self.graph), seed=seed, **defaults | settings)
         simulation = build_simulation(scenario, None, 1)
         self.driver = simulation.driver
+        self.timeline = simulation.plan.timeline
         self.root = None
         self.sent = []
         self._memory = [metric.name for metric in simulation.plan.metrics].index("memory")

@@ -1,12 +1,15 @@
 """The names of incidents, and the turns in which nodes act on them."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from priomon_core.alerting.incidents import Incident, Subject, rule_of
-from priomon_core.cluster.live_nodes import is_missed, turn_delay
+from priomon_core.cluster.live_nodes import is_missed, rank_of, turn_delay
 from priomon_core.config import SECOND
 from priomon_core.state.messages import State
 from tests.support.core_cluster import CoreCluster
+from tests.support.lone_node import identity_of, introduce, replica_with_peers
 
 
 @pytest.mark.parametrize(
@@ -43,6 +46,20 @@ def test_turns_double_in_size_and_a_node_in_doubt_lets_its_peers_go_first():
     for seconds in (2, 4, 4):
         node.detection.awareness.worsen()
         assert turn_delay(node, 0) == seconds * SECOND
+
+
+@pytest.mark.parametrize(("budget", "rank", "steps"), [(0, 0, 1), (10**9, 2, 7)])
+def test_node_with_a_budget_comes_last_however_much_the_servers_doubt(budget, rank, steps):
+    replica, _ = replica_with_peers(1 + bool(budget), budget=budget)
+    if not budget:  # make this node the first of the two servers
+        rank = int(any(key < replica.key for key in replica.values.keys if key))
+    for number in range(10, 20):
+        introduce(replica, identity_of(number, budget=10**7))
+    membership = SimpleNamespace(has_suspected_or_departed=False)
+    detection = SimpleNamespace(awareness=SimpleNamespace(score=5), membership=membership)
+    node = SimpleNamespace(replica=replica, detection=detection)
+    assert rank_of(node) == rank
+    assert turn_delay(node, 0) == steps * 2 * SECOND
 
 
 def test_suspect_is_shown_as_a_problem_after_five_seconds():

@@ -1,5 +1,8 @@
 """When a node's observations open and close episodes."""
 
+from itertools import pairwise
+from types import SimpleNamespace
+
 import pytest
 
 from priomon_core.alerting.episodes import Cleared, Episode, Evidence, Firing
@@ -8,6 +11,7 @@ from priomon_core.alerting.outages import Outages
 from priomon_core.alerting.recorder import Recorder
 from priomon_core.config import SECOND
 from tests.support.core_cluster import CoreCluster
+from tests.support.lone_node import lone_stores, replica_with_peers
 
 A, B, OTHER_RULE = "memory_full a", "memory_full b", "cpu_high b"
 FIRES = Firing(Episode(severity="warning", problem="it is full", evidence=Evidence(1, 5)))
@@ -91,3 +95,67 @@ def test_return_of_a_machine_counts_until_its_next_death(incident, observations,
     for second, seen in enumerate([FIRES, *observations]):
         recorder.update({incident: seen}, second * SECOND, NOON + second)
     assert recorder.has_seen_return(incident) == has_returned
+
+
+@pytest.mark.parametrize(
+    ("phase", "since", "written", "expected"),
+    [
+        (1, NOON + 11, 0, NOON),
+        (1, NOON + 2, 0, NOON + 2),  # two nodes opened it at once
+        (3, NOON + 11, 0, NOON + 11),
+        (1, NOON + 9000, NOON + 9000, NOON + 9000),  # the times of another clock
+    ],
+)
+@pytest.mark.parametrize("seen", [FIRES, CLEAR])
+def test_node_that_missed_an_episode_does_not_shorten_it(seen, phase, since, written, expected):
+    node = CoreCluster(1).members["n0"].node
+    ledger = Ledger(node.stores.incidents)
+    recorder = Recorder(node, ledger, Outages(node))
+    fires = Firing(FIRES.episode._replace(since=NOON))
+    for second in range(80):
+        if second == 11:
+            late = ledger.episode(A)._replace(phase=phase, since=since, written=written)
+            ledger.put_episodes({A: late}, second * SECOND)
+        recorder.update({A: fires if second < 11 else seen}, second * SECOND, NOON + second)
+    assert (ledger.episode(A).since, ledger.episode(A).is_firing) == (expected, seen is FIRES)
+
+
+class FakeOutages:
+    """Roll calls that a majority answers from the second `answers_from` on."""
+
+    def __init__(self, answers_from):
+        self.answers_from = answers_from
+        self.calls = []  # the seconds of each call, and of its roll call's start
+
+    def confirm_majority(self, since, now):
+        self.calls.append((now // SECOND, since // SECOND))
+        return now > since >= self.answers_from * SECOND
+
+    def verify(self, changes):
+        return set(changes)
+
+
+def record_as_metered_node(answers_from, seconds):
+    """Return the roll calls for one absence, and the second in which it was recorded."""
+    replica, _ = replica_with_peers(0, budget=10**10)
+    node = SimpleNamespace(replica=replica, detection=None, stores=lone_stores())
+    ledger, outages = Ledger(node.stores.incidents), FakeOutages(answers_from)
+    recorder = Recorder(node, ledger, outages)
+    for second in range(seconds):
+        recorder.update({A: FIRES._replace(needs_majority=True)}, second * SECOND, NOON + second)
+        if ledger.firing:
+            return outages.calls, second
+    return outages.calls, None
+
+
+def test_metered_node_pauses_between_failed_roll_calls_but_not_for_ever():
+    calls, recorded_at = record_as_metered_node(answers_from=10**6, seconds=1500)
+    starts = sorted({since for _, since in calls})
+    pauses = [later - earlier - 2 for earlier, later in pairwise(starts)]
+    assert pauses == [4, 8, 16, 32, 64, 128, 256, 300, 300, 300]
+    assert len(calls) == 3 * len(starts) and recorded_at is None
+
+
+def test_record_after_a_pause_rests_on_a_new_roll_call():
+    calls, recorded_at = record_as_metered_node(answers_from=40, seconds=100)
+    assert calls[-3:] == [(recorded_at - ago, recorded_at - 2) for ago in (2, 1, 0)]

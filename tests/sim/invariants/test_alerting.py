@@ -12,16 +12,10 @@ from click.testing import CliRunner
 
 from priomon_core.config import SECOND
 from priomon_results.stats.quantiles import median
+from priomon_sim.alerts.recipients import FALSE_DEATHS, FLAWS, AlertingResult, Recipients
 from priomon_sim.cli.main import main
 from priomon_sim.invariants import alerting
-from priomon_sim.invariants.alerting import (
-    FALSE_DEATHS,
-    FLAWS,
-    AlertingResult,
-    ChaosRun,
-    Recipients,
-    run_chaos_test,
-)
+from priomon_sim.invariants.alerting import ChaosRun, run_chaos_test
 
 
 @pytest.fixture

@@ -1,0 +1,1 @@
+"""Runs the agents' alerting on simulated nodes, and judges their notifications."""

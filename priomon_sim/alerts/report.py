@@ -1,0 +1,111 @@
+"""Runs a scenario with alerting, and reports what people would have been told."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from priomon_core.config import SECOND
+from priomon_core.errors import SettingError
+from priomon_core.purposes import Purpose
+from priomon_sim.alerts.recipients import Flaw, Outage
+from priomon_sim.alerts.run import AlertingRun, Message
+from priomon_sim.runner.build import Simulation, build_simulation, require_replicas
+from priomon_sim.runner.experiment import run_to
+from priomon_sim.runner.global_state import apply_shared_state
+from priomon_sim.scenario.document import Scenario
+
+ALL_NODES = "all"  # the name of the only group of a scenario without groups
+
+
+class SharedBytes(NamedTuple):
+    """The bytes of shared state that the `nodes` of a group have sent, with their headers."""
+
+    group: str
+    nodes: int
+    sent: int
+
+
+class AlertReport(NamedTuple):
+    """The notifications of one run of `duration` ns, and their flaws."""
+
+    seed: int
+    duration: int
+    messages: Sequence[Message]
+    flaws: Sequence[Flaw]
+    unreported: Sequence[Outage]
+    shared_state: Sequence[SharedBytes]
+    notes: Sequence[str]
+
+    @property
+    def duplicates(self) -> list[Flaw]:
+        """The alerts and all-clears that the recipients had been sent already."""
+        return [flaw for flaw in self.flaws if "twice" in flaw.kind]
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return the report for JSON, with its times in seconds."""
+        return {
+            "seed": self.seed,
+            "messages": [
+                {
+                    "at": at / SECOND,
+                    "sender": sender,
+                    "alerts": [incident for incident, firing in changes if firing],
+                    "all_clears": [incident for incident, firing in changes if not firing],
+                    "is_summary": is_summary,
+                }
+                for at, sender, changes, is_summary in self.messages
+            ],
+            "duplicates": len(self.duplicates),
+            "flaws": [
+                {"at": at / SECOND, "subject": name, "kind": kind} for kind, name, at in self.flaws
+            ],
+            "unreported": [
+                {"subject": name, "at": start / SECOND, "until": end / SECOND, "is_overdue": late}
+                for name, start, end, late in self.unreported
+            ],
+            "shared_state": {
+                group: {"nodes": nodes, "bytes_sent": sent}
+                for group, nodes, sent in self.shared_state
+            },
+            "notes": list(self.notes),
+        }
+
+
+def simulate_alerts(scenario: Scenario) -> AlertReport:
+    """Run a scenario with alerting. Raises `SettingError` if its nodes cannot alert."""
+    require_replicas(scenario)
+    if scenario.detection.detector == "none":
+        raise SettingError(
+            f"{scenario.name}: alerts need failure detection, which this scenario has turned off; "
+            "add --set detection.detector=swim"
+        )
+    with apply_shared_state(scenario):
+        simulation = build_simulation(scenario)
+        run = AlertingRun(simulation.driver, scenario.seed)
+        run.follow_timeline(simulation.plan.timeline)
+        run_to(simulation, scenario.duration)
+    recipients = run.recipients
+    recipients.finish(scenario.duration)
+    return AlertReport(
+        scenario.seed,
+        scenario.duration,
+        run.messages,
+        sorted(recipients.flaws, key=lambda flaw: flaw.at),
+        sorted(recipients.unreported, key=lambda outage: outage.start),
+        _count_shared_state(simulation),
+        simulation.plan.notes,
+    )
+
+
+def _count_shared_state(simulation: Simulation) -> list[SharedBytes]:
+    counts = simulation.driver.transport.count_by_purpose()
+    return [
+        SharedBytes(
+            group.name or ALL_NODES,
+            len(group.nodes),
+            counts.get((index, Purpose.SHARED_STATE.label), (0, 0, 0))[1],
+        )
+        for index, group in enumerate(simulation.plan.fleet.groups)
+        if group.nodes
+    ]

@@ -1,0 +1,139 @@
+"""One outage is one alert, in time and within budget, behind firewalls and NAT."""
+
+import numpy as np
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.data_budget import send_interval
+from priomon_sim.alerts.recipients import AlertingResult
+from priomon_sim.invariants.alerting import ChaosRun
+from tests.support.core_cluster import seeds
+from tests.support.fleet_alerts import (
+    FIREWALL,
+    NAT,
+    AlertingFleet,
+    load_fleet,
+    outage,
+    star,
+    tiers,
+)
+
+OUTAGES = {  # the fleet, its victim, and the most kB that a shop may use from 100 s to 340 s
+    "a shop behind a firewall": (star(1, 8, "50 MB", **FIREWALL), "shop-3", 25),
+    "a shop with two hubs": (star(2, 8, "50 MB", **FIREWALL), "shop-3", 25),
+    "a hub behind NAT": (star(2, 8, "50 MB", **NAT), "hub-1", 25),
+    "a hub behind a firewall": (star(2, 8, "2 GB", **FIREWALL), "hub-0", 180),
+    "three tiers": (tiers(3, 3), "shopa-1", 200),
+}
+
+
+@pytest.mark.parametrize("seed", seeds(4))
+@pytest.mark.parametrize("case", OUTAGES)
+def test_outage_is_one_alert_and_one_all_clear(case, seed):
+    groups, victim, max_kb = OUTAGES[case]
+    fleet = AlertingFleet(groups, outage(victim, 120), seed=seed)
+    fleet.run_to(100)
+    used = fleet.run_to(340)
+    assert fleet.list_changes() == [(f"down {victim}", True), (f"down {victim}", False)]
+    assert not any(message.sender.startswith("shop-") for message in fleet.alerting.messages)
+    assert max(used[i] for i in fleet.shops if fleet.names[i] != victim) <= 1000 * max_kb
+    assert not any(agent.alerts.ledger.firing for agent in fleet.alerting.agents.values())
+
+
+def silence(fleet, name):
+    """Let a node replicate but record and send nothing, as a laptop does."""
+    fleet.alerting.agents[fleet.names.index(name)].poll = list
+
+
+@pytest.mark.parametrize("seed", seeds(4))
+def test_metered_node_alerts_if_the_only_server_does_not(seed):
+    fleet = AlertingFleet(star(1, 5, "2 GB"), outage("shop-2", at=30), seed=seed)
+    silence(fleet, "hub-0")
+    fleet.run_to(130)
+    assert fleet.list_changes() == [("down shop-2", True)]
+
+
+@pytest.mark.parametrize("seed", seeds(4))
+@pytest.mark.parametrize("line", [NAT, FIREWALL], ids=["nat", "firewall"])
+def test_device_says_that_it_is_cut_off_when_its_only_server_dies(line, seed):
+    fleet = AlertingFleet(star(1, 4, "50 MB", **line), outage("hub-0"), seed=seed)
+    fleet.run_to(100 + 360)
+    assert {(incident.split()[0], fires) for incident, fires in fleet.list_changes()} == {
+        ("cut-off", True)
+    }
+
+
+def time_return(kind, line, seed):
+    """Return the seconds until a restarted server has new values of all 20 devices."""
+    groups = star(1, 20, "50 MB", **line)
+    fleet = AlertingFleet(groups, outage("hub", 20, kind, at=300), seed=seed, has_alerting=False)
+    driver = fleet.driver
+    fleet.run_to(320.001)
+    slots = [driver.slots[shop] for shop in fleet.shops]
+    at_restart = driver.versions.diagonal()[slots]
+    for waited in range(5, 600, 5):
+        fleet.run_to(320 + waited)
+        if all(driver.versions[driver.slots[0], slots] > at_restart):
+            break
+    return waited
+
+
+@pytest.mark.parametrize("seed", seeds(4))
+@pytest.mark.parametrize("line", [NAT, FIREWALL], ids=["nat", "firewall"])
+def test_devices_return_after_a_clean_restart_as_soon_as_after_a_crash(line, seed):
+    interval = send_interval(50 * 10**6, 21, 20) / SECOND
+    assert time_return("leave", line, seed) <= time_return("crash", line, seed) + 2 * interval
+
+
+def spread_entries(writer, store, seed):
+    """Return a shop's mean bytes for each of 20 entries, and the share missing after 30 s."""
+    groups = star(2, 12, "50 MB", **FIREWALL)
+    fleet = AlertingFleet(groups, seed=seed, has_alerting=False, start="seed")
+    fleet.run_to(60)
+    for node in fleet.driver.nodes:
+        node.stores.start(1)
+    fleet.run_to(150)
+    readers = fleet.shops if writer == "hub-0" else [0]
+    used, missing = 0, []
+    for number in range(20):
+        text = f"{number:40}"
+        if writer:
+            getattr(fleet.node(writer).stores, store).put({"run job": text}, fleet.driver.now, None)
+            fleet.driver.flush(fleet.names.index(writer))
+        used += fleet.run_to(180 + 30 * number)[fleet.shops].mean()
+        for reader in readers:
+            entry = getattr(fleet.driver.nodes[reader].stores, store).get("run job", 0)
+            missing.append(entry is None or entry.text != text)
+    return used / 20, np.mean(missing)
+
+
+@pytest.mark.parametrize(
+    ("writer", "store", "max_bytes", "max_missing"),
+    [("hub-0", "pings", 350, 0.08), ("shop-0", "pings", 350, 0), ("hub-0", "config", 600, 0.01)],
+)
+def test_entries_cross_a_firewall_and_cost_a_device_little(writer, store, max_bytes, max_missing):
+    cost, missing = spread_entries(writer, store, seed=1)
+    assert cost - spread_entries(None, store, seed=1)[0] <= max_bytes
+    assert missing <= max_missing
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize(
+    "groups",
+    [
+        star(2, 10, **FIREWALL),
+        star(2, 10, "2 GB", **FIREWALL),
+        star(2, 10, "2 GB", **NAT),
+        tiers(2, 4),
+    ],
+    ids=["star", "budgets", "nat", "tiers"],
+)
+def test_chaos_on_a_fleet_reports_most_outages_once(groups):
+    """An outage is missed if all hubs restart during it; see the failure modes."""
+    result = AlertingResult()
+    for seed in (1, 2):
+        result.add(ChaosRun(seed, load_fleet(groups, seed=seed)).run())
+    reported = len(result.delays) + len(result.outage_delays)
+    assert result.counts["lost"] <= reported / 5, result.findings
+    assert result.counts["twice"] + result.counts["end twice"] <= 1, result.findings
+    assert not result.counts["false"], result.findings
