@@ -72,7 +72,6 @@ OTHER_WORDS = {
     "topology": "sites regions graph",
 }
 OTHER_UNITS = {
-    "bps$": "bit/s",
     "bit$": "bit/s",
     "B$": "B/month",
     "sec[a-z]*$": "s",

@@ -63,7 +63,7 @@ def test_a_name_selects_the_members(file: Path, selector: str, expected: str) ->
         ("groups.shops.reaches", "webs", "did you mean 'web'"),
         ("groups.web.reaches", "web_eu", "no path to shops"),
         ("groups.web.workload", "{kind: synthetic, gpu: {model: constant, value: 1}}", "'gpu'"),
-        ("groups.web-us.count", "1", "such as web_eu"),
+        ("groups.lab-us.count", "1", "such as web_eu"),
         ("groups.all.count", "1", "choose another name"),
         ("data", "1 GB/month", "give each group its budget"),
         ("network.routers", "[shops]", "set each group's nat"),

@@ -55,7 +55,7 @@ def test_example_is_valid(read, line):
         ("network.loss: 20%", "network: {loss: 20%}"),
         ("packet_loss: 20%", "network: {loss: 20%}"),
         ("network: {packetLoss: 3%}", "network: {loss: 3%}"),
-        ("network: {bandwidth: 64 kbps}", "network: {bandwidth: 64 kbit/s}"),
+        ("network: {bandwidth: 64 kbit}", "network: {bandwidth: 64 kbit/s}"),
         ("simulation: {seed: 7}", "seed: 7"),
         ("gossip: {seed: 7}", "seed: 7"),
         ("filter: false", "filter: none"),
