@@ -33,6 +33,7 @@ from priomon_core.failure.detection import FailureDetection
 from priomon_core.filter import Publisher
 from priomon_core.metrics import Metric
 from priomon_core.node import GossipNode
+from priomon_core.purposes import Purpose
 from priomon_core.reads import Level, Outcome
 from priomon_core.shared.clock import ClusterClock
 from priomon_core.shared.replication import STARTUP_COMPARISONS
@@ -99,6 +100,9 @@ class Tracer:
 
     def on_forward(self, size: int) -> None:
         """Run when this agent relays a datagram, which has `size` bytes before encryption."""
+
+    def on_datagram(self, purpose: int, size: int) -> None:
+        """Run before `on_send` and `on_forward`, with the `Purpose` and the UDP payload's size."""
 
     def on_sample(self, values: Sequence[float], now: int) -> None:
         """Run after the node was given a sample, whether or not it published the values."""
@@ -188,14 +192,16 @@ class Agent(asyncio.DatagramProtocol):
             report,
         )
         self.datagram_errors = self._sender.errors
+        self.ledger = self._sender.ledger
+        """All bytes that the gossip socket has sent, by purpose."""
         self.routes: Routes = Routes(
             self.replica, self.counters, self._sender.send_challenge, lambda: self.now_ns(), report
         )
-        # Handlers for datagrams that are not gossip, by their first byte.
+        # For datagrams that are not gossip, by their first byte: a handler and its `Purpose`.
         self._handlers = {
-            nat.FORMAT: self.nat_probes.receive,
-            other_releases.FORMAT: self.other_releases.receive,
-            TO_RELAY: self._relay,
+            nat.FORMAT: (self.nat_probes.receive, Purpose.FINDING_PATHS),
+            other_releases.FORMAT: (self.other_releases.receive, Purpose.OTHER),
+            TO_RELAY: (self._relay, Purpose.RELAYING),
         }
         self.set_cluster(cluster)
         self._received_interface_bytes = 0
@@ -538,15 +544,17 @@ class Agent(asyncio.DatagramProtocol):
         handler = self._handlers.get(payload[:1])
         if handler is None:
             return False
-        for recipient, reply in handler(payload, source):
-            self.send(reply, recipient)
+        answer, purpose = handler
+        for recipient, reply in answer(payload, source):
+            size = self.send(reply, recipient, purpose)
+            if size and purpose is Purpose.RELAYING:
+                for tracer in self.tracers:
+                    tracer.on_datagram(purpose, size)
+                    tracer.on_forward(len(reply))
         return True
 
     def _relay(self, datagram: bytes, source: Address) -> list[tuple[Address, bytes]]:
         forwarded = self.routes.relay(datagram, source)
-        for tracer in self.tracers:
-            for _, payload in forwarded:
-                tracer.on_forward(len(payload))
         if self.detection is not None:
             for recipient, _ in forwarded:
                 self.detection.note_forwarded(recipient, self.now_ns())
@@ -578,7 +586,7 @@ class Agent(asyncio.DatagramProtocol):
         if error.cause == "other release" and payload[:1] != FROM_RELAY:
             notice = self.other_releases.build_notice(source)
             if notice is not None:
-                self.send(notice, source)
+                self.send(notice, source, Purpose.OTHER)
         self._report("datagram dropped", cause=error.cause, source=str(source), reason=str(error))
 
     def _update_known_peers(self) -> None:
@@ -741,15 +749,17 @@ class Agent(asyncio.DatagramProtocol):
             self.routes.paths.record_ping(peer, bool(message.claims))
         payload = self._codec.encode(message, self.replica, now)
         relay = None if self.detection is None else self.detection.choose_relay(peer, message)
+        purpose = self.ledger.classify(message, self.replica.values)
         if relay is None:
-            size = self.send(payload, peer)
+            size = self.send(payload, peer, purpose)
         else:
             peer_key = cast(int, self.replica.key_at(peer))
-            size = self.send(wrap_for_relay(payload, peer_key), relay)
+            size = self.send(wrap_for_relay(payload, peer_key), relay, purpose)
         if size:
             self.counters["datagrams_sent"] += 1
             self.counters["bytes_sent"] += size
             for tracer in self.tracers:
+                tracer.on_datagram(purpose, size)
                 tracer.on_send(message, len(payload))
                 if relay is not None:
                     tracer.on_detour()
@@ -770,9 +780,9 @@ class Agent(asyncio.DatagramProtocol):
         for tracer in self.tracers:
             tracer.on_event(event)
 
-    def send(self, payload: bytes, peer: Address) -> int:
+    def send(self, payload: bytes, peer: Address, purpose: int = Purpose.FINDING_PATHS) -> int:
         """Encrypt a payload and send it to a peer. Return the datagram's size, or 0 on failure."""
-        return self._sender.send_raw(self._sender.encrypt(payload), peer)
+        return self._sender.send_raw(self._sender.encrypt(payload), peer, purpose)
 
     def _send_nat_trial(self, peer: Address, payload: bytes) -> None:
         self.send_from_new_port(self._sender.encrypt(payload), peer)

@@ -71,7 +71,8 @@ class Recorder(Tracer):
             self.stop()
 
     def on_send(self, message: Message, size: int) -> None:
-        self._traffic.add(message, size)
+        purpose = self._agent.ledger.classify(message, self._agent.replica.values)
+        self._traffic.add(message, purpose, size)
 
     def on_path_response(self, response: bytes) -> None:
         self._round_trips.receive(response)

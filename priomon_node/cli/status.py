@@ -34,6 +34,7 @@ STATUS_KEYS_SHOWN_SEPARATELY = (
     "checks",
     "paths",
     "slow_lines",
+    "traffic_by_purpose",
 )
 
 
@@ -59,6 +60,7 @@ def status(agent: Client, as_json: bool) -> None:
         if response.get(key):
             rows.update(load(formatter)(response[key]))
     rows.update(_resource_rows(response))
+    rows.update(_traffic_rows(response))
     rows.update(response["counters"])
     table = [(label.replace("_", " "), str(value)) for label, value in rows.items()]
     print_result(as_json, response, format_columns(table))
@@ -104,6 +106,16 @@ def _resource_rows(status: Json) -> Iterator[Row]:
     yield "memory", _format_usage(status["machine"]["memory"])
     for disk in status["machine"]["storage"]:
         yield f"storage {disk['path']}", f"{_format_usage(disk)}, {disk['percent']:.0f}% full"
+
+
+def _traffic_rows(status: Json) -> Iterator[Row]:
+    """Yield a table row for each purpose of the agent's traffic, the largest first."""
+    parts = status.get("traffic_by_purpose", {})
+    total = sum(part["bytes"] for part in parts.values())
+    for purpose, part in sorted(parts.items(), key=lambda each: -each[1]["bytes"]):
+        size = part["bytes"]
+        shares = f"{size / total:.1%} of all, {part['header_bytes'] / size:.0%} headers"
+        yield f"sent for {purpose}", f"{format_quantity(size, 'B')} ({shares})"
 
 
 def _format_usage(usage: Json) -> str:

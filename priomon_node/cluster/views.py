@@ -116,6 +116,14 @@ def _describe_filesystem(filesystem: FileSystem) -> Json:
     }
 
 
+def describe_traffic(agent: Agent) -> Json:
+    """Return what the agent has sent since its start, by purpose, with IP and UDP headers."""
+    return {
+        purpose: {"datagrams": datagrams, "bytes": size, "header_bytes": headers}
+        for (_, purpose), (datagrams, size, headers) in agent.ledger.totals().items()
+    }
+
+
 def describe_agent(agent: Agent) -> Json:
     """Return the part of /v1/status that describes gossip.
 

@@ -8,7 +8,11 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from priomon_core.config import SEAL_OVERHEAD
+from priomon_core.data_budget import ETHERNET_HEADER_BYTES
+from priomon_core.purposes import Purpose
 from priomon_core.state.identity import Address
+from priomon_core.traffic_ledger import TrafficLedger
 from priomon_node.network.closed_ports import ClosedPorts
 from priomon_node.network.errors import SEND_FAILED, DatagramErrors, error_name
 from priomon_node.network.udp import size_on_wire
@@ -36,6 +40,8 @@ class DatagramSender:
         """The socket. Nothing is sent while it is None."""
         self.interface_bytes = 0
         """Bytes sent, including headers."""
+        self.ledger = TrafficLedger()
+        """The same bytes by purpose. As in the simulator, they lack the Ethernet headers."""
         self.errors = DatagramErrors()
         self.closed_ports = ClosedPorts(clock)
         self._seal = seal
@@ -57,10 +63,10 @@ class DatagramSender:
             data = self.encrypt(payload)
             with suppress(OSError):
                 self.transport.sendto(data, address)
-                self.interface_bytes += size_on_wire(data, address.host)
+                self._count(data, address, Purpose.FINDING_PATHS)
                 self._counters["path_validation_datagrams"] += 1
 
-    def send_raw(self, data: bytes, peer: Address) -> int:
+    def send_raw(self, data: bytes, peer: Address, purpose: int = Purpose.OTHER) -> int:
         """Send raw bytes to a peer, trying each of its addresses until the socket accepts one.
 
         Return the datagram's size, or 0 on failure. A bad address loses only this datagram.
@@ -76,7 +82,7 @@ class DatagramSender:
             except Exception as error:
                 first_error = first_error or error
             else:
-                self.interface_bytes += size_on_wire(data, address.host)
+                self._count(data, address, purpose)
                 if self.errors.active:
                     self.errors.clear(SEND_FAILED, str(peer))
                 return len(data)
@@ -86,3 +92,10 @@ class DatagramSender:
             self.errors.record(SEND_FAILED, cause, str(peer), self._clock())
             self._report("send failed", peer=str(peer), reason=str(first_error))
         return 0
+
+    def _count(self, data: bytes, address: Address, purpose: int) -> None:
+        size = size_on_wire(data, address.host)
+        self.interface_bytes += size
+        size -= ETHERNET_HEADER_BYTES
+        headers = size - len(data) + (0 if self._seal is None else SEAL_OVERHEAD)
+        self.ledger.add(0, purpose, 1, size, min(headers, size))

@@ -9,7 +9,7 @@ from starlette.requests import Request
 
 from priomon_node.cluster.data_usage import DataUsage
 from priomon_node.cluster.slow_lines import slow_lines
-from priomon_node.cluster.views import describe_agent, describe_capacity
+from priomon_node.cluster.views import describe_agent, describe_capacity, describe_traffic
 from priomon_node.measure import AccessDenied
 from priomon_node.runtime.types import Json
 from priomon_node.web.endpoints import endpoint
@@ -60,6 +60,7 @@ class StatusApi:
             "failing": self._supervisor.status(),
             "warnings": [text for source in self._problem_sources for text in source()],
             "data": self._data_usage.status(),
+            "traffic_by_purpose": describe_traffic(agent),
             "slow_lines": slow_lines(agent),
             "paths": {str(announced): str(used) for announced, used in paths.items()},
             **{key: describe(request) for key, describe in self._registry.status.items()},

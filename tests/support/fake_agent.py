@@ -24,6 +24,7 @@ from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Update
 from priomon_core.state.replica import AgentReplica
+from priomon_core.traffic_ledger import TrafficLedger
 from priomon_node.agent import Agent
 from priomon_node.client.peers import PeerClient
 from priomon_node.cluster.shared_state import SharedState
@@ -72,6 +73,7 @@ class FakeAgent:
         self.peers = SimpleNamespace(
             unresolved=[], list=[Address("10.0.0.2", 7946), Address("10.0.0.3", 7946)]
         )
+        self.ledger = TrafficLedger()
         self.counters = {"datagrams_sent": 3, "dropped_forged": 1, "dropped_unknown_key": 2}
         self.now = 0
         self.refused: set[str] = set()  # addresses whose UDP port is closed

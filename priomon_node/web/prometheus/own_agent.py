@@ -164,6 +164,13 @@ def agent_families(agent: Agent) -> Iterator[Family]:
         (({"store": usage.store}, usage.rejected) for usage in stores),
     )
 
+    sent = {purpose: size for (_, purpose), (_, size, _) in agent.ledger.totals().items()}
+    yield counter(
+        "priomon_agent_traffic_bytes_total",
+        "Bytes sent, including IP and UDP headers and encryption, by purpose.",
+        (({"purpose": purpose}, sent.get(purpose, 0)) for purpose in agent.ledger.labels),
+    )
+
     replica = agent.replica
     yield counter(
         "priomon_agent_received_updates_total",

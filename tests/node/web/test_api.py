@@ -98,6 +98,7 @@ def test_nodes_and_status_describe_the_agent(agent: Any, app: App) -> None:
         "data": data,
         "paths": {},
         "slow_lines": [],
+        "traffic_by_purpose": {},
         "failing": [],
         "warnings": [],
         "unmeasured": [],
