@@ -103,6 +103,7 @@ nav:
           - reference/plugins.md
           - reference/measures.md
           - reference/group-measures.md
+          - reference/traffic-by-purpose.md
           - Result tables: reference/result-tables.md
           - reference/orchestrator.md
       - Interfaces:

@@ -42,6 +42,7 @@ from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import run_saving_findings, with_saving_runs
 from priomon_results.overview.faults import describe_recovery
 from priomon_results.overview.groups import group_lag_section, group_metric_section, group_section
+from priomon_results.overview.purposes import purpose_section
 from priomon_results.overview.run import (
     describe_scope,
     introduce,
@@ -64,6 +65,7 @@ from priomon_results.testbed import describe_testbed
 
 MAIN_PLOTS = ("values", "reaction", "convergence", "delivery", "saving")  # the others are folded
 TREE_PLOTS = ("tree", "tree_over_time")
+PURPOSE_PLOTS = ("traffic_by_purpose", "purpose_over_time")  # these follow their table
 MAX_SEED_COLUMNS = 6  # with more seeds, only the median is shown; --json has them all
 
 
@@ -105,7 +107,8 @@ def write_report(
         main += TREE_PLOTS  # they explain the others
         plots.sort(key=lambda plot: plot["name"] not in TREE_PLOTS)
     timeline = [plot for plot in plots if plot["name"] == "timeline"]
-    plots = [plot for plot in plots if plot not in timeline]
+    purpose_plots = [plot for plot in plots if plot["name"] in {*PURPOSE_PLOTS} - {*own_plots}]
+    plots = [plot for plot in plots if plot not in (*timeline, *purpose_plots)]
     html = render_template(
         "report.html",
         run=run,
@@ -116,6 +119,8 @@ def write_report(
         overview=overview_rows(run),
         main_sections=[group_section(run), metric_section(run)],
         by_group=[group_metric_section(run), group_lag_section(run)],
+        purposes=purpose_section(summaries) if summaries else None,
+        purpose_plots=purpose_plots,
         errors=error_section(run),
         footnotes=describe_scope(run),
         details=list_details(run),

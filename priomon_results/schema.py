@@ -576,8 +576,8 @@ TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",
     "node_sample": "a probe and node: the node's traffic, known nodes and mean lag",
     "purpose_sample": (
-        "a time, group and purpose: the bytes that the group has sent so far; a run has up to "
-        "about 100 such times, and a run without groups has an empty name"
+        "a probe, group (empty without groups) and purpose: the bytes that the group has sent "
+        "so far; it has at most 256 of a run's probes, and always the last"
     ),
     "metric_sample": "a probe and metric: samples published and filtered, and the error in bounds",
     "metric_count": "a node and metric: samples published and filtered over the run",

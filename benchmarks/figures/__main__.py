@@ -98,6 +98,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "values": guides.values,
         "why-alarm": delays.slowest_alarm,
         "why-shops": delays.shops,
+        "explain-loss": guides.explain_loss,
         "sweeps": guides.sweeps,
         "tuning": guides.tuning,
         "notebooks": guides.notebooks,

@@ -47,6 +47,19 @@ def values(folder: Path) -> None:
     publish_picture(folder / "memory/values-memory-from-5s-to-35s.svg", "demo-memory")
 
 
+def explain_loss(folder: Path) -> str:
+    """Return what `compare` says about the traffic under loss, and draw its parts."""
+    write_examples("guides/explain.md", folder)
+    for loss in ("0%", "20%"):
+        simulate(f"lossy.yaml --set network.loss={loss}", folder)
+    compared = run_python("-m priomon_sim compare results/lossy/lossy.db", folder, VERDICTS)
+    [sentence] = re.findall(r"^.*raffic changed by .*", compared, re.M)
+    simulate("sweep lossy.yaml --on serial", folder)
+    publish_picture(folder / "results/lossy/plots/sweep-traffic_by_purpose.svg", "loss-by-purpose")
+    link = "![Traffic by purpose at five rates of packet loss](../pictures/loss-by-purpose.svg)"
+    return f"> {sentence}\n\n{link}"
+
+
 def sweeps(folder: Path) -> None:
     """Draw the example sweeps."""
     for name in ("fanout-loss", "bounds-saving"):

@@ -17,6 +17,7 @@ from priomon_core.events import Event, Left, Restarted
 from priomon_core.reads import parse_level
 from priomon_core.state.identity import Address
 from priomon_core.state.messages import DETOUR_BYTES
+from priomon_core.traffic_ledger import TrafficLedger
 from priomon_core.tree.strategy import Tree
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.json_fields import to_json
@@ -29,6 +30,7 @@ from priomon_sim.faults.removals import RemovedGuests
 from priomon_sim.faults.spikes import Spikes
 from priomon_sim.inputs.row_means import RowMeans
 from priomon_sim.network.links import Links
+from priomon_sim.network.unsent import UnsentBytes
 
 if TYPE_CHECKING:
     from priomon_node.run import Program
@@ -96,6 +98,10 @@ class TracedAgent(Tracer):
         self._run_time = run_time
         self._lost_before = dict(links.lost)
         self._unsent_before = links.unsent_bytes(assignment.node, run_time())
+        # The agent's own ledger also has what the emulated uplink drops, and the tests of paths.
+        self._ledger = TrafficLedger()
+        self._unsent = UnsentBytes(links, self._ledger, restarted=[assignment.node])
+        self._headers = UDP_IPV4_HEADERS + SEAL_OVERHEAD * assignment.sealed
         # Counts of sent messages, by predicted and actual size.
         self._sent_sizes: Counter[tuple[int, int]] = Counter()
         self._detours = 0  # its own datagrams that went over a relay
@@ -264,7 +270,15 @@ class TracedAgent(Tracer):
     def on_forward(self, size: int) -> None:
         """Count a datagram that the node has relayed."""
         self._forwarded += 1
-        self._forwarded_bytes += size + UDP_IPV4_HEADERS + SEAL_OVERHEAD * self._assignment.sealed
+        self._forwarded_bytes += size + self._headers
+
+    def on_datagram(self, purpose: int, size: int) -> None:
+        """Count a datagram by its purpose."""
+        size += UDP_IPV4_HEADERS
+        self._ledger.add(0, purpose, 1, size, self._headers)
+        if self._links.limited:
+            node, now = self._assignment.node, self._run_time()
+            self._unsent.note_sent(node, purpose, size, self._headers, now)
 
     def known_versions(self) -> list[int]:
         """Return the ID and stored data version of each known node, as [ID, version, ID, ...]."""
@@ -280,7 +294,7 @@ class TracedAgent(Tracer):
         """Return the agent's counters, latest sample and view of the cluster."""
         agent = self.agent
         publisher, counters = agent.publisher, agent.counters
-        headers = UDP_IPV4_HEADERS
+        headers, now = UDP_IPV4_HEADERS, self._run_time()
         own_bytes = counters["bytes_sent"] + headers * counters["datagrams_sent"]
         return {
             "held": self.known_versions(),
@@ -299,8 +313,8 @@ class TracedAgent(Tracer):
             "lost": {
                 cause: count - self._lost_before[cause] for cause, count in self._links.lost.items()
             },
-            "unsent": self._links.unsent_bytes(self._assignment.node, self._run_time())
-            - self._unsent_before,
+            "unsent": self._links.unsent_bytes(self._assignment.node, now) - self._unsent_before,
+            "purposes": {name: counts for (_, name), counts in self._unsent.subtract(now).items()},
             "dropped": {
                 cause: count for cause, count in counters.items() if cause.startswith("dropped_")
             },

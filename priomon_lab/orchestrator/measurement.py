@@ -95,6 +95,7 @@ class Measurement:
             None if is_repeat else script.known_values,  # it must get each sample once
             self.spikes,
             [*plan.timeline.joins],
+            plan.fleet.group_of.tolist(),
         )
 
     def add_entries(self, node: int, entries: Sequence[Sequence[Any]]) -> None:

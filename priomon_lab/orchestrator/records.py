@@ -101,7 +101,7 @@ def describe_latest(folder: Path) -> dict[str, Any]:
             if is_conclusive(previous.runs):
                 found = weigh_change(previous.runs, record.runs)
                 trade = found.section()._asdict()
-                effects += found.sentences()
+                effects += [*found.sentences(), *found.explain_traffic()]
                 break
             effects.append(f"Run {previous.number} was inconclusive, so it is no baseline.")
     except RecordError as error:

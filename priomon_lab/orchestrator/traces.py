@@ -35,12 +35,14 @@ from priomon_lab.kernel.schedule import Schedule
 from priomon_lab.orchestrator.arrivals import ArrivalLog
 from priomon_lab.orchestrator.history import History, count_published
 from priomon_lab.orchestrator.machine_samples import MachineSamples
+from priomon_lab.orchestrator.purposes import split_node_traffic
 from priomon_lab.orchestrator.queries import parse_reads
 from priomon_node.runtime.logs import EVENT_TYPES
 from priomon_results.measure.arrays import CappedCells
 from priomon_results.measure.intervals import Sample
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.overload import MAX_LATE_SHARE
+from priomon_results.measure.purposes import PurposeCounts, add_counts
 from priomon_results.measure.queries import Query
 from priomon_results.measure.staleness import Publications
 from priomon_results.measure.tree import TreeHistory
@@ -99,6 +101,7 @@ class TraceMerger:
         workload: TrueValues | None = None,
         spikes: SpikeTracker | None = None,
         joiners: Sequence[int] = (),
+        group_of: Sequence[int] = (),
     ) -> None:
         nodes, origins = len(generations.slots), len(generations.origins)
         self._generations = generations
@@ -111,6 +114,7 @@ class TraceMerger:
         self._recorder = recorder
         self._workload = workload
         self._spikes = spikes
+        self._group_of = group_of or [0] * nodes
         self.kernel: Schedule | None = None
         """The source of the kernel's counters, which replace those of the agents."""
         self.tree = TreeHistory()
@@ -395,6 +399,15 @@ class TraceMerger:
             lost.get("queue", 0),
             node_samples=node_samples,
             frames=np.add(datagrams, self._by_node("datagrams_received")).tolist(),
+            by_purpose=self._count_by_purpose(sent),
+        )
+
+    def _count_by_purpose(self, sent: Sequence[int]) -> PurposeCounts:
+        latest = self._latest_snapshots()
+        return add_counts(
+            (self._group_of[node], *part)
+            for node, slots in enumerate(self._generations.slots)
+            for part in split_node_traffic([latest[slot] for slot in slots], sent[node])
         )
 
     def timers(self, node: int | None = None) -> dict[str, float]:

@@ -25,6 +25,7 @@ from priomon_results.comparison.groups import (
     latest_group,
     select_groups,
 )
+from priomon_results.comparison.purposes import PurposeChange
 from priomon_results.comparison.tolerances import (
     clock_uncertainty,
     processing_delay,
@@ -39,6 +40,7 @@ from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import read_figures
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.overload import overload_reason
+from priomon_results.measure.purposes import PURPOSES_KEY
 from priomon_results.plots.run import draw_comparison
 from priomon_results.slowdown import read_slowdown
 from priomon_results.stats.quantiles import (
@@ -162,6 +164,10 @@ class Comparison:
         else:
             for name, group in zip(self.names, self.groups, strict=True):
                 sentences += describe_caveats([run.summary for run in group], f"({name})")
+        if are_twins(*self.groups):
+            purposes = self.purpose_section()
+            sections.insert(0, purposes)  # the verdict follows the table that it is about
+            sentences += filter(None, [purposes.note])
         warning = warmup_mismatch_warning(
             *([run.summary for run in group] for group in self.groups)
         )
@@ -185,6 +191,15 @@ class Comparison:
         run = self.groups[0][0]
         title = f"{run.nodes:,} nodes, {run.virtual_seconds:g} s"
         return Section(title, headings, self._table_rows(details), self._explain_table(), 2)
+
+    @property
+    def purposes(self) -> PurposeChange:
+        """The traffic of both groups by purpose."""
+        return PurposeChange(*([run.summary for run in group] for group in self.groups))
+
+    def purpose_section(self) -> Section:
+        """Return the table of the traffic by purpose, which has no part in the verdict."""
+        return self.purposes.section(self.names)
 
     def _table_rows(self, details: bool) -> list[list[str]]:
         cells = {row.measure.name: row.cells() for row in self.rows}
@@ -222,6 +237,7 @@ class Comparison:
             "a": self._group_document(0),
             "b": self._group_document(1),
             "rows": [row.document() for row in self.rows],
+            PURPOSES_KEY: self.purposes.document(),
             "inside": self.inside,
             "strict": self.strict,
             "uses_range": self.uses_range,

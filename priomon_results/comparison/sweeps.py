@@ -57,6 +57,7 @@ from priomon_results.measure.definitions import find_redefining
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.families import truth_entries_for
 from priomon_results.measure.names import SHARE_MEASURES, measure_label
+from priomon_results.measure.purposes import MEASURE_PREFIX
 from priomon_results.stats.significance import (
     SIGNIFICANCE_LEVEL,
     holm_correction,
@@ -160,6 +161,7 @@ class SweepComparison:
             f"the sweeps share {format_count(self.points, 'point')} and "
             + format_count(self.runs, "run"),
             *map(self._state_verdict, DIRECTIONS),
+            *self.trade.explain_traffic(),
             *self.trade.notes,
             *filter(None, [self.warning]),
         ]
@@ -322,7 +324,10 @@ def compare_sweeps(
     keys = [key for key in keys if not runs_a[key].is_baseline] or keys
     metrics = {name: "" for summary in summaries for name in subjects_of([summary]).metrics}
     true = {each.name for each in measures_in(truth_entries_for(metrics))}
-    true -= {each.name for each in measures_in(custom_entries(summaries))}
+    custom = {each.name for each in measures_in(custom_entries(summaries))}
+    true -= custom
+    for name in [name for name in pairs if name.startswith(MEASURE_PREFIX) and name not in custom]:
+        del pairs[name]  # the parts of the traffic explain a difference, but do not make one
     before, after = _to_side(a, runs_a, keys), _to_side(b, runs_b, keys)
     # With a single point, the trade over all points says everything.
     has_points = len({point for point, _ in keys}) > 1

@@ -16,7 +16,9 @@ from typing import Any, Literal, NamedTuple
 from priomon_results.alarm_interval import note_different_checks
 from priomon_results.comparison.changes import Changes, OtherChange, SettingChange, find_changes
 from priomon_results.comparison.corrections import find_corrections
+from priomon_results.comparison.purposes import PurposeChange
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_factor, format_number
+from priomon_results.measure.built_in import BYTES_KEY
 from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.measure.caveats import OVERLOADED, describe_caveats
 from priomon_results.measure.definitions import explain_redefinition, find_redefining
@@ -27,6 +29,7 @@ from priomon_results.measure.headlines import (
     read_figures,
 )
 from priomon_results.measure.names import ACCURACY
+from priomon_results.measure.purposes import PURPOSES_KEY
 from priomon_results.schema import Run
 from priomon_results.settings import flatten_settings
 from priomon_results.stats.quantiles import finite_or_none, median
@@ -101,6 +104,7 @@ class Trade:
     rows: Sequence[TradeRow]
     notes: Sequence[str]
     doubtful: Sequence[Headline] = ()
+    purposes: PurposeChange | None = None  # if the traffic differs
 
     @property
     def changes(self) -> list[SettingChange | OtherChange]:
@@ -123,6 +127,10 @@ class Trade:
         """Return one sentence about the gains, and one about the costs."""
         return [state_verdict(effect, self.labels(effect)) for effect in DIRECTIONS]
 
+    def explain_traffic(self) -> list[str]:
+        """Return a sentence that names the parts of a difference in traffic, if there is one."""
+        return [self.purposes.explain()] if self.purposes else []
+
     def findings(self) -> Findings:
         """Return the trade as sentences, a table and a JSON document."""
         document: dict[str, Any] = {
@@ -140,8 +148,10 @@ class Trade:
                 for headline, before, after, effect, _ in self.rows
             ],
             "notes": self.notes,
+            PURPOSES_KEY: self.purposes and self.purposes.document(),
         }
-        return Findings([*self.sentences(), *self.notes], [self.section()], document)
+        sentences = [*self.sentences(), *self.explain_traffic(), *self.notes]
+        return Findings(sentences, [self.section()], document)
 
 
 def state_verdict(effect: Effect, labels: Sequence[str]) -> str:
@@ -222,7 +232,9 @@ def judge_difference(before: Side, after: Side) -> Trade:
         labels = ", ".join(headline.label for headline in doubtful)
         notes.append(f"Among this many measures, chance may explain the label of: {labels}.")
     notes.append(_describe_method(before, after, is_paired))
-    return Trade(changes, rows, notes, doubtful)
+    is_moved = any(row.headline.entry.key == BYTES_KEY and row.effect != "same" for row in rows)
+    purposes = PurposeChange(before.summaries, after.summaries) if is_moved else None
+    return Trade(changes, rows, notes, doubtful, purposes)
 
 
 def _note_not_stored(rows: Sequence[TradeRow], summaries: Sequence[Summary]) -> list[str]:

@@ -39,6 +39,12 @@ from priomon_results.measure.names import (
     measure_identifier,
     measure_label,
 )
+from priomon_results.measure.purposes import (
+    MEASURE_PREFIX,
+    PURPOSES_KEY,
+    purpose_entry,
+    sort_purposes,
+)
 from priomon_results.measure.readers import published_percent
 
 CUSTOM_PARTS = ("last", "p50", "p90", "p99", "mean", "sd", "min", "max")
@@ -51,16 +57,18 @@ class Subjects(NamedTuple):
 
     metrics: Mapping[str, str]
     groups: Sequence[str] = ()
+    purposes: Sequence[str] = ()  # of the traffic
 
 
 def subjects_of(summaries: Sequence[Summary]) -> Subjects:
-    """Return the subjects that all of the runs have."""
+    """Return the metrics and groups that all of the runs have, and the purposes of any."""
     metrics = [summary.get("truth", {}).get("metrics", {}) for summary in summaries] or [{}]
     shared = [name for name in metrics[0] if all(name in each for each in metrics)]
     groups = [summary.get("node_groups", {}) for summary in summaries] or [{}]
     return Subjects(
         {name: metrics[0][name]["unit"] for name in shared},
         [name for name in groups[0] if all(name in each for each in groups)],
+        sort_purposes(chain(*(summary.get(PURPOSES_KEY, ()) for summary in summaries))),
     )
 
 
@@ -76,11 +84,14 @@ def built_in_entries(subjects: Subjects) -> list[CatalogEntry]:
         *truth_entries_for(subjects.metrics),
         *CLOSING_ENTRIES,
         *chain(*(group_entries(group, subjects.metrics) for group in subjects.groups)),
+        *map(purpose_entry, subjects.purposes),
     ]
 
 
 def find_built_in(name: str) -> Measure | None:
     """Return the built-in measure with this name, if any. It lacks the unit of its metric."""
+    if name.startswith(MEASURE_PREFIX):
+        return purpose_entry(name.removeprefix(MEASURE_PREFIX)).measure()
     return _index_built_in(name.rpartition(": ")[0]).get(name)
 
 

@@ -25,7 +25,7 @@ from priomon_results.measure.joins import JoinTracker
 from priomon_results.measure.latency import REACTION_PREFIX, TRUE_PREFIX, named_histograms
 from priomon_results.measure.node_lags import NodeLags, measure_observer_lags
 from priomon_results.measure.probe_batch import Probe, ProbeBatch
-from priomon_results.measure.purposes import purpose_rows
+from priomon_results.measure.purposes import PurposeLog
 from priomon_results.measure.queries import Query
 from priomon_results.measure.recovery import RecoveryTracker
 from priomon_results.measure.stages import Workload
@@ -92,6 +92,7 @@ class Observer:
         self.batch_size = 1
         """The number of probes that are measured together. Above 1, see `flush_probes`."""
         self._probes: list[Probe] = []
+        self._purposes = PurposeLog()
         self._false_positive_ids = count()
         self._writer = writer
 
@@ -152,6 +153,7 @@ class Observer:
             has_unaware_observers = self.detection.has_unaware_observers()
             self.node_lags.started_at.update(self.detection.started_at)
         self.windows.add(Window(snapshot.now, UNMEASURED, traffic, downtime), self.converged_at)
+        self._purposes.add(snapshot.now, traffic.by_purpose)
         self._probes.append(Probe(snapshot, truth, traffic, has_unaware_observers))
         if len(self._probes) >= self.batch_size:
             self.flush_probes()
@@ -222,9 +224,7 @@ class Observer:
                 counts.append((node, metric.name, published, filtered))
         self._writer.add("metric_count", counts)
         groups = [group.name for group in self.fleet.groups]
-        for window in self.windows:
-            rows = purpose_rows(window.end, window.traffic.by_purpose, groups)
-            self._writer.add("purpose_sample", rows)
+        self._writer.add("purpose_sample", self._purposes.rows(groups))
         self._write_distributions()
         dissemination = self.tracking.dissemination
         self._writer.add("update_spread", dissemination.rows())

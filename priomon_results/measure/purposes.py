@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any
 
 from priomon_core.purposes import Purpose
+from priomon_results.measure.entry import CatalogEntry
 
 PurposeCounts = Mapping[tuple[int, str], Sequence[int]]
 """By the index of a group and a purpose: messages, bytes, and the headers among those bytes."""
 
 PURPOSES_KEY = "traffic_by_purpose"  # in a summary, and in each of its groups
 NOT_SPLIT = "not split"  # the purpose of all bytes of an agent from before 0.12.0
+UNSENT = "queued or dropped"  # what the kernel's count of an uplink adds to the agent's; negative
+NOT_STORED = "Traffic by purpose was not measured before 0.12.0; run the scenario again for it."
+MEASURE_PREFIX = "traffic for "  # followed by a purpose
 BUILT_IN_PURPOSES = tuple(purpose.label for purpose in Purpose)
+MAX_LOGGED_PROBES = 256
 RATE_KEYS = ("messages_per_second", "bytes_per_second", "header_bytes_per_second")
 
 
@@ -42,16 +47,34 @@ def summarise_purposes(
 
 def sort_purposes(purposes: Iterable[str]) -> list[str]:
     """Return each purpose once, in the order of all tables and plots: a user's own come first."""
-    order = {purpose: place for place, purpose in enumerate((*BUILT_IN_PURPOSES, NOT_SPLIT))}
+    order = {name: place for place, name in enumerate((*BUILT_IN_PURPOSES, NOT_SPLIT, UNSENT))}
     return sorted({*purposes}, key=lambda purpose: (order.get(purpose, -1), purpose))
 
 
-def purpose_rows(
-    now: int, counts: PurposeCounts, groups: Sequence[str] = ("",)
-) -> Iterator[tuple[Any, ...]]:
-    """Yield the rows of the table `purpose_sample` for the time `now` (ns)."""
-    for (group, purpose), (_, size, _) in counts.items():
-        yield now / 1e9, groups[group], purpose, size
+class PurposeLog:
+    """The counts at evenly spaced probes, and at the latest one. A long run keeps fewer of them."""
+
+    def __init__(self) -> None:
+        self._kept: dict[int, PurposeCounts] = {}  # by time (ns)
+        self._latest: dict[int, PurposeCounts] = {}
+        self._probes = 0
+        self._stride = 1
+
+    def add(self, now: int, counts: PurposeCounts) -> None:
+        """Take the counts of a probe at the time `now` (ns)."""
+        self._latest = {now: counts}
+        self._probes += 1
+        if self._probes % self._stride == 0:
+            self._kept[now] = counts
+        if len(self._kept) == MAX_LOGGED_PROBES:
+            self._kept = dict([*self._kept.items()][1::2])
+            self._stride *= 2
+
+    def rows(self, groups: Sequence[str] = ("",)) -> Iterator[tuple[Any, ...]]:
+        """Yield the rows of the table `purpose_sample`, given the names of the groups."""
+        for now, counts in (self._kept | self._latest).items():
+            for (group, purpose), (_, size, _) in counts.items():
+                yield now / 1e9, groups[group], purpose, size
 
 
 def average_purposes(
@@ -72,3 +95,22 @@ def add_counts(rows: Iterable[tuple[int, str, Sequence[int]]]) -> PurposeCounts:
         sums = totals.get((group, purpose), (0, 0, 0))
         totals[group, purpose] = [a + b for a, b in zip(sums, counts, strict=True)]
     return totals
+
+
+def purpose_entry(purpose: str) -> CatalogEntry:
+    """Return the measure of one purpose. It needs no `meaning`, because reports have a table."""
+    return CatalogEntry(
+        lambda summary: summary[PURPOSES_KEY].get(purpose, {}).get("bytes_per_second", 0.0),
+        MEASURE_PREFIX + purpose,
+        "B/s",
+        needs_metrics=False,
+    )
+
+
+def explain_remainders(purposes: Collection[str]) -> list[str]:
+    """Return a sentence for each part of a live run that is not a purpose."""
+    notes = {
+        NOT_SPLIT: f'The bytes of agents from before 0.12.0 are "{NOT_SPLIT}".',
+        UNSENT: f'"{UNSENT.capitalize()}" corrects the agents\' counts to what left their uplinks.',
+    }
+    return [note for name, note in notes.items() if name in purposes]

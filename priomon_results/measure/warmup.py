@@ -254,9 +254,6 @@ class Windows:
                 window.compact()
             first = end
 
-    def __iter__(self) -> Iterator[Window]:
-        return iter(self._windows)
-
     def edges(self) -> list[int]:
         """Return the times (ns) at which the windows start, including the one under way."""
         return [0] + [window.end for window in self._windows]

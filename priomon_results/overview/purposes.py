@@ -6,12 +6,17 @@ from collections.abc import Sequence
 
 from priomon_results.formatting import PLACEHOLDER, Section, format_number, format_percent
 from priomon_results.measure.entry import Summary
-from priomon_results.measure.purposes import NOT_SPLIT, PURPOSES_KEY, RATE_KEYS, average_purposes
+from priomon_results.measure.purposes import (
+    NOT_SPLIT,
+    NOT_STORED,
+    PURPOSES_KEY,
+    RATE_KEYS,
+    average_purposes,
+    explain_remainders,
+)
 
 TITLE = "Traffic by purpose"
 HEADERS_ROW = "of which headers and encryption"
-NOT_STORED = "Traffic by purpose was not measured before 0.12.0; run the scenario again for it."
-NOT_SPLIT_NOTE = f'The bytes of agents from before 0.12.0 are "{NOT_SPLIT}".'
 
 
 def purpose_section(summaries: Sequence[Summary]) -> Section:
@@ -41,13 +46,11 @@ def purpose_section(summaries: Sequence[Summary]) -> Section:
     rows = [[name, *list_cells([name])] for name in sorted(sizes, key=lambda name: -sizes[name])]
     if len(rows) > 1:
         rows.append(["all", *list_cells([*sizes])])
-    if headers := sum(rates["header_bytes_per_second"].values()):
+    if NOT_SPLIT not in sizes and (headers := sum(rates["header_bytes_per_second"].values())):
         cells = f"{format_number(headers)} B/s", _format_share(headers, total)
         rows.append([HEADERS_ROW, *cells, *[""] * (2 + len(groups))])
     headings = ["Purpose", "Sent\nper node", "Share", "Headers", "Messages\nper second"]
-    notes = ["A datagram counts for the purpose for which it was sent."]
-    if NOT_SPLIT in sizes:
-        notes.append(NOT_SPLIT_NOTE)
+    notes = ["A message counts for the purpose for which it was sent.", *explain_remainders(sizes)]
     title = TITLE + (f", mean of {len(summaries)} seeds" if len(summaries) > 1 else "")
     return Section(title, headings + [f"{name}\n(B/s)" for name in groups], rows, " ".join(notes))
 

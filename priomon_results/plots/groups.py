@@ -72,7 +72,7 @@ def make_chart(
     )
 
 
-def _warmup_seconds(run: RunRows) -> float:
+def warmup_seconds(run: RunRows) -> float:
     """Return the length in seconds of the warm-up that the run's statistics exclude."""
     return float((run.run.summary.get("start_up") or {"seconds": 0.0})["seconds"])
 
@@ -80,7 +80,7 @@ def _warmup_seconds(run: RunRows) -> float:
 def rows_after_warmup(run: RunRows, table: str, time: str = "t", *only: str) -> Rows:
     """Return the rows of a table whose column `time` is after the warm-up; see `RunRows`."""
     rows = run.rows(table, time, *only) if only else run.rows(table)
-    return {name: column[rows[time] >= _warmup_seconds(run)] for name, column in rows.items()}
+    return {name: column[rows[time] >= warmup_seconds(run)] for name, column in rows.items()}
 
 
 def totals_after_warmup(run: RunRows, rows: Rows, *counters: str) -> Rows:
@@ -93,7 +93,7 @@ def totals_after_warmup(run: RunRows, rows: Rows, *counters: str) -> Rows:
         return {name: column[rows["t"] == time] for name, column in rows.items()}
 
     last = rows_at(rows["t"].max(initial=0.0))
-    first = rows_at(_warmup_seconds(run))
+    first = rows_at(warmup_seconds(run))
     return last | {name: last[name] - first[name] for name in counters if len(first[name])}
 
 

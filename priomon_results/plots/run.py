@@ -46,6 +46,7 @@ from priomon_results.plots.node_groups import (
     has_node_groups,
     split_by_group,
 )
+from priomon_results.plots.purposes import has_purposes, plot_purposes, plot_purposes_over_time
 from priomon_results.plots.render import save_chart
 from priomon_results.plots.saving import plot_saving
 from priomon_results.plots.timeline import has_faults, plot_timeline
@@ -194,6 +195,21 @@ PLOTS = (
         ),
         lambda runs: plot_saving(runs[-1]),
         lambda runs: find_saving(runs[-1].run.strategy, variants_of(runs[-1].run)) is not None,
+    ),
+    Plot(
+        "traffic_by_purpose",
+        (
+            "A share is not a saving: without its copies, for example, a node would need more "
+            "resends."
+        ),
+        lambda runs: plot_purposes(group_by_scenario(runs)),
+        has_purposes,
+    ),
+    Plot(
+        "purpose_over_time",
+        "Each bar is the mean over the running nodes. Unlike the table, it shows the warm-up too.",
+        lambda runs: plot_purposes_over_time(runs[-1]),
+        lambda runs: has_purposes(runs[-1:]),
     ),
     Plot(
         "priorities",
@@ -363,7 +379,15 @@ PLOTS = (
 
 
 # The plots that also apply to a protocol that spreads no metrics.
-PLOTS_WITHOUT_METRICS = ("timeline", "traffic", "traffic_by_strategy", "alive", "custom")
+PLOTS_WITHOUT_METRICS = (
+    "timeline",
+    "traffic",
+    "traffic_by_strategy",
+    "alive",
+    "custom",
+    "traffic_by_purpose",
+    "purpose_over_time",
+)
 
 
 def available_plots(runs: Sequence[RunRows]) -> list[Plot]:
@@ -420,6 +444,7 @@ OVERLAYS: dict[str, Callable[[Groups], Chart]] = {
     "reaction": lambda groups: plot_compared_priorities(groups, REACTION),
     "timeline": plot_timeline,
     "traffic": plot_traffic,
+    "traffic_by_purpose": plot_purposes,
     "values": plot_values,
 }
 OVERLAY_PLOTS = {"coverage": "convergence", "dissemination": "spread"}
@@ -435,6 +460,7 @@ def draw_comparison(groups: Groups, folder: Path) -> list[Path]:
         "timeline": has_faults(runs),
         "values": any(map(has_values, runs)),
         "alarms": has_alarms(runs),
+        "traffic_by_purpose": has_purposes(runs),
         "custom": has_custom_measures(runs),
         "delivery": has_deliveries(runs),
         "priorities": all(any(map(has_several_priorities, group)) for group in groups.values()),

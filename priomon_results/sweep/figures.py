@@ -7,6 +7,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from priomon_results.measure.names import measure_identifier
+from priomon_results.measure.purposes import PURPOSES_KEY
 from priomon_results.plots.chart import PALETTE, Chart, share_axes
 from priomon_results.plots.curves import (
     CurveGroups,
@@ -18,6 +20,7 @@ from priomon_results.plots.curves import (
 from priomon_results.plots.spec import VIEWS, PlotSpec, save_plots, scenario_plots
 from priomon_results.store import Store
 from priomon_results.sweep.plots import check_varied, plot_measure, sweep_chart
+from priomon_results.sweep.purposes import plot_sweep_purposes
 from priomon_results.sweep.store import (
     Point,
     SweepError,
@@ -46,6 +49,10 @@ def plot_sweep(
 def _plot_one_measure(
     store: Store, table: SweepTable, spec: PlotSpec, theory: Callable[[float], float] | None
 ) -> Chart:
+    is_custom = any(measure_identifier(name).startswith(PURPOSES_KEY) for name in table.custom)
+    if spec.x in table.paths and measure_identifier(spec.y) == PURPOSES_KEY and not is_custom:
+        check_varied(table, spec.by)
+        return spec.restyle(plot_sweep_purposes(store, table, [*filter(None, [spec.x, spec.by])]))
     if spec.x in table.paths:
         return spec.restyle(plot_measure(table, spec.x, spec.y, spec.by or None, theory))
     if theory is not None:

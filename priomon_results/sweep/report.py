@@ -15,6 +15,7 @@ from priomon_results.plots.render import render_svg, save_chart
 from priomon_results.store import Store
 from priomon_results.sweep.outputs import locate_outputs
 from priomon_results.sweep.plots import plot_headlines, plot_overview
+from priomon_results.sweep.purposes import plot_all_purposes
 from priomon_results.sweep.store import planned_points
 from priomon_results.sweep.table import (
     Sensitivity,
@@ -59,6 +60,8 @@ def write_sweep_report(
     effects = sensitivities(table)
     pending = len(planned_points(store, table.sweep.id, ["pending"]))
     charts = {"headlines": plot_headlines(table), **(charts or {}), "sweep": plot_overview(table)}
+    if purposes := plot_all_purposes(store, table):
+        charts["sweep-traffic_by_purpose"] = purposes
     plots = locate_outputs(path.parent, table.sweep.scenario, table.has_modes).plots
     plots.mkdir(parents=True, exist_ok=True)
     for name, chart in charts.items():

@@ -31,6 +31,7 @@ from priomon_results.measure.catalog import (
 )
 from priomon_results.measure.curves import MeasureCurve
 from priomon_results.measure.entry import Measure, Missing, value_or_none
+from priomon_results.measure.purposes import MEASURE_PREFIX, PURPOSES_KEY
 from priomon_results.store import Store
 
 PointStatus = Literal["pending", "complete", "failed"]
@@ -206,6 +207,26 @@ def _store_measures(store: Store, point: int, summary: Mapping[str, Any]) -> Non
         "INSERT OR IGNORE INTO point_unchanged (point, measure) VALUES (?, ?)",
         [(point, name) for name, reading in readings.items() if reading is Missing.NOTHING_TO_TIME],
     )
+    if PURPOSES_KEY in summary:
+        _fill_in_purposes(store, point, {*readings})
+
+
+def _fill_in_purposes(store: Store, point: int, stored: Set[str]) -> None:
+    """Give all runs of a sweep the same purposes: 0 B/s for those that only other runs have."""
+    others = "FROM point WHERE status = 'complete' AND id != :point AND sweep ="
+    others += " (SELECT sweep FROM point WHERE id = :point)"
+    execute, values = store.connection.execute, {"point": point, "names": f"{MEASURE_PREFIX}*"}
+    query = "SELECT measure FROM point_value WHERE measure GLOB :names AND point ="
+    known = {name for (name,) in execute(f"{query} (SELECT id {others} LIMIT 1)", values)}
+    own = {name for name in stored if name.startswith(MEASURE_PREFIX)}
+    custom = {name for (name,) in execute("SELECT measure FROM sweep_measure")}
+    insert = "INTO point_value (point, measure, value)"
+    for name in known - own - custom:
+        execute(f"INSERT OR REPLACE {insert} VALUES (?, ?, 0.0)", (point, name))
+    for name in own - known - custom:
+        execute(
+            f"INSERT OR IGNORE {insert} SELECT id, :name, 0.0 {others}", values | {"name": name}
+        )
 
 
 def _gives_way(measure: Measure | None, taken: Set[str]) -> bool:

@@ -16,13 +16,23 @@ FORGET_EVERY = 256  # messages of a node; this bounds the memory between two pro
 
 
 class UnsentBytes:
-    """Takes the unsent bytes out of a `ledger`. `group_of` has each node's group, or is empty."""
+    """Takes the unsent bytes out of a `ledger`. `group_of` has each node's group, or is empty.
 
-    def __init__(self, links: Links, ledger: TrafficLedger, group_of: Sequence[int] = ()) -> None:
+    `restarted` lists the nodes that may have sent before the ledger began.
+    """
+
+    def __init__(
+        self,
+        links: Links,
+        ledger: TrafficLedger,
+        group_of: Sequence[int] = (),
+        restarted: Sequence[int] = (),
+    ) -> None:
         self._links = links
         self._ledger = ledger
         self._group_of = group_of
-        self._dropped: dict[int, int] = {}  # the bytes by node, as of its last message
+        # The dropped bytes by node, as of its last message.
+        self._dropped = {node: links.dropped_bytes(node) for node in restarted}
         self._recent: dict[int, list[tuple[int, int, int]]] = defaultdict(list)
 
     def note_sent(self, node: int, purpose: int, size: int, headers: int, now: int) -> None:

@@ -10,7 +10,7 @@ import numpy as np
 import simpy
 from numpy.typing import NDArray
 
-from priomon_results.measure.purposes import PurposeCounts, purpose_rows
+from priomon_results.measure.purposes import PurposeCounts, PurposeLog
 from priomon_results.measure.summary import Summary, summarise_traffic
 from priomon_results.store import RunWriter
 from priomon_sim.engine.array_driver import ArrayDriver
@@ -22,8 +22,6 @@ from priomon_sim.runner.fault_summary import group_faults
 from priomon_sim.runner.lean_build import LeanSimulation
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault
-
-PURPOSE_STEPS = 64  # the times in a run at which the traffic by purpose is stored
 
 
 class MeasuredCluster(Protocol):
@@ -64,6 +62,7 @@ class LeanProber:
         self._progress = progress
         self._injected: list[TimedAction] = []
         self._probed_at: int | None = None
+        self._purposes = PurposeLog()
         driver, gossip = simulation.driver, simulation.scenario.gossip
         self._traffic = remote or driver
         self._hooks = remote or (
@@ -80,11 +79,9 @@ class LeanProber:
 
     def _probe(self, now: int) -> None:
         driver = self._simulation.driver
-        duration, previous = self._simulation.scenario.duration, self._probed_at or 0
         self._probed_at = now
         self._hooks.measure()
-        is_last = driver.clock.is_stopped or now == duration
-        if is_last:
+        if driver.clock.is_stopped or now == self._simulation.scenario.duration:
             self._end_hooks()
         nodes = self._traffic
         sent = nodes.bytes_sent if isinstance(nodes, ArrayDriver) else sum(nodes.count_bytes())
@@ -92,8 +89,7 @@ class LeanProber:
         # There is no coverage, lag or age, and no updates are published or delivered.
         row = now / 1e9, None, driver.count_awake(), *traffic, 0, 0, *[None] * 5
         self._writer.add("sample", [row])
-        if is_last or now * PURPOSE_STEPS // duration > previous * PURPOSE_STEPS // duration:
-            self._writer.add("purpose_sample", purpose_rows(now, nodes.count_by_purpose()))
+        self._purposes.add(now, nodes.count_by_purpose())
         self._writer.add("custom_sample", driver.measures.take_rows(now))
         self._progress(now)
 
@@ -109,6 +105,7 @@ class LeanProber:
             self._probe(now)
         self._end_hooks()
         self._writer.add("fault", self._fault_rows(now))
+        self._writer.add("purpose_sample", self._purposes.rows())
         self._writer.add("custom_distribution", driver.measures.distribution_rows())
         planned = sum(fault.at <= now for fault in scenario.faults)
         summary = summarise_traffic(

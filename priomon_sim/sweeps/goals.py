@@ -16,6 +16,7 @@ from priomon_results.measure import catalog
 from priomon_results.measure.catalog import resolve_measure_name
 from priomon_results.measure.entry import SINGULAR_UNITS, Goal, Measure
 from priomon_results.measure.names import measure_identifier
+from priomon_results.measure.purposes import BUILT_IN_PURPOSES
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import warn_user
 from priomon_sim.scenario.units import DURATION, NUMBER, RATE, SIZE, Quantity
@@ -59,7 +60,9 @@ def warn_about_ambiguous(scenario: Scenario, chosen: Iterable[Measure]) -> None:
 def _list_measures(scenario: Scenario) -> list[Measure]:
     units = {metric.name: metric.unit for metric in scenario.enabled_metrics()}
     settings = scenario.dump()
-    entries = catalog.built_in_entries(catalog.Subjects(units, [*scenario.groups]))
+    entries = catalog.built_in_entries(
+        catalog.Subjects(units, [*scenario.groups], BUILT_IN_PURPOSES)
+    )
     measures = catalog.measures_in(each for each in entries if each.applies.to_scenario(settings))
     return measures + [catalog.metric_error_measure(name, unit) for name, unit in units.items()]
 

@@ -242,6 +242,13 @@ def summary(header: RunHeader, seconds: int, bytes_per_second: float) -> dict[st
             }
             for name, metric, shared, median in (("high", "cpu", 0, 1), ("low", "storage", 4, 20))
         },
+        "traffic_by_purpose": {
+            "routine updates": {
+                "messages_per_second": 2.0,
+                "bytes_per_second": bytes_per_second,
+                "header_bytes_per_second": 56.0,
+            }
+        },
         "busiest_node_bytes_per_second": 3 * bytes_per_second,
         "dissemination_seconds": {"t50": 4.0, "t99": 6.0, "t100": None},
         "saving_vs_baseline": {

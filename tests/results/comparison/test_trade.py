@@ -179,8 +179,9 @@ def test_inconclusive_live_run_is_no_baseline(vary, tmp_path):
         path = tmp_path / f"runs/{run.id}/run.json"
         path.parent.mkdir(parents=True)
         path.write_text(json.dumps(asdict(Record(run.id, [run], "agrees", ""))))
-    skipped, _, worse = describe_latest(tmp_path)["effects"]
+    skipped, _, worse, parts = describe_latest(tmp_path)["effects"]
     assert "Run 2 was inconclusive" in skipped and "traffic" in worse
+    assert parts.startswith("Traffic changed by")
 
 
 def test_run_of_an_earlier_release_is_compared_against_the_samples(vary):

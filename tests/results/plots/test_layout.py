@@ -243,6 +243,8 @@ def test_protocol_that_spreads_no_metrics_gets_only_the_plots_that_apply(make_ru
     assert names - {"traffic_by_node"} == {
         "traffic",
         "traffic_by_strategy",
+        "traffic_by_purpose",
+        "purpose_over_time",
         "alive",
         "custom",
         "timeline",
