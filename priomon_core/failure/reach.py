@@ -1,8 +1,9 @@
 """Knows which peers a firewall keeps this node from, and which nodes can relay to them.
 
 Silence alone proves nothing, because loss, a queue, a crash and a partition cause it too. A node
-believes in a firewall only when a peer keeps answering through a helper, and never directly.
-Firewalls rarely separate only one pair, so the node is then *wary*, and sorts all of its peers:
+believes in a firewall only when a peer keeps answering through a helper, and never directly, for
+longer than a burst of loss lasts. Firewalls rarely separate only one pair, so the node is then
+*wary*, and sorts all of its peers:
 
     State      Meaning                                      Datagrams go
     open       it was heard directly                        directly
@@ -23,15 +24,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from priomon_core.activity import Activity
-from priomon_core.config import SECOND
 from priomon_core.failure.liveness import Membership
 from priomon_core.relays import RELAY_FORMAT, RELAYS_PER_NODE
 from priomon_core.state.messages import Ask, Call, Message, Push, State, Summary
 from priomon_core.state.peers import Directory, Peer
 
 PROOFS = 3  # tests of a doubted peer that only the helper must answer
-MAX_CAUTION = 9  # see `Reach.caution`
-MISTAKE_NS = 60 * SECOND  # a firewall that opens this soon was a burst of loss
 MAX_DOUBTS = 64
 MAX_RELAYS = 8
 RETESTS_PER_OPENING = 3  # so that the tests multiply when a whole firewall has gone
@@ -56,6 +54,7 @@ class Doubt:
     since: int
     tests: int = 0
     proofs: int = 0
+    proved_at: int = 0
     is_awaited: bool = False  # the latest test has had no answer
 
 
@@ -70,7 +69,6 @@ class Reach(Activity):
         routes: The relay through which each peer was last heard.
         owed_retests: The number of closed peers to test again soon.
         found_at: When a firewall last showed.
-        caution: Multiplies the tests of a doubt. Each mistaken firewall triples it.
         caller: The sender of the message that is being answered, if it came directly.
     """
 
@@ -82,14 +80,12 @@ class Reach(Activity):
         self.routes: dict[Peer, Peer] = {}
         self.owed_retests = 0
         self.found_at = 0
-        self.caution = 1
         self.caller: Peer | None = None
         self._membership = membership
         self._replica = membership.replica
         self._directory = directory
         self._relays: dict[Peer, None] = {}  # an ordered set; the last has worked most recently
         self._turn = 0
-        self._found_with: Peer | None = None  # the peer whose firewall showed at `found_at`
 
     # Evidence
 
@@ -104,9 +100,6 @@ class Reach(Activity):
                 self.owed_retests = max(self.owed_retests, 1)
                 return
             del self.closed[peer]
-            if peer == self._found_with:
-                is_mistake = now - self.found_at < MISTAKE_NS
-                self.caution = min(3 * self.caution, MAX_CAUTION) if is_mistake else 1
             self.owed_retests += RETESTS_PER_OPENING
             if not any(map(self.is_present, self.closed)):
                 self.closed.clear()
@@ -135,9 +128,11 @@ class Reach(Activity):
                 self.doubts[peer] = Doubt(helper, now)
         else:
             doubt.helper = helper
-            doubt.proofs += doubt.is_awaited
-            doubt.is_awaited = False
-            if doubt.proofs >= PROOFS * self.caution:
+            if doubt.is_awaited:
+                doubt.proofs += 1
+                doubt.proved_at = now
+                doubt.is_awaited = False
+            if doubt.proofs >= PROOFS:
                 self._note_firewall(peer, doubt, now)
 
     def _note_firewall(self, peer: Peer, doubt: Doubt, now: int) -> None:
@@ -145,7 +140,7 @@ class Reach(Activity):
         self.open = {other: at for other, at in self.open.items() if at > doubt.since}
         self._relays = {relay: None for relay in self._relays if relay in self.open}
         self.closed[peer] = None
-        self.found_at, self._found_with = now, peer
+        self.found_at = now
         self.doubts.clear()
         self._add_route(peer, doubt.helper, now)
 

@@ -28,6 +28,7 @@ STEP_ROUND_TRIPS = 2  # the way through a helper is twice as long
 TESTS_PER_STEP = 4
 TESTED_DOUBTS = 2  # at a time; one proven firewall settles all doubts
 MAX_DOUBT_TESTS = 10  # a doubt that these do not settle is dropped
+MAX_PROOF_PAUSE_NS = 4 * SECOND  # after the first proof, and twice as long after the second
 MISSES_TO_CLOSE = 2
 ROUTINE_PERIODS = 20  # between two tests of closed peers, and between two probes of them
 FIRST_PROBES = 6  # by a node that has found a firewall, so that the other side learns of it too
@@ -40,7 +41,10 @@ MAX_UNJUDGED_NS = 600 * SECOND  # see `may_accuse`
 
 
 class Scout:
-    """Tests one node's paths. `probe(key, now)` starts a probe. Times are in ns."""
+    """Tests one node's paths. Times are in ns.
+
+    `probe(key, now)` starts a probe, and `count_heard()` counts the peers that the node has heard.
+    """
 
     def __init__(
         self,
@@ -52,6 +56,7 @@ class Scout:
         period: int,
         outbox: Outbox,
         probe: Callable[[int, int], None],
+        count_heard: Callable[[], int],
     ) -> None:
         self._reach = reach
         self._membership = membership
@@ -62,6 +67,7 @@ class Scout:
         self._period = period
         self._outbox = outbox
         self._probe = probe
+        self._count_heard = count_heard
         self._misses: dict[Peer, int] = {}  # of the untested peers, in the order of their turns
         self._surveyed: object = None  # see `_describe_peers`
         self._reported: dict[int, int] = {}  # until when each report of a death counts
@@ -104,13 +110,24 @@ class Scout:
 
     def _test_doubts(self, now: int) -> None:
         """Try both ways to some doubted peers at once, so that an outage fails both."""
-        for peer, doubt in list(islice(self._reach.doubts.items(), TESTED_DOUBTS)):
+        pause = self._choose_proof_pause()
+        doubts = self._reach.doubts.items()
+        due = [(peer, each) for peer, each in doubts if now >= each.proved_at + each.proofs * pause]
+        for peer, doubt in due[:TESTED_DOUBTS]:
             doubt.tests += 1
-            is_undecided = doubt.tests > MAX_DOUBT_TESTS * self._reach.caution
-            if is_undecided or self._is_behind_other_nat(peer):
+            if doubt.tests > MAX_DOUBT_TESTS or self._is_behind_other_nat(peer):
                 self._reach.drop_doubt(peer)
             elif self._test(peer, doubt.helper, now):
                 doubt.is_awaited = self._test(doubt.helper, peer, now)
+
+    def _choose_proof_pause(self) -> int:
+        """Return the pause after a doubt's first proof, so that one burst cannot supply them all.
+
+        A node cannot afford to wait if it hears few peers, or if a peer already needs a relay.
+        """
+        if self._reach.routes:
+            return 0
+        return min(STEP_NS * (self._count_heard() - 1), MAX_PROOF_PAUSE_NS)
 
     def may_hide_return(self, key: int, now: int) -> bool:
         """Return whether an unknown firewall may have kept a dead node from refuting."""
@@ -122,6 +139,7 @@ class Scout:
         """Test the next untested peers, and close those that have missed their tests."""
         reach = self._reach
         if self._surveyed != self._describe_peers():
+            self._surveyed = self._describe_peers()
             self._find_untested()
         for peer in list(islice(self._misses, TESTS_PER_STEP)):
             misses = self._misses.pop(peer)
@@ -131,22 +149,21 @@ class Scout:
                 reach.closed[peer] = None
             else:
                 self._misses[peer] = misses + self._test(peer, self._choose_closed(), now)
-        self._surveyed = self._describe_peers()
 
     def _describe_peers(self) -> object:
         """Return a value that changes whenever a peer may have become untested."""
-        return self._replica.roster, len(self._reach.open), len(self._reach.closed)
+        return self._replica.roster, len(self._membership.departed), self._reach.found_at
 
     def _find_untested(self) -> None:
         """Plan to test the new peers, except those with a data budget or behind NAT."""
-        reach, replica = self._reach, self._replica
-        keys = [key for key in replica.values.keys if key != replica.key]
-        peers = [self._directory.peer_of(key) for key in keys if not replica.is_spared(key)]
+        reach, replica, peer_of = self._reach, self._replica, self._directory.peer_of
+        handled = {None, peer_of(replica.key), *reach.open, *reach.closed, *self._misses}
+        keys = [key for key in replica.values.keys if peer_of(key) not in handled]
+        peers = [peer_of(key) for key in keys if not replica.is_spared(key)]
         self._random.shuffle(peers)
         for peer in peers:
-            is_sorted = peer is None or peer in reach.open or peer in reach.closed
-            if not is_sorted and reach.is_present(peer) and not self._is_behind_other_nat(peer):
-                self._misses.setdefault(peer, 0)
+            if reach.is_present(peer) and not self._is_behind_other_nat(peer):
+                self._misses[peer] = 0
 
     def _retest(self, now: int) -> None:
         """Test the closed peers whose turn it is, because their firewall may have opened."""
@@ -202,8 +219,10 @@ class Scout:
         if not self._owed_probes:
             return
         self._owed_probes -= 1
-        peers = list(filter(self._reach.is_alive, [*self._reach.closed, *self._misses]))
-        key = self._directory.key_at(self._random.choice(peers)) if peers else None
+        peers = [*self._reach.closed, *self._misses]
+        first = self._random.randrange(len(peers))
+        peer = next(filter(self._reach.is_alive, peers[first:] + peers[:first]), None)
+        key = None if peer is None else self._directory.key_at(peer)
         if key is not None and self._may_probe(key, now):
             self._probe(key, now)
             self._seek_second_relay(now)

@@ -4,9 +4,9 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.failure.reach import PROOFS
-from priomon_core.failure.scout import MAX_DOUBT_TESTS
+from priomon_core.failure.scout import MAX_DOUBT_TESTS, Scout
 from priomon_core.state.messages import Ask, Call, Claim, State
-from tests.support.lone_node import Prober
+from tests.support.lone_node import Prober, identity_of, introduce
 
 HUB, SHOP, OTHER_SHOP = range(3)
 
@@ -63,17 +63,56 @@ def test_only_a_direct_answer_opens_a_closed_peer():
     assert not node.detection.reach.is_active
 
 
-@pytest.mark.parametrize(("seconds", "proofs"), [(5, 3 * PROOFS), (100, PROOFS)])
-def test_firewall_that_opens_at_once_makes_the_node_ask_for_more_proofs(seconds, proofs):
-    node = find_firewall()
-    reach = node.detection.reach
-    node.now += seconds * SECOND
-    reach.note_direct(node.address(SHOP), True, node.now)
-    for _ in range(1 + proofs):
-        assert not reach.closed
-        wait(node)
+def hear_peers(node, count):
+    for peer in [HUB, *range(OTHER_SHOP, 1 + count)]:
+        node.receive(peer)
+
+
+def answer_tests_through_hub(node):
+    """Let half a second pass, and answer any test of the shop through the hub."""
+    node.now += SECOND // 2
+    node.detection.wake(node.now)
+    if SHOP in dict(node.sent()):
         hear_through_hub(node)
-    assert reach.closed
+
+
+@pytest.mark.parametrize(("heard", "seconds"), [(1, 1.5), (3, 3.5), (9, 12.5), (15, 12.5)])
+def test_proofs_outlast_a_burst_unless_the_node_hears_few_peers(heard, seconds):
+    node = Prober(peers=16)
+    hear_peers(node, heard)
+    hear_through_hub(node)
+    for _ in range(int(2 * seconds)):
+        assert not node.detection.reach.closed
+        answer_tests_through_hub(node)
+    assert node.detection.reach.closed
+
+
+def test_doubt_about_a_peer_that_has_crashed_ends_quickly():
+    node = Prober(peers=16)
+    hear_peers(node, 15)
+    hear_through_hub(node)
+    for _ in range(MAX_DOUBT_TESTS + 1):
+        wait(node)
+    assert not node.detection.reach.doubts  # which would delay its verdicts
+
+
+def test_scout_looks_for_untested_peers_only_when_there_may_be_new_ones(monkeypatch):
+    searches = []
+    find_untested = Scout._find_untested
+    monkeypatch.setattr(Scout, "_find_untested", lambda self: searches.append(find_untested(self)))
+    node = find_firewall()
+    for peer in range(OTHER_SHOP, 5):
+        wait(node)
+        node.receive(peer)
+    for _ in range(6):
+        wait(node)
+    assert set(map(node.number, node.detection.reach.closed)) == {SHOP, 5, 6, 7}
+    assert len(searches) == 1
+
+    introduce(node.replica, newcomer := identity_of(20))
+    node.keys.append(newcomer.key)
+    assert 8 in dict(wait(node))
+    assert len(searches) == 2
 
 
 def test_forgotten_peers_take_no_memory():
