@@ -1,10 +1,13 @@
 """With which peer a node of the tree runs its regular anti-entropy."""
 
+from itertools import cycle
+
 import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.state.messages import Pulse, Summary
 from priomon_core.tree.links import NO_FREE_LINK_HOPS
+from tests.support.lone_node import identity_of, introduce
 from tests.support.lone_tree import ROOT, LoneTree
 
 PARENT, STRANGER = 0, 7
@@ -58,3 +61,42 @@ def test_node_repairs_in_each_round_with_a_full_peer_of_a_better_tree(node, root
 
     pulse = node.pulses_from(PARENT)
     assert len(node.times_of(STRANGER, "comparison", 5, refuse_link)) == 5 * repairs
+
+
+def count_comparisons(node, seconds):
+    return len(node.times_of(STRANGER, "comparison", seconds, node.pulses_from(PARENT)))
+
+
+@pytest.mark.parametrize("has_metered_member", [False, True])
+def test_full_peer_of_a_better_tree_is_asked_for_ten_rounds_without_an_answer(
+    node, has_metered_member
+):
+    if has_metered_member:
+        introduce(node.replica, identity_of(20, budget=50_000_000))
+    node.offer(STRANGER, Pulse(ROOT - 1, 9, NO_FREE_LINK_HOPS), asks=True)
+    assert count_comparisons(node, 10) == 10
+    assert count_comparisons(node, 10) <= 1
+
+
+def test_full_peer_is_left_alone_once_it_has_the_same_root(node):
+    node.offer(STRANGER, Pulse(ROOT - 1, 9, NO_FREE_LINK_HOPS), asks=True)
+    node.offer(STRANGER, Pulse(ROOT, 9, NO_FREE_LINK_HOPS), asks=True)
+    assert count_comparisons(node, 5) == 0
+
+
+@pytest.mark.parametrize(("seconds", "offers"), [(5, 5), (45, 8)])
+def test_hub_asks_its_only_stranger_after_a_parent_change_and_with_each_repair(seconds, offers):
+    node = LoneTree(peers=32, repair=15)
+    node.follow(PARENT)
+    children = [peer for peer in (1, 2, 3) if node.add_child(peer)]
+    rotation = cycle([PARENT, *children, STRANGER])
+    node.tree.choose = lambda: [next(rotation)]
+
+    def each_second():
+        node.pulses_from(PARENT)()
+        for child in children:
+            node.push(child)
+        if node.log[-1][1] == STRANGER or STRANGER in [peer for _, peer, _ in node.log[-6:]]:
+            node.offer(STRANGER, Pulse(ROOT, 1, 9))
+
+    assert len(node.times_of(STRANGER, "offer", seconds, each_second)) >= offers
