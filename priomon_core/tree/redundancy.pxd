@@ -7,11 +7,13 @@ cdef double WINDOW
 
 cdef class Redundancy:
     cdef double _low_excess, _high_excess, _excess_failures, _critical_failure_rate
-    cdef long long _paused_until, _critical_paused_until
+    cdef long long _paused_until, _critical_paused_until, _proven_until
     cpdef reset(self)
     cdef _start_trial(self)
     cpdef int count_high_copies(self, long long now) except -1
     cpdef bint allows_critical_copies(self, long long now) except -1
+    cpdef note_proof(self, long long now)
+    cpdef bint has_proof(self, long long now) except -1
     cpdef note_push(self, int copies, bint is_resent)
     @cython.locals(excess=double)
     cpdef note_high_push(self, bint is_resent, long long now)

@@ -26,6 +26,7 @@ WINDOW = 32  # the moving average covers about this many critical pushes
 MIN_EXCESS_LOSSES = 3.0  # this many more than a rate explains show that the rate is exceeded
 MAX_EXCESS_LOSSES = 6.0  # so that a long time of loss does not prolong the copies
 PAUSE_NS = 120 * SECOND  # then copies get another trial
+PROOF_NS = 120 * SECOND  # for this long after a certain loss, doubtful ones count too
 
 
 class Redundancy:
@@ -34,6 +35,7 @@ class Redundancy:
     def __init__(self) -> None:
         self._critical_failure_rate = 0.0
         self._critical_paused_until = 0
+        self._proven_until = 0
         self.reset()
 
     def reset(self) -> None:
@@ -56,6 +58,14 @@ class Redundancy:
     def allows_critical_copies(self, now: int) -> bool:
         """Return whether a critical push may be repeated."""
         return now >= self._critical_paused_until
+
+    def note_proof(self, now: int) -> None:
+        """Record a loss that jitter cannot explain."""
+        self._proven_until = now + PROOF_NS
+
+    def has_proof(self, now: int) -> bool:
+        """Return whether the node's network has recently lost a datagram for certain."""
+        return now < self._proven_until
 
     def note_push(self, copies: int, is_resent: bool) -> None:
         """Record a push over a lossy link. A resend stands for the lost push, which was alike."""

@@ -140,7 +140,7 @@ def test_routine_copies_go_only_to_a_child_with_a_subtree(is_large, subtree, rou
     for _ in range(rounds_ago):
         push_round(None)
     sent = [push for push in pushes(node) if push.entries.count]
-    assert sum(push is sent[0] for push in sent) == 1 + copies
+    assert sum(push.entries is sent[0].entries for push in sent) == 1 + copies
 
 
 def test_checks_of_a_lossy_child_do_not_move_the_turn():

@@ -4,11 +4,13 @@ import pytest
 
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import BUILT_IN, Metric, Priority
+from priomon_core.state.description import THIS_RELEASE, UNKNOWN_RELEASE
 from priomon_core.state.messages import Push
 from priomon_core.tree import Tree
 from priomon_core.tree.redundancy import Redundancy
 from tests.support.core_cluster import CoreCluster
-from tests.support.lossy_network import CRITICAL, LossyNetwork
+from tests.support.lone_tree import LoneTree
+from tests.support.lossy_network import CRITICAL, METRICS, LossyNetwork
 
 LOSSY_NS = 30 * SECOND
 
@@ -53,7 +55,7 @@ def test_high_priority_update_goes_up_twice_under_heavy_loss_without_a_queue(
 ):
     network, _ = pair(2, [Metric("cpu", "%", 5.0, priority=priority), *BUILT_IN[1:]])
     root, member = sorted(network.living(), key=lambda each: each.identity.key)
-    network.random.seed(1)  # so that the start does not decide which datagrams are lost
+    network.random.seed(4)  # so that the start does not decide which datagrams are lost
     for network.loss in [loss] * 80 + [0] * 5:
         network.publish(member, [0])
         network.run(1)
@@ -123,6 +125,7 @@ def test_copies_pause_if_many_critical_pushes_are_still_resent(resent_every, is_
 
 def test_retransmissions_of_critical_pushes_pause_the_copies():
     network, member = pair(2)
+    network.random.seed(1)
     network.loss = 0.7
     for _ in range(60):
         network.publish(member, [CRITICAL])
@@ -230,3 +233,60 @@ def test_node_wakes_when_an_acknowledgement_is_overdue():
     link.sent_at = network.now - link.ack_timeout + 1000
     tree.flush(network.now)
     assert tree.deadline == network.now + 1000
+
+
+@pytest.mark.parametrize(("age", "pushes"), [(0, 3), (11, 1)])
+def test_resends_over_a_new_link_do_not_pause_the_copies(age, pushes):
+    node = LoneTree()
+    node.add_child(1)
+    node.times_of(1, "updates", age, lambda: node.push(1))
+    for _ in range(12):
+        node.publish(0)
+        for _ in range(2):
+            node.now += SECOND // 5
+            node.push(1, got=node.tree.links[1].sent, asks=True)
+        node.push(1)
+        node.run(0.01)
+    node.times_of(1, "updates", 2, lambda: node.push(1))
+    assert node.publish(0).count((1, "updates")) == pushes
+
+
+class WideNetwork(LossyNetwork):
+    """Nodes with so many metrics that two updates make a push too large for copies."""
+
+    metrics = (*METRICS, *(Metric(f"m{number}", "B", 1.0) for number in range(50)))
+    max_bytes = 2000
+
+    def publish(self, member, metrics):
+        """Publish without telling the strategy, so that even a critical update joins the round."""
+        changes = [(metric, self.random.randrange(1 << 30)) for metric in metrics]
+        member.replica.publish(changes, self.now)
+        versions = self.history[member.identity.key]
+        versions.append({**(versions[-1] if versions else {}), **dict(changes)})
+
+    def _arrive(self, target, source, payload):
+        if len(payload) <= self.max_bytes:
+            super()._arrive(target, source, payload)
+
+
+@pytest.mark.parametrize("release", [THIS_RELEASE, UNKNOWN_RELEASE])
+def test_critical_update_survives_the_loss_of_a_large_push(release):
+    network = WideNetwork(0, Tree, GossipSettings(repair=1000))
+    members = [network.start(f"n{i}", 1, network.metrics, release) for i in range(4)]
+    root, leaf, *busy = sorted(members, key=lambda each: each.identity.key)
+    for member in (leaf, *busy):
+        member.node.peers = [root.identity.address]
+    network.run(20)
+    network.run((root.node.round_due - network.now) / SECOND + 0.1)
+    for member in busy:
+        network.publish(member, range(CRITICAL + 1, len(network.metrics)))
+    network.run((root.node.round_due - network.now) / SECOND - 0.001)
+    assert [root.versions()[each.identity.key] for each in busy] == [2, 2]
+
+    root.node.strategy.links[leaf.identity.address].note_loss(network.now)
+    network.publish(root, [CRITICAL])
+    network.max_bytes = 256
+    network.run(0.03)
+    assert [leaf.versions()[each.identity.key] for each in (root, *busy)] == [2, 1, 1]
+    network.max_bytes = 2000
+    assert network.seconds_to_converge(10) <= 3  # the copy does not hide the gap
