@@ -97,7 +97,7 @@ def find_height(panel: Panel) -> int:
 
 def plot_purposes(groups: Groups) -> Chart:
     """Plot a bar for each kind of run. A single kind also gets one for each group of nodes."""
-    if not has_purposes([*chain(*groups.values())]):
+    if not all(PURPOSES_KEY in run.run.summary for run in chain(*groups.values())):
         return make_chart(TITLE, groups, reason=NOT_STORED)
     summaries = {label: [run.run.summary for run in runs] for label, runs in groups.items()}
     bars = {label: average_purposes(each) for label, each in summaries.items()}
@@ -117,7 +117,8 @@ def plot_purposes_over_time(run: RunRows) -> Chart:
     title = f"{TITLE}, over time"
     rows = run.rows("purpose_sample")
     if not len(rows["t"]):
-        return make_chart(title, {"": [run]}, reason=NOT_STORED)
+        reason = "No node has sent anything." if PURPOSES_KEY in run.run.summary else NOT_STORED
+        return make_chart(title, {"": [run]}, reason=reason)
     ends = _choose_bar_ends(np.unique(rows["t"]), run.rows("fault", "t")["t"])
     edges = np.append(0.0, ends)
     node_seconds = np.diff(_count_node_seconds(run, edges))

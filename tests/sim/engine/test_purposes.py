@@ -62,7 +62,6 @@ def check_sums(result):
     assert max(sent) in split and split.items() <= sent.items()
 
 
-@pytest.mark.essential
 @pytest.mark.parametrize("case", CASES)
 def test_parts_sum_to_the_traffic(case):
     check_sums(run(duration=60, **CASES[case]))
@@ -154,6 +153,19 @@ def test_array_protocol_has_one_row():
     result = run(nodes=50, duration=5, gossip={"strategy": "priomon_sim.protocols.rumours:Push"})
     check_sums(result)
     assert [*result.summary["traffic_by_purpose"]] == ["messages"]
+
+
+class Silent(Talker):
+    def messages(self):
+        return []
+
+
+def test_run_without_traffic_has_no_parts_and_can_be_plotted(tmp_path):
+    result = run(nodes=2, duration=2, gossip={"strategy": Silent})
+    assert result.summary["traffic_by_purpose"] == {}
+    result.plot("traffic_by_purpose").save(tmp_path / "bars.svg")
+    result.plot("purpose_over_time").save(tmp_path / "time.svg")
+    assert "No node has sent anything" in (tmp_path / "time.svg").read_text("utf-8")
 
 
 @pytest.mark.essential
