@@ -75,6 +75,7 @@ from priomon_results.sweep.store import (
 
 ALL_POINTS = "all points"
 MAX_LISTED = 20  # the maximum number of per-point differences in the table
+MIN_SHOWN_POINTS = 0.1  # `format_change` rounds percentages to this step
 
 # One measure in a pair of runs. None means that the run has no value.
 Pair = tuple[float | None, float | None]
@@ -109,12 +110,21 @@ class Difference:
     def cells(self, point: str) -> list[str]:
         """Return the difference as table cells, with a readable name of its `point`."""
         is_share = self.measure in SHARE_MEASURES
-        scale = 100 if is_share else 1
-        change = format_change(scale * self.a, scale * self.b, is_share)
+        change = self._format_change(is_share)
         if self.never:
             change = f"{change} ({self.never} only on one side)".lstrip()
         means = [format_percent(mean) if is_share else f"{mean:.4g}" for mean in (self.a, self.b)]
         return [measure_label(self.measure), point, *means, change, format_p_value(self.chance)]
+
+    def _format_change(self, is_share: bool) -> str:
+        """Format the change, as a plain difference if a ratio is undefined or would round to 0%."""
+        a, b = (100 * self.a, 100 * self.b) if is_share else (self.a, self.b)
+        if is_share and 0 < abs(b - a) < MIN_SHOWN_POINTS:
+            return f"{b - a:+.2g} points"
+        has_ratio = a > 0 and b >= 0 and 100 * abs(b / a - 1) >= MIN_SHOWN_POINTS
+        if not (is_share or has_ratio) and abs(b - a) > 0:  # False for NaN
+            return f"{b - a:+.4g}"
+        return format_change(a, b, is_share)
 
     @property
     def is_gain(self) -> bool:

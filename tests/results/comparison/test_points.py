@@ -105,6 +105,21 @@ def test_difference_of_other_measures_is_that_of_their_means():
     assert difference.cells("here")[2:5] == ["2", "6", "3x"]
 
 
+@pytest.mark.parametrize(
+    ("measure", "a", "b", "change"),
+    [
+        ("messages per node", 1000.0, 1000.02, "+0.02"),
+        ("messages per node", 0.0, 0.25, "+0.25"),
+        ("messages per node", math.nan, 2.0, ""),
+        ("own balance", -4.0, -6.0, "-2"),
+        ("query success", 1.0, 0.9998, "-0.02 points"),
+        ("query success", 1.0, 0.9, "-10.0 points"),
+    ],
+)
+def test_difference_shows_its_size_where_a_ratio_would_not(measure, a, b, change):
+    assert Difference(measure, "", a, b, 1, 0.1, None, 0).cells("here")[4] == change
+
+
 def judged(criterion, *points):
     rows = [PointRow(criterion, str(number), pairs) for number, pairs in enumerate(points)]
     return {int(row.point): row for row in judge_points(rows)}
