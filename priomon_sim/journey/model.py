@@ -136,7 +136,7 @@ class Hop:
 
     `datagrams` are the attempts of any node to give `target` the update, and the target's requests
     to `source`. `delivery` is the one that succeeded, or None if the update stopped here. `outages`
-    has the start and end of each time in which one of the two nodes was paused or down.
+    has the start and end of each time in which a fault kept the two nodes apart.
     """
 
     source: int

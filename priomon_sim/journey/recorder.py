@@ -338,6 +338,7 @@ class UpdateRecorder:
             for each in self._requests[target]
             if each.target == source.node and source.since <= each.sent <= last
         ]
+        is_direct = all(each.relay is None for each in requests + attempts)
         own = (each.wait for each in attempts if each.source == source.node)
         return Hop(
             source=source.node,
@@ -347,9 +348,5 @@ class UpdateRecorder:
             wait=next(own, wait or Wait.ROUND),
             datagrams=sorted(requests + attempts, key=lambda each: each.sent),
             delivery=delivery,
-            outages=[
-                (*outage, reason)
-                for node, reason in ((source.node, Wait.SENDER_DOWN), (target, Wait.RECEIVER_DOWN))
-                for outage in self._waits.list_outages(node)
-            ],
+            outages=self._waits.list_outages(source.node, target, is_direct),
         )

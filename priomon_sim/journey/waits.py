@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from priomon_core.config import NEVER
 from priomon_core.tree.strategy import Tree
-from priomon_sim.faults.actions import PauseNode, ResumeNode, StartNode, StopNode
+from priomon_sim.faults.actions import (
+    CutLinks,
+    HealLinks,
+    PauseNode,
+    ResumeNode,
+    StartNode,
+    StopNode,
+)
 from priomon_sim.journey.model import Wait
 from priomon_sim.runner.build import Simulation
 
@@ -23,8 +30,28 @@ class WaitReader:
         strategy = self._driver.nodes[node].strategy
         return [*strategy.links] if isinstance(strategy, Tree) else None
 
-    def list_outages(self, node: int) -> list[tuple[int, int]]:
-        """Return the start and end (ns) of each time in which a node is paused or down."""
+    def list_outages(
+        self, source: int, target: int, is_direct: bool
+    ) -> list[tuple[int, int, Wait]]:
+        """Return the start and end (ns) of each time in which a fault kept two nodes apart."""
+        outages = {
+            Wait.SENDER_DOWN: self._list_downtimes(source),
+            Wait.RECEIVER_DOWN: self._list_downtimes(target),
+            Wait.NO_PATH: self._list_cuts(source, target) if is_direct else [],
+        }
+        return [(*outage, wait) for wait, times in outages.items() for outage in times]
+
+    def _list_cuts(self, source: int, target: int) -> list[tuple[int, int]]:
+        cuts: dict[int, tuple[int, int]] = {}
+        for at, action in self._timeline.actions:
+            if isinstance(action, CutLinks):
+                if source in action.sources and target in action.targets:
+                    cuts[action.cut] = at, NEVER
+            elif isinstance(action, HealLinks) and action.cut in cuts:
+                cuts[action.cut] = cuts[action.cut][0], at
+        return [*cuts.values()]
+
+    def _list_downtimes(self, node: int) -> list[tuple[int, int]]:
         down_since, outages = 0 if node in self._timeline.joins else None, []
         for at, action in self._timeline.actions:
             if isinstance(action, StopNode | PauseNode) and action.node == node:

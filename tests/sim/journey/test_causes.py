@@ -109,6 +109,13 @@ def test_time_after_a_blocked_datagram_is_recovery():
     assert re.search(r"c sends it to d \(.*blocked by a partition", tell(journey))
 
 
+def test_partition_that_has_removed_the_link_is_named():
+    cut = {"kind": "partition", "at": "10 s", "lasts": "40 s", "nodes": "d"}
+    journey = follow(spike(at="45 s"), cut, duration="80 s", detection={"detector": "swim"})
+
+    assert time_waiting(journey, Wait.NO_PATH) == 50 * SECOND - journey.hops[-1].since
+
+
 def test_update_that_never_arrives_names_the_place_where_it_stopped():
     journey = follow(spike(), {"kind": "partition", "at": "20 s", "nodes": "c, d"})
 

@@ -106,7 +106,7 @@ def check_journey(scenario, journey):
         assert not split_delay(journey)[Part.RECOVERING]
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", range(24))
 def test_slowest_alarm_takes_the_longest_time_in_the_summary(seed):
     settings = draw_settings(seed)
     longest = sim.run(**settings).summary["truth"]["alarms"]["reaction_seconds"]["longest"]
@@ -120,7 +120,7 @@ def test_slowest_alarm_takes_the_longest_time_in_the_summary(seed):
         assert journey.outcome is not Outcome.OVERTAKEN
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", range(24))
 def test_parts_of_any_change_sum_to_its_delay(seed):
     scenario, random = parse_scenario(draw_settings(seed)), Random(seed)
     node, other = random.sample(range(scenario.nodes), 2)
