@@ -31,7 +31,9 @@ OUTAGES = {  # the fleet, its victim, and the most kB that a shop may use from 1
 @pytest.mark.parametrize("case", OUTAGES)
 def test_outage_is_one_alert_and_one_all_clear(case, seed):
     groups, victim, max_kb = OUTAGES[case]
-    fleet = AlertingFleet(groups, outage(victim, 120), seed=seed)
+    # Without a seed, a shop with a small budget tries addresses for minutes before it has joined.
+    start = "seed" if "hub" in groups else "cold"
+    fleet = AlertingFleet(groups, outage(victim, 120), seed=seed, start=start)
     fleet.run_to(100)
     used = fleet.run_to(340)
     assert fleet.list_changes() == [(f"down {victim}", True), (f"down {victim}", False)]
@@ -65,8 +67,8 @@ def test_device_says_that_it_is_cut_off_when_its_only_server_dies(line, seed):
 
 def time_return(kind, line, seed):
     """Return the seconds until a restarted server has new values of all 20 devices."""
-    groups = star(1, 20, "50 MB", **line)
-    fleet = AlertingFleet(groups, outage("hub", 20, kind, at=300), seed=seed, has_alerting=False)
+    groups, fault = star(1, 20, "50 MB", **line), outage("hub", 20, kind, at=300)
+    fleet = AlertingFleet(groups, fault, seed=seed, has_alerting=False, start="seed")
     driver = fleet.driver
     fleet.run_to(320.001)
     slots = [driver.slots[shop] for shop in fleet.shops]
