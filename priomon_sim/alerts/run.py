@@ -125,7 +125,7 @@ class AlertingRun:
         ]
         has_majority = len(self._connected) >= max(len(counted), 1)
         if recipients.has_majority and not has_majority:
-            recipients.majority_lost(self._describe_collapse(before), now)
+            recipients.majority_lost("" if is_only_lossy else self._describe_collapse(before), now)
         elif has_majority and not recipients.has_majority:
             recipients.majority_returned(now)
             for node in self._connected:

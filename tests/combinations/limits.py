@@ -7,6 +7,7 @@ from tests.combinations.storms import StormCase
 
 ALARMS = ("alarm", "polled alarm", "return", "polled return")
 DURING_FAULT = ("alarm", "polled alarm", "spending")  # the promises that are measured then
+WRONG_DOWN = ("false alerts", "lost alerts")  # a false alert also lacks its all-clear
 UNSTEADY_FAULTS = ("churn", "degrade", "starve", "flap")
 
 
@@ -14,6 +15,10 @@ def find_limit(case, promise):
     """Return the known limit that explains a broken promise, or None."""
     if isinstance(case, StormCase):
         return None
+    if (case.graph, case.fault, case.nat) == ("chain", "partition", True) and promise in WRONG_DOWN:
+        return "a node behind NAT and two firewalls can keep a verdict from its time alone"
+    if case.fault == "mute" and promise in ("false alerts", "duplicates"):
+        return "a node that only receives passes its roll calls, and cannot share its receipts"
     if case.fault in ("churn", "degrade") and promise == "own spending":
         return "a metered node overspends if it keeps restarting, or loses most datagrams"
     may_lose_hub = case.graph in ("star", "hub") and case.victim == "server"
