@@ -47,6 +47,7 @@ CASES = {
     "hours-crash": [HOURS, EARLY_CRASH],
     "thirty-hours": [HOURS, EARLY_CRASH, "--set=duration=30h"],
     "day": [str(OWN_SCENARIOS / "day.yaml")],
+    "shops": [str(OWN_SCENARIOS / "shops.yaml")],
     "calm-sweep": ["sweep", str(OWN_SCENARIOS / "calm-sweep.yaml"), "--on=serial"],
 }
 PUBLISHED_CASES = ("million", "churn", "ten-million", "lean", "loss20", "ten-thousand")

@@ -115,6 +115,12 @@ IMAGINED_FIREWALLS = Caveat(
     "many nodes believed in a firewall that the scenario does not have",
     _imagines_firewalls,
 )
+SLOW_START = Caveat(
+    "slow start",
+    "the start was slow, because nodes tried addresses behind firewalls in turn "
+    "(`start: seed` avoids that, if all nodes reach one)",
+    lambda summary: bool(summary.get("slow_start")),
+)
 NOT_CONVERGED = Caveat("not converged", "the cluster did not converge", _lacks_convergence)
 UNDELIVERED = Caveat(
     "undelivered", "most updates never arrived, so there is no saving", _loses_most_updates
@@ -184,6 +190,7 @@ PROTOCOL_CAVEATS = (SPLIT_TREE, IMAGINED_FIREWALLS)  # wrong states, which expla
 CAVEATS = (
     *PROTOCOL_CAVEATS,
     NOT_CONVERGED,
+    SLOW_START,
     UNDELIVERED,
     *FAULT_CAVEATS,
     SATURATED,

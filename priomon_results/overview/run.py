@@ -34,6 +34,7 @@ from priomon_results.measure.caveats import (
     OVERLOADED,
     ROUGH_BUDGET,
     SATURATED,
+    SLOW_START,
     SPLIT,
     SPLIT_TREE,
     TOO_SHORT,
@@ -66,6 +67,7 @@ from priomon_results.overview.groups import (
 from priomon_results.overview.spikes import describe_spikes
 from priomon_results.overview.tree import (
     describe_imagined_firewalls,
+    describe_slow_start,
     describe_split_tree,
     describe_tree,
 )
@@ -164,6 +166,8 @@ def _explain_caveat(caveat: Caveat, summary: Summary) -> list[str]:
         return [describe_split_tree(summary)]
     if caveat is IMAGINED_FIREWALLS:
         return [describe_imagined_firewalls(summary)]
+    if caveat is SLOW_START:
+        return [describe_slow_start(summary)]
     if caveat is SATURATED:
         return _bottleneck_sentences(summary) if spreads_metrics(summary) else []
     if caveat is OVERLOADED:

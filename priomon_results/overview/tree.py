@@ -47,3 +47,14 @@ def describe_imagined_firewalls(summary: Summary) -> str:
         f"{longest['node']} towards {longest['peer']} at {format_seconds(longest['from'])}. "
         "Their tests and detours add traffic, which the protocol causes, and not the network."
     )
+
+
+def describe_slow_start(summary: Summary) -> str:
+    """Name the node that found its first link last, and say how to avoid such a search."""
+    slow = summary["slow_start"]
+    advice = " With `start: seed`, all nodes begin with an address that they can reach."
+    return (
+        f"The start was slow, because nodes try their addresses in turn: {slow['node']} can reach "
+        f"only {slow['reachable']:,} of its {slow['addresses']:,}, and still had no link after "
+        f"{format_seconds(slow['seconds'])}.{advice if slow['has_seed'] else ''}"
+    )

@@ -37,6 +37,7 @@ from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.runner.fault_summary import summarise_faults
 from priomon_sim.runner.firewall_watch import FirewallWatch
 from priomon_sim.runner.spike_tracker import SpikeTracker
+from priomon_sim.runner.start_watch import StartWatch
 from priomon_sim.runner.tree_watch import TreeWatch
 from priomon_sim.scenario.document import Scenario
 
@@ -96,6 +97,7 @@ class Prober:
         self.observer.batch_size = choose_batch_size(scenario.nodes)
         self._tree = TreeWatch(simulation)
         self._firewalls = FirewallWatch(simulation)
+        self._start = StartWatch(simulation)
         self._simulation = simulation
         self._writer = writer
         self._progress = progress
@@ -162,17 +164,22 @@ class Prober:
         self._progress()
 
     def finish_watching(self) -> dict[str, Any]:
-        """Store the tree, and return the summary's entries on it and on imagined firewalls."""
+        """Store the tree, and return the summary's entries on it, firewalls and the start."""
         self._tree.look()
         self._firewalls.look()
         self._tree.history.write(self._writer)
-        return {"tree": self._tree.summarise(), "imagined_firewalls": self._firewalls.summarise()}
+        return {
+            "tree": self._tree.summarise(),
+            "imagined_firewalls": self._firewalls.summarise(),
+            "slow_start": self._start.summarise(self.observer.converged_at),
+        }
 
     def _on_period(self) -> None:
         """Note what changes with the rounds, so that `measure.every` does not affect it."""
         driver = self._simulation.driver
         self._tree.look()
         self._firewalls.look()
+        self._start.look()
         self.observer.windows.record_bytes_sent(driver.now, sum(driver.traffic.bytes_sent))
 
     def _track_updates(self, believed_alive: Integers | None = None) -> ClusterSnapshot:
