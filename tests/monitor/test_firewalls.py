@@ -124,15 +124,16 @@ def test_spokes_name_the_hub_that_they_have_lost():
             assert LOST_HUB.format(message["sender"]) in message["text"]
 
 
-def test_devices_behind_nat_name_the_hub_that_they_have_lost():
+@pytest.mark.parametrize("settings", [{}, {"data": "2GB/month"}], ids=["unmetered", "metered"])
+def test_devices_behind_nat_name_the_hub_that_they_have_lost(settings):
     with Cluster(ALERTS) as cluster:
         cluster.start("hub")
         for number in range(3):
             cluster.routers.append(NatRouter(f"10.0.0.{90 + number}", f"192.168.{number}."))
-            cluster.start(f"shop{number}", address=f"192.168.{number}.2", data="2GB/month")
+            cluster.start(f"shop{number}", address=f"192.168.{number}.2", **settings)
         cluster.wait(30)
         cluster.crash("hub")
-        cluster.until(lambda: len(cluster.channel.messages) == 3, 400)
+        cluster.until(lambda: len(cluster.channel.messages) == 3, 360)
         for message in cluster.channel.messages:
             assert LOST_HUB.format(message["sender"]) in message["text"]
 

@@ -1,11 +1,13 @@
-"""A device with a data budget waits out a loss of its line, but still notices real failures."""
+"""A metered device waits out a loss of its line, and any device notices that it is cut off."""
 
 import networkx as nx
 import pytest
 
-from priomon_core.events import Stalled, Suspected
+from priomon_core.events import Died, Stalled, Suspected
+from tests.combinations.story import name_nodes
 from tests.combinations.test_known_conflicts import membership, start, take_events, time_verdict
 from tests.support.firewalls import FirewalledCluster
+from tests.support.long_periods import AlarmCluster
 
 DEVICE = 2
 
@@ -78,6 +80,61 @@ def test_device_finds_the_crash_of_servers_that_it_has_never_heard():
         cluster.driver.stop(server)
     cluster.run(400)
     assert len(membership(cluster, DEVICE).departed) == 4
+
+
+class Sites(AlarmCluster):
+    """Servers, of which the first is down for `outage` seconds from now, and sites behind NAT."""
+
+    def __init__(self, outage, sites, site_size=1, servers=1, period=1, kind="crash", budget=None):
+        size = servers + sites * site_size
+        self.devices = range(servers, size)
+        routers = [name_nodes(range(i, i + site_size)) for i in self.devices[::site_size]]
+        settings = {
+            "topology": nx.complete_graph([name_nodes([node]) for node in range(size)]),
+            "network": {"latency": "30 ms", "loss": 0.03, "routers": routers},
+            "faults": [{"kind": kind, "at": 207, "nodes": name_nodes([0]), "back_after": outage}],
+        }
+        if budget:
+            settings["data"] = {"budget": budget, "nodes": name_nodes(self.devices)}
+        super().__init__(size, period, rounds=0, is_idle=True, duration=1000, **settings)
+        self.driver.on_send = None
+        self.run(207)
+
+    def count_departed(self):
+        return {len(membership(self, device).departed) for device in self.devices}
+
+    def take_deaths_of_devices(self):
+        keys = [self.driver.nodes[device].replica.key for device in self.devices]
+        return [event for event in take_events(self, Died, self.graph) if event.key in keys]
+
+
+@pytest.mark.parametrize(
+    ("sites", "site_size", "period", "budget"),
+    [
+        (2, 1, 1, None),
+        (3, 1, 10, None),
+        (12, 1, 1, None),
+        (3, 2, 1, None),
+        (3, 2, 1, "10 MB/month"),
+    ],
+)
+def test_other_sites_are_presumed_dead_until_the_server_returns(sites, site_size, period, budget):
+    cluster = Sites(400, sites, site_size, period=period, budget=budget)
+    cluster.run(300)
+    assert cluster.count_departed() == {1 + (sites - 1) * site_size}
+    cluster.run(99)
+    cluster.take_deaths_of_devices()
+    cluster.run(60)
+    assert (cluster.count_departed(), cluster.take_deaths_of_devices()) == ({0}, [])
+
+
+@pytest.mark.parametrize(
+    ("kind", "outage", "servers"), [("leave", 150, 1), ("crash", 150, 1), ("crash", 400, 2)]
+)
+def test_no_device_seems_dead_during_a_reboot_or_while_a_relay_is_left(kind, outage, servers):
+    cluster = Sites(outage, 6, servers=servers, kind=kind)
+    cluster.run(outage + 60)
+    assert (cluster.count_departed(), cluster.take_deaths_of_devices()) == ({0}, [])
 
 
 def start_behind_hub():
