@@ -523,8 +523,7 @@ MIGRATIONS += (
             FROM run AS r, json_each(r.summary, '$.node_groups') AS g""",
     ),
 )
-# Schema 15 is that of 0.12.0. Until that is released, a feature appends its statements here, and
-# describes its tables and views in `TABLES` and `VIEWS`. A run from before has no rows in them.
+# Schema 15, of 0.12.0. A run from before has no rows in its new tables.
 _TRAFFIC_BY_PURPOSE = (
     """CREATE TABLE purpose_sample (
         run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
@@ -556,8 +555,6 @@ _TREE: tuple[str, ...] = (
             JOIN node AS p ON (p.run, p.node) = (t.run, t.parent) JOIN node AS r ON (r.run, r.node) = (t.run, t.root)""",
 )
 
-_ALERTS: tuple[str, ...] = ()
-
 _GROUPS = (
     "DROP VIEW node_groups",
     MIGRATIONS[13][-1].replace(
@@ -568,9 +565,7 @@ _GROUPS = (
     ),
 )
 
-_OTHER_ADDITIONS: tuple[str, ...] = ()
-
-MIGRATIONS += ((*_TRAFFIC_BY_PURPOSE, *_TREE, *_ALERTS, *_GROUPS, *_OTHER_ADDITIONS),)
+MIGRATIONS += ((*_TRAFFIC_BY_PURPOSE, *_TREE, *_GROUPS),)
 
 TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",

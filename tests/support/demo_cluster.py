@@ -179,7 +179,7 @@ class DemoCluster:
         self.agent: Any = program.agent
         self.history = program.monitor.history
         # The peers' addresses are made up, so nothing may be sent to them.
-        self.agent.send = lambda payload, peer: len(payload)
+        self.agent.send = lambda payload, peer, purpose=None: len(payload)
         program.peer_client.url_of = lambda identity: None
         fleet = FLEET
         if show:  # nas has the most to show, so even a small cluster gets it

@@ -7,6 +7,7 @@ from typing import Any
 
 from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_core.errors import PriomonError
+from priomon_core.purposes import Purpose
 from priomon_core.state.identity import Address
 from priomon_node.agent import Agent
 from priomon_node.cluster.views import describe_nodes
@@ -76,6 +77,10 @@ class MovingCluster(VirtualCluster):
                 *((source, data[:QUESTION_LENGTH] + TRIAL_TO_SOURCE) for _ in lies),
             ]
 
+        self.replace_nat_answers(name, lie)
+
+    def replace_nat_answers(self, name, answer):
+        """Make an agent answer NAT probes with this function, and send no trials."""
         agent = self.agents[name]
-        agent._handlers[FORMAT] = lie
+        agent._handlers[FORMAT] = answer, Purpose.FINDING_PATHS
         agent.send_from_new_port = lambda data, target: None

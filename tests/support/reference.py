@@ -144,14 +144,19 @@ class Reference:
         return self.verdicts[name][verdict] / self.verdicts[name].total()
 
     def share_known(self, name, seconds):
-        """Return the share of changes that a receiver knew after `seconds` (Kaplan-Meier)."""
+        """Return the share of changes that a receiver knew after `seconds` (Kaplan-Meier).
+
+        `name` is the name of a metric, or a tuple of several.
+        """
+        names = name if isinstance(name, tuple) else (name,)
         unsent = [
             [self._now - began, False]
             for (slot, metric), (_, _, began) in self._before.items()
-            if metric == name and slot in self._receivers and (began or 0) >= WARM_UP
+            if metric in names and slot in self._receivers and (began or 0) >= WARM_UP
         ]
         unknown = 1.0
-        reactions = sorted(self._reactions[name] + unsent * (len(self._receivers) - 1))
+        sent = [reaction for each in names for reaction in self._reactions[each]]
+        reactions = sorted(sent + unsent * (len(self._receivers) - 1))
         for index, (elapsed, is_known) in enumerate(reactions):
             if is_known and elapsed <= seconds:
                 unknown *= 1 - 1 / (len(reactions) - index)

@@ -25,6 +25,7 @@ def test_every_cell_of_the_table_equals_a_recount(seed):
     run = sim.run(**settings, processes=recount.processes, quiet=True)
     rows = {row["group_name"]: row for row in run.db["node_groups"].rows}
     for group in GROUPS:
+        del rows[group]["reaction_seconds"], rows[group]["accuracy_percent"]  # see the next test
         assert rows[group] == pytest.approx({"run": 1} | recount.row(group))
         metrics = run.node_groups[group]["truth"]["metrics"].values()
         counts = [[each["samples"] - each["skipped"], each["skipped"]] for each in metrics]
@@ -39,8 +40,15 @@ def test_values_of_each_group_and_their_weighted_total_agree_with_random_looks(s
     tracked, members = {*scenario.create_fleet().choose_origins(5)}, scenario.group_members()
     references = {group: Reference(tracked & {*members[group]}) for group in GROUPS}
     run = sim.run(**settings, processes=[*map(watch_with, references.values())], quiet=True)
+    rows = {row["group_name"]: row for row in run.db["node_groups"].rows}
     within = total = 0
     for group, reference in references.items():
+        verdicts = reference.verdicts["cpu"] + reference.verdicts["memory"]
+        accuracy = 100 * verdicts["within"] / verdicts.total()
+        assert rows[group]["accuracy_percent"] == pytest.approx(accuracy, abs=0.3)
+        if median := rows[group]["reaction_seconds"]:
+            assert reference.share_known(("cpu", "memory"), median / 1.02 - 0.02) < 0.52
+            assert reference.share_known(("cpu", "memory"), median + 0.02) > 0.48
         found = run.node_groups[group]["truth"]["metrics"]["cpu"]
         assert found["priority"] == settings["groups"][group]["metrics"]["cpu"]["priority"]
         for verdict, share in (found["beyond_bound"] | {"within": found["accuracy"]}).items():

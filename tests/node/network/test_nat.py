@@ -83,12 +83,11 @@ def test_machine_learns_its_public_address_from_peers_that_use_wire_format_1(
     machines = MovingCluster(virtual_loop, 1)
     machines.start("n1", "n2", "n3", release=UNKNOWN_RELEASE)
     for name in ("n1", "n2", "n3"):
-        agent = machines.agents[name]
-        hear = agent.nat_probes.receive
-        agent._handlers[FORMAT] = lambda data, source, hear=hear: (
-            [] if data[QUESTION_LENGTH:] == WANTS_TRIALS else hear(data, source)
-        )
-        agent.send_from_new_port = lambda data, target: None
+
+        def answer(data, source, probes=machines.agents[name].nat_probes):
+            return [] if data[QUESTION_LENGTH:] == WANTS_TRIALS else probes.receive(data, source)
+
+        machines.replace_nat_answers(name, answer)
     machines.until(machines.all_alive, 20)
     machines.behind["n0"] = machines.address_of("n0")
     machines.move(n0=PUBLIC.host)

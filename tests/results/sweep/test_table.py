@@ -333,6 +333,8 @@ def test_report_has_points_sensitivities_and_failures(
         "headlines.svg",
         "sweep.svg",
         "sweep.png",
+        "sweep-traffic_by_purpose.svg",
+        "sweep-traffic_by_purpose.png",
     }
     html = (tmp_path / "sweep.html").read_text()
     assert "3 points, each with 3 seeds. 1 run failed; the reasons are below." in html
