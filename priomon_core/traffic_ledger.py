@@ -34,6 +34,8 @@ Counts = tuple[int, int, int]
 """Messages, their bytes on the wire, and the bytes of headers and encryption among those."""
 
 MAX_OWN_PURPOSES = 24  # of a user's protocol; further kinds of messages count as "other"
+MAX_LABEL_LENGTH = 40
+_MAX_KINDS = 1000  # endlessly many strings or classes can share a label
 
 # The messages whose class alone decides. A subclass has the purpose of its base class.
 _BY_CLASS = {
@@ -100,18 +102,23 @@ class TrafficLedger:
         return self._look_up(type(content))
 
     def _look_up(self, kind: Any) -> int:
-        purpose = self._by_kind.get(kind)
+        try:
+            purpose = self._by_kind.get(kind)
+        except TypeError:  # an enum or a metaclass that defines `__eq__` has no hash
+            return self._look_up(_name_kind(kind))
         return self._register(kind) if purpose is None else purpose
 
     def _register(self, kind: Any) -> int:
         """Return the purpose of a new class or tag, and remember it if there is room."""
-        label = _name_kind(kind)
+        label = _make_printable(_name_kind(kind))
         if label not in self.labels:
             if len(self.labels) == _MAX_PURPOSES:
                 return Purpose.OTHER
             self.labels.append(label)
-        self._by_kind[kind] = self.labels.index(label)
-        return self._by_kind[kind]
+        purpose = self.labels.index(label)
+        if len(self._by_kind) < _MAX_KINDS:
+            self._by_kind[kind] = purpose
+        return purpose
 
     def add(self, group: int, purpose: int, messages: int, size: int, headers: int) -> None:
         """Count messages of `size` bytes on the wire, of which `headers` are not their own."""
@@ -139,7 +146,17 @@ def _name_kind(kind: Any) -> str:
             if issubclass(kind, base):
                 return purpose.label
         return "None" if kind is type(None) else kind.__name__
-    return str(kind.name if isinstance(kind, Enum) else kind).strip() or "str"
+    if isinstance(kind, Enum):
+        return kind.name or type(kind).__name__  # an empty `Flag` has no name
+    return str(kind)
+
+
+def _make_printable(name: str) -> str:
+    """Return a label that fits a row of a table. A string can also be a message's whole content."""
+    name = name.strip()
+    if len(name) > MAX_LABEL_LENGTH:
+        name = f"{name[: MAX_LABEL_LENGTH - 3]}..."
+    return "".join([each if each.isprintable() else "?" for each in name]) or "str"
 
 
 def _classify_push(push: Push, values: Values) -> int:

@@ -1,7 +1,7 @@
 """The traffic by purpose sums to the traffic, and counts users' messages by their class."""
 
 from collections import defaultdict
-from enum import Enum
+from enum import Enum, Flag
 from typing import NamedTuple
 
 import pytest
@@ -117,6 +117,42 @@ def test_messages_of_a_protocol_count_by_class_or_tag(protocol):
     }
     expected = {"ping": 10, "VOTE": 30, "safe": 100, "Ballot": 40, "tuple": 50, "None": 0}
     assert sizes == pytest.approx(expected)
+
+
+class Unhashable(Enum):
+    ODD = 1
+    __hash__ = None
+
+
+class Flags(Flag):
+    URGENT = 1
+
+
+class ComparesClasses(type):
+    __hash__ = None
+
+
+class Record(metaclass=ComparesClasses):
+    pass
+
+
+@pytest.mark.parametrize(
+    ("message", "purpose"),
+    [
+        (Unhashable.ODD, "ODD"),
+        ((Unhashable.ODD, []), "ODD"),
+        (Record(), "Record"),
+        (Flags(0), "Flags"),
+        ("a\udc80\0\nb", "a???b"),
+        ("x" * 5000, "x" * 37 + "..."),
+    ],
+    ids=["enum", "tuple", "metaclass", "flag", "unprintable", "long"],
+)
+def test_any_message_has_a_purpose_that_can_be_stored_and_shown(monkeypatch, message, purpose):
+    monkeypatch.setattr(Talker, "messages", lambda _: [(message, 10)])
+    result = run(nodes=2, duration=2, gossip={"strategy": Talker})
+    check_sums(result)
+    assert [*result.summary["traffic_by_purpose"]] == [purpose]
 
 
 class Flooder(Talker):
