@@ -59,10 +59,29 @@ def _rename_object(connection: sqlite3.Connection, name: str, taken: Container[s
     [(kind, sql)] = connection.execute(query, [name])
     if kind == "table":
         connection.execute(f"ALTER TABLE {quote(name)} RENAME TO {new}")
-    else:  # SQLite cannot rename a view or an index
-        connection.execute(f"DROP {kind} {quote(name)}")
-        connection.execute(re.sub(rf"(?i)\b{name}\b", new, sql, count=1))
+        return new
+    # SQLite cannot rename a view or an index.
+    word = re.compile(rf"(?i)\b{name}\b")
+    others = "SELECT sql FROM sqlite_master WHERE sql NOT NULL AND lower(name) != ?"
+    is_used = any(word.search(text) for (text,) in connection.execute(others, [name]).fetchall())
+    connection.execute(f"DROP {kind} {quote(name)}")
+    connection.execute(word.sub(new, sql, count=1))
+    if kind == "view" and is_used:
+        _redirect_readers(connection, name, new)
     return new
+
+
+def _redirect_readers(connection: sqlite3.Connection, old: str, new: str) -> None:
+    """Make the views and triggers that read the dropped view `old` read its copy `new`.
+
+    SQLite rewrites them only when a table is renamed, so an empty table stands in for the view.
+    """
+    [(sql,)] = connection.execute("SELECT sql FROM sqlite_master WHERE name = ?", [new])
+    connection.execute(f"CREATE TABLE {old} AS SELECT * FROM {new} LIMIT 0")
+    connection.execute(f"DROP VIEW {new}")
+    connection.execute(f"ALTER TABLE {old} RENAME TO {new}")
+    connection.execute(f"DROP TABLE {new}")
+    connection.execute(sql)
 
 
 def _find_free_name(name: str, taken: Container[str]) -> str:

@@ -108,3 +108,18 @@ def test_upgrade_renames_additions_whose_names_it_needs(tmp_path):
         assert store.query("SELECT * FROM node_values_user, value_span_user") == [(7, 8)]
         assert store.query("SELECT inputs, inputs_user FROM run") == []
     assert len(warned) == 3
+
+
+@pytest.mark.parametrize("table", ["numbers", "tree_node"])
+def test_view_keeps_reading_a_view_that_an_upgrade_renames(tmp_path, table):
+    with closing(sqlite3.connect(tmp_path / "old.db")) as connection:
+        connection.executescript(";".join(chain(*MIGRATIONS[:14])))
+        connection.executescript(f"""
+            PRAGMA user_version = 14; PRAGMA application_id = {APPLICATION_ID};
+            CREATE TABLE {table} AS SELECT 7 AS run;
+            CREATE VIEW Traffic_By_Purpose AS SELECT run + 1 AS run FROM {table};
+            CREATE VIEW node_parents AS SELECT traffic_by_purpose.run FROM traffic_by_purpose;
+            CREATE VIEW mine AS SELECT run FROM node_parents""")
+    with pytest.warns(match="is now called"), Store(tmp_path / "old.db") as store:
+        assert store.query("SELECT * FROM mine, traffic_by_purpose_user") == [(8, 8)]
+        assert store.query("SELECT * FROM traffic_by_purpose") == []
