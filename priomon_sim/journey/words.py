@@ -218,7 +218,7 @@ def _tell_datagrams(journey: Journey, group: Sequence[Datagram]) -> str:
         action = f"{source} sends it to {target}"
         notes.append(first.purpose)
         if copies := sum(each.purpose in COPIES for each in group[1:]):
-            notes.append("1 copy" if copies == 1 else f"{copies} copies")
+            notes.append("plus 1 copy" if copies == 1 else f"plus {copies} copies")
     else:
         action = f"{source} asks {target} {REQUESTS.get(first.purpose, 'for what it missed')}"
         if group[-1].sent > first.sent:
