@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from statistics import fmean
 
 from priomon_core.formatting import format_names
@@ -25,13 +26,17 @@ LAG_SENTENCES = {
     "observer": "{node} is furthest behind: its mean lag is {seconds} (others: {others}).",
     "origin": "{node} is seen latest: the mean lag behind it is {seconds} (others: {others}).",
 }
+WORST_MACHINE = "Worst\nmachine"
 FAULTS_RECUR = (
     "Monthly figures repeat the run's faults all month; for calm ones, add `--set 'faults=[]'`."
 )
 
 
-def group_section(run: Run) -> Section:
-    """Return the table with a row for each group, without the columns that none of them has."""
+def group_section(run: Run, is_narrow: bool = False) -> Section:
+    """Return the table with a row for each group, without the columns that none of them has.
+
+    A narrow table does not repeat the group's name: in the row of the shops, shops-3 is #3.
+    """
     groups = run.summary.get("node_groups", {})
     if not groups:
         return Section("Groups", [], [])
@@ -39,6 +44,9 @@ def group_section(run: Run) -> Section:
     unit = "GB" if min(means, default=0) >= 1e8 else "MB"
     has_metrics = spreads_metrics(run.summary)
     rows = [_list_cells(name, results, unit, has_metrics) for name, results in groups.items()]
+    if is_narrow:
+        for name, row in zip(groups, rows, strict=True):
+            row[WORST_MACHINE] = re.sub(rf" {re.escape(name)}-(?=\d+$)", " #", row[WORST_MACHINE])
     shown = {"Reaction\ntime"} if has_metrics else set()  # its dashes say that nothing changed
     shown |= {name for row in rows for name, cell in row.items() if cell != PLACEHOLDER}
     headings = [name for name in rows[0] if name in shown]
@@ -96,7 +104,7 @@ def _list_cells(name: str, results: Summary, unit: str, has_metrics: bool) -> di
         "\nNodes": f"{results['nodes']:,}",
         "Sent\n(B/s)": format_number(results["sent_per_second"]),
         f"{unit} a\nmonth": mean,
-        "Worst\nmachine": worst,
+        WORST_MACHINE: worst,
         "Budget\nused": format_percent(budget and budget / 100),
         "Reaction\ntime": reaction,
         "\nAccuracy": accuracy,

@@ -71,15 +71,25 @@ def _render_groups(run: Run) -> list[str]:
     section = group_section(run)
     if not section.rows:
         return []
-    *table, blank = _render_closely([*zip(section.headings, *section.rows, strict=True)])
+    wide, narrow = (_list_columns(each) for each in (section, group_section(run, is_narrow=True)))
+    *table, blank = _render_closely(narrow if _find_gap(wide) <= 0 < _find_gap(narrow) else wide)
     return [*table, *_wrap([section.note]), blank]
+
+
+def _list_columns(section: Section) -> list[Sequence[str]]:
+    return [*zip(section.headings, *section.rows, strict=True)]
+
+
+def _find_gap(columns: Sequence[Sequence[str]]) -> int:
+    """Return the space between columns with which a table fits the width; at most 0 if none."""
+    width = sum(max(map(len, "\n".join(column).splitlines())) for column in columns)
+    return min((SUMMARY_WIDTH - width) // (len(columns) - 1), COLUMN_GAP)
 
 
 def _render_closely(columns: Sequence[Sequence[str]]) -> list[str]:
     """Render a table with gaps that fit the width, or else in two parts that share a column."""
     names, *numbers = columns
-    width = sum(max(map(len, "\n".join(column).splitlines())) for column in columns)
-    gap = min((SUMMARY_WIDTH - width) // len(numbers), COLUMN_GAP)
+    gap = _find_gap(columns)
     if gap > 0 or len(numbers) == 1:
         return _render_grid([*zip(*columns, strict=True)], range(1, len(columns)), max(gap, 1))
     half = len(columns) // 2

@@ -60,17 +60,25 @@ def run():
     return sim.run(**FLEET, quiet=True)
 
 
-def test_table_fits_80_columns_with_a_line_for_each_group(run, capsys, monkeypatch):
-    groups = {name: each for name, each in run.node_groups.items() if len(name) <= 6}
+def print_run(run, monkeypatch):
+    monkeypatch.setattr("priomon_sim.cli.tables._read_last_run", lambda _: run)
+    monkeypatch.setattr("priomon_sim.cli.tables._suggest_why", lambda _: [])
+    print_overview([{**run.summary, "notes": []}])
+
+
+@pytest.mark.parametrize(("longest_name", "worst"), [(6, "shops-[01]"), (7, "#[01]")])
+def test_table_fits_80_columns_with_a_line_for_each_group(
+    run, capsys, monkeypatch, longest_name, worst
+):
+    groups = {name: each for name, each in run.node_groups.items() if len(name) <= longest_name}
     shown = replace(run._rows.run, summary=run.summary | {"node_groups": groups})
-    monkeypatch.setattr("priomon_sim.cli.tables._read_last_run", lambda _: shown)
-    print_overview([{**shown.summary, "notes": []}])
+    print_run(shown, monkeypatch)
     lines = capsys.readouterr().out.splitlines()
     assert max(map(len, lines)) <= 80
-    rows = group_section(shown).rows
+    rows = group_section(shown, is_narrow="storage" in groups).rows
     assert [(row[0], len(row)) for row in rows] == [(name, 10) for name in groups]
     assert all(" ".join(row).split() in map(str.split, lines) for row in rows)
-    assert re.fullmatch(r"[\d.]+ shops-[01]", rows[1][4])
+    assert re.fullmatch(rf"[\d.]+ {worst}", rows[1][4])
     assert rows[1][-2:] == ["100% of 4", "0"]
 
 
@@ -129,8 +137,7 @@ def test_monthly_figures_say_once_that_they_repeat_the_faults(run):
 def test_table_with_long_names_comes_in_two_parts(run, capsys, monkeypatch):
     summary = run.summary | {"node_groups": {"shops_in_northern_europe": run.node_groups["shops"]}}
     renamed = replace(run._rows.run, summary=summary)
-    monkeypatch.setattr("priomon_sim.cli.tables._read_last_run", lambda _: renamed)
-    print_overview([{**summary, "notes": []}])
+    print_run(renamed, monkeypatch)
     first, second = re.findall(r"(?m)^shops_in_northern_europe (.{,55})$", capsys.readouterr().out)
     assert f"{first} {second}".split() == " ".join(group_section(renamed).rows[0][1:]).split()
 
