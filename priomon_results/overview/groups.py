@@ -13,6 +13,7 @@ from priomon_results.formatting import (
     format_percent,
     format_seconds,
 )
+from priomon_results.measure.caveats import NOT_CONVERGED
 from priomon_results.measure.entry import Summary, spreads_metrics
 from priomon_results.overview.tables import METRIC_HEADINGS, format_results
 from priomon_results.schema import Run
@@ -166,13 +167,16 @@ def describe_worst_lags(summary: Summary) -> dict[str, str]:
 
 
 def name_straggler(summary: Summary) -> list[str]:
-    """Return one such sentence if its node is far behind, unless the run has a table of groups."""
+    """Return one such sentence if its node is far behind, or if the cluster did not converge.
+
+    A run with a table of groups gets none.
+    """
     sentences = {} if "node_groups" in summary else describe_worst_lags(summary)
     for role, sentence in sentences.items():
         lag = summary["worst_lag"][role]
         if _is_far_behind(lag["seconds"], lag["others"]):
             return [sentence]
-    return []
+    return [*sentences.values()][:1] if NOT_CONVERGED.applies(summary) else []
 
 
 def _is_far_behind(seconds: float, others: float, factor: float = FAR_BEHIND_FACTOR) -> bool:

@@ -127,6 +127,8 @@ def list_warnings(run: Run) -> list[str]:
     result = [] if spreads_metrics(summary) else _own_protocol_sentences(summary)
     for caveat in find_caveats(summary):
         result += _explain_caveat(caveat, summary)
+        if caveat is NOT_CONVERGED and _has_unexplained_trees(summary):
+            result.append(describe_tree(run))
     timers = summary.get("timers") or {}
     if skipped := timers.get("skipped_snapshots"):
         result.append(
@@ -136,6 +138,12 @@ def list_warnings(run: Run) -> list[str]:
     if examination := summary.get("examination"):
         result.append(f"Checkers: {describe_checks(examination)}.")
     return result
+
+
+def _has_unexplained_trees(summary: Summary) -> bool:
+    """Return whether a run did not converge and had several trees, but no warning of a split."""
+    roots = (summary.get("tree") or {}).get("roots", 0)
+    return roots > 1 and NOT_CONVERGED.applies(summary) and not SPLIT_TREE.applies(summary)
 
 
 def describe_checks(examination: Summary) -> str:
@@ -189,7 +197,8 @@ def warn_of_seeds(summaries: Sequence[Summary]) -> list[str]:
 def list_details(run: Run) -> list[str]:
     """Return the counts and explanations that the short summary leaves out."""
     notes = [*_count_sentences(run), *describe_worst_lags(run.summary).values()]
-    notes.append(describe_tree(run))
+    if not _has_unexplained_trees(run.summary):  # or else it is among the warnings
+        notes.append(describe_tree(run))
     if spreads_metrics(run.summary):
         notes.append(describe_sharing(run))
     if saving := find_saving(run.strategy, variants_of(run)):

@@ -20,7 +20,6 @@ from priomon_results.measure.caveats import allows_saving
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import with_saving_runs
 from priomon_results.overview.groups import group_lag_section, group_metric_section, group_section
-from priomon_results.overview.late_alarms import suggest_why
 from priomon_results.overview.purposes import purpose_section
 from priomon_results.overview.run import (
     compare_with_cluster,
@@ -32,6 +31,7 @@ from priomon_results.overview.run import (
     warn_of_seeds,
 )
 from priomon_results.overview.tables import error_section, metric_section, overview_rows
+from priomon_results.overview.why_commands import suggest_why
 from priomon_results.schema import Run
 from priomon_results.slowdown import add_slowdown
 from priomon_results.store import Store

@@ -87,6 +87,31 @@ def test_summary_suggests_a_missed_alarm_only_if_none_was_late():
     assert "It was never published" in " ".join(invoke(command).split())
 
 
+def test_summary_prints_the_command_for_its_first_false_death():
+    Path("lossy.yaml").write_text(
+        "{nodes: 4, duration: 2 min, start: known, detection: {detector: swim},"
+        " network: {loss: 95%}}"
+    )
+    screen = invoke("lossy.yaml").replace("\\\n    ", "")
+    command = screen.partition("false death:\n  python -m priomon_sim ")[2].splitlines()[0]
+
+    verdict = json.loads(invoke(f"{command} --json"))
+    assert verdict["state"] == "dead" and verdict["for_seconds"] <= 0.001
+    with closing(sqlite3.connect("results/lossy/lossy.db")) as database:
+        [(first,)] = database.execute("SELECT min(t) FROM false_positive WHERE kind = 'death'")
+    assert float(command.split()[-1].removesuffix("s")) == pytest.approx(first, abs=0.001)
+    assert "false death" not in invoke("cut.yaml")
+
+
+def test_summary_without_convergence_names_a_node_and_counts_the_trees():
+    Path("apart.yaml").write_text(
+        "{nodes: 3, duration: 3 s, faults: [{kind: partition, at: 0 s, nodes: node2}]}"
+    )
+    for options in ("", "--details"):
+        text = " ".join(invoke(f"apart.yaml {options}").split())
+        assert text.count("node2 is furthest behind") == text.count("there were 2 trees") == 1
+
+
 def test_stored_run_gives_the_same_answers_as_its_scenario():
     invoke("cut.yaml --seed 7")
     for question in ("", "node1 --metric cpu --at 6s --by node0", "node1 --by node4 --at 7s"):
