@@ -22,8 +22,14 @@ PROOF_NS = 60 * SECOND  # how long a connection counts as proof that the next on
 def can_test(channel: Channel) -> bool:
     """Return whether a channel's messages go straight to a known server, and not to a proxy."""
     server = find_server(channel)
+    if server is None:
+        return False
     proxies = (name.lower() for name, value in os.environ.items() if value)
-    return server is not None and f"{server.scheme}_proxy" not in proxies
+    if f"{server.scheme}_proxy" not in proxies:
+        return True
+    from urllib.request import proxy_bypass  # most agents never need this large module
+
+    return bool(proxy_bypass(f"{server.host}:{server.port}"))
 
 
 class Reachability:
@@ -33,7 +39,7 @@ class Reachability:
         self.channel = channel
         self._transport = transport
         self._clock = clock
-        self._can_test = can_test(channel)
+        self.can_test = can_test(channel)
         self._has_failed = False  # the latest connection
         self._failed_tests = 0  # in a row
         self._proven_until = 0
@@ -43,7 +49,7 @@ class Reachability:
         """Return whether to go last. An agent that `is_in_doubt` needs a recent connection."""
         is_testing = self._test_at == NEVER
         lacks_proof = (is_in_doubt or is_testing) and self._clock() >= self._proven_until
-        return self._can_test and (self._has_failed or lacks_proof)
+        return self.can_test and (self._has_failed or lacks_proof)
 
     def record(self, has_connected: bool) -> None:
         """Record whether an attempt to send has reached the server."""

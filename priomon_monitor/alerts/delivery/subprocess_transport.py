@@ -48,11 +48,12 @@ def find_server(channel: Channel) -> Server | None:
     """Return the server of a channel, or None if only the channel's own code knows it."""
     try:
         url = urlsplit(_expand_target(channel))
-        port = url.port or DEFAULT_PORTS.get(url.scheme, 443)
+        scheme = "https" if channel.name == "ntfy" and url.scheme != "http" else url.scheme
+        port = url.port or DEFAULT_PORTS.get(scheme, 443)
     except ValueError:
         return None
-    is_known = url.scheme in ("https", *DEFAULT_PORTS) and channel.name not in OPAQUE_CHANNELS
-    return Server(url.scheme, url.hostname, port) if is_known and url.hostname else None
+    is_known = scheme in ("https", *DEFAULT_PORTS) and channel.name not in OPAQUE_CHANNELS
+    return Server(scheme, url.hostname, port) if is_known and url.hostname else None
 
 
 class SubprocessTransport:

@@ -39,7 +39,8 @@ class Sending:
 
 
 @pytest.fixture
-def channel(virtual_loop):
+def channel(virtual_loop, monkeypatch):
+    monkeypatch.setenv("no_proxy", "*")
     return Sending(virtual_loop)
 
 

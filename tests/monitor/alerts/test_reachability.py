@@ -88,6 +88,20 @@ def test_nobody_tests_a_channel_that_works():
         assert cluster.channel.testers == []
 
 
+def test_passing_failure_behind_a_proxy_causes_no_test_and_delays_no_later_alert(monkeypatch):
+    monkeypatch.setenv("https_proxy", "http://proxy.invalid:3128")
+    monkeypatch.setenv("no_proxy", "other.invalid")
+    with Cluster(ALERTS, alerts=RULES) as cluster:
+        (name,) = start(cluster, 1)
+        host, channel = cluster[name], cluster.channel
+        channel.failing_senders, channel.error = {name}, ChannelError("refused", is_silent=True)
+        host.run(host.dispatcher.send_test(host.dispatcher.channels))
+        cluster.wait(240)  # no direct connection would work
+        channel.failing_senders = set()
+        assert time_alert(cluster, name) < 10
+        assert channel.testers == []
+
+
 def add_watchdog(cluster):
     server = FakeChannel(address=Channel(PING_FUNCTION, "https://watchdog.invalid/id").line)
     cluster.transport.channels[server.address] = server
@@ -128,6 +142,7 @@ def test_machine_with_a_budget_hands_the_watchdog_back():
     ("line", "server"),
     [
         ("ntfy:topic", ("https", "ntfy.sh", 443)),
+        ("ntfy://push.invalid/topic", ("https", "push.invalid", 443)),
         ("alertmanager:http://am.invalid:9093", ("http", "am.invalid", 9093)),
         ("smtps://me:secret@mail.invalid?to=a@b.invalid", ("smtps", "mail.invalid", 465)),
         ("http://hook.invalid:port/", None),
@@ -146,7 +161,10 @@ def test_server_behind_a_proxy_is_not_tested(monkeypatch):
     monkeypatch.delenv("HTTPS_PROXY", raising=False)
     assert can_test(channel)
     monkeypatch.setenv("HTTPS_PROXY", "http://proxy.invalid:3128")
+    monkeypatch.setenv("no_proxy", "other.invalid")
     assert not can_test(channel)
+    monkeypatch.setenv("no_proxy", "hook.invalid")
+    assert can_test(channel)
 
 
 def test_real_test_connects_and_sends_nothing():
