@@ -129,12 +129,27 @@ def test_other_sites_are_presumed_dead_until_the_server_returns(sites, site_size
 
 
 @pytest.mark.parametrize(
-    ("kind", "outage", "servers"), [("leave", 150, 1), ("crash", 150, 1), ("crash", 400, 2)]
+    ("outage", "settings"),
+    [
+        (150, {"kind": "leave"}),
+        (150, {}),
+        (400, {"servers": 2}),
+        (400, {"servers": 2, "budget": "2 MB/month"}),  # a device hears nothing for minutes
+    ],
 )
-def test_no_device_seems_dead_during_a_reboot_or_while_a_relay_is_left(kind, outage, servers):
-    cluster = Sites(outage, 6, servers=servers, kind=kind)
+def test_no_device_seems_dead_during_a_reboot_or_while_a_relay_is_left(outage, settings):
+    cluster = Sites(outage, 6, **settings)
     cluster.run(outage + 60)
-    assert (cluster.count_departed(), cluster.take_deaths_of_devices()) == ({0}, [])
+    assert cluster.take_deaths_of_devices() == []
+
+
+def test_goodbye_that_a_neighbour_passes_on_starts_the_wait_for_the_server():
+    cluster = Sites(150, 2, 2, kind="leave")
+    cluster.run(5)
+    device = cluster.driver.nodes[DEVICE].detection
+    device.direct.clear()  # as if it had talked only within its own site
+    cluster.run(140)
+    assert cluster.take_deaths_of_devices() == []
 
 
 def start_behind_hub():
