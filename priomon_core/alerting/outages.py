@@ -25,7 +25,8 @@ When a node sees a majority again, it reports nothing until it has rejoined; see
 
 Of two equal halves, the one with the smallest key is the majority. Of two permanent machines, each
 may report the other as down, because nothing else would report a failed machine. If the network
-between them fails, users get a notification from both.
+between them fails, users get a notification from both. A half that only presumes deaths, because
+it has lost its way to the other, is never the majority.
 """
 
 from __future__ import annotations
@@ -111,10 +112,10 @@ class Outages:
             back = {f"{DOWN} {membership.name(key)}" for key in alive}
             results |= dict.fromkeys(reported & back, False)
 
-        has_majority = not missing or _is_majority(alive, self._counted(alive, missing, now))
+        has_majority = not missing or self._sees_majority(alive, missing, now)
         if not has_majority:
             self._settled |= self._confirmed_deaths(missing, now)
-            has_majority = _is_majority(alive, self._counted(alive, missing, now))
+            has_majority = self._sees_majority(alive, missing, now)
         self.lacks_majority = not has_majority
         self._freshness.set_majority(has_majority, now, membership.period)
         if not self._freshness.has_rejoined(now):
@@ -231,6 +232,14 @@ class Outages:
         return {
             key: each for key, each in missing.items() if not registry.is_removed(each.name, now)
         }
+
+    def _sees_majority(self, alive: list[int], missing: Mapping[int, Missing], now: int) -> bool:
+        assert self._node.detection is not None
+        counted = self._counted(alive, missing, now)
+        is_tie = 2 * len(set(alive).intersection(counted)) == len(counted)
+        if is_tie and self._node.detection.membership.presumed:
+            return False
+        return _is_majority(alive, counted)
 
     def _counted(
         self, alive: Collection[int], missing: Mapping[int, Missing], now: int

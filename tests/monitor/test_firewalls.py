@@ -124,17 +124,21 @@ def test_spokes_name_the_hub_that_they_have_lost():
             assert LOST_HUB.format(message["sender"]) in message["text"]
 
 
-@pytest.mark.parametrize("settings", [{}, {"data": "2GB/month"}], ids=["unmetered", "metered"])
-def test_devices_behind_nat_name_the_hub_that_they_have_lost(settings):
+@pytest.mark.parametrize(("count", "settings"), [(3, {}), (2, {}), (3, {"data": "2GB/month"})])
+def test_devices_behind_nat_name_the_hub_that_they_have_lost(count, settings):
     with Cluster(ALERTS) as cluster:
         cluster.start("hub")
-        for number in range(3):
+        for number in range(count):
             cluster.routers.append(NatRouter(f"10.0.0.{90 + number}", f"192.168.{number}."))
             cluster.start(f"shop{number}", address=f"192.168.{number}.2", **settings)
         cluster.wait(30)
         cluster.crash("hub")
-        cluster.until(lambda: len(cluster.channel.messages) == 3, 360)
-        for message in cluster.channel.messages:
+
+        def list_reports():
+            return [each for each in cluster.channel.messages if each["title"] != "hub is down"]
+
+        cluster.until(lambda: len(list_reports()) == count, 360)
+        for message in list_reports():
             assert LOST_HUB.format(message["sender"]) in message["text"]
 
 
