@@ -100,3 +100,14 @@ def test_hub_asks_its_only_stranger_after_a_parent_change_and_with_each_repair(s
             node.offer(STRANGER, Pulse(ROOT, 1, 9))
 
     assert len(node.times_of(STRANGER, "offer", seconds, each_second)) >= offers
+
+
+def test_hub_repairs_with_a_stranger_while_nodes_are_joining():
+    node = LoneTree(peers=32)
+    node.follow(PARENT)
+    assert node.add_child(1) and node.add_child(2)
+    rotation = cycle([PARENT, STRANGER])  # the round's partner is always the parent
+    node.tree.choose = lambda: [next(rotation)]
+    introduce(node.replica, identity_of(40))
+    assert (STRANGER, "offer") in node.run(1)
+    assert node.last(STRANGER, "offer").forced
