@@ -194,7 +194,7 @@ class LineMonitor:
         """Follow the echo `first` with two more, to measure the uplink; see capacity.py."""
         sender = self._sender
         other = sender.choose_random() or (peer, key)
-        filler = sender.send(*other, sender.next_number(), is_answer=True)  # it needs no reply
+        filler = sender.send_one_way(*other)
         last = sender.request(peer, key, now, tests_line=False)
         size = filler.size + last.size + 2 * DATAGRAM_OVERHEAD
         self._controller.capacity.note_train(first.number, last.number, size, now)

@@ -81,8 +81,10 @@ class Reporter:
             if (peer := self._sender.peer_if_echoing(key)) is not None:
                 self._notified[key] = share, now
                 # Only an unlimited neighbour must reply, to report its backlog for this node.
-                is_answer = self._sharing.rate_of(key) > 0 or not self._sender.has_room(key, now)
-                self._sender.send(peer, key, self._sender.next_number(), is_answer)
+                if self._sharing.rate_of(key) or not self._sender.has_room(key, now):
+                    self._sender.send_one_way(peer, key)
+                else:
+                    self._sender.send(peer, key, self._sender.next_number(), is_answer=False)
 
     def _own_report_for(self, key: int) -> LineReport | None:
         """Return this node's report if it has a limit, or if the node `key` may believe that."""

@@ -16,6 +16,7 @@ from priomon_core.state.peers import Directory, Outbox, Peer
 from priomon_core.state.replica import Replica
 
 ECHO_FORMAT = 3  # the first wire format with echoes
+UNASKED = 0  # the number of an echo that is marked as an answer only to prevent a reply
 MAX_REPORTS = 8  # in one echo
 MAX_PENDING = 128  # unanswered echoes that a node remembers
 TARGET_CANDIDATES = 4  # random peers from which the target of an echo is chosen
@@ -104,7 +105,8 @@ class EchoSender:
         return sum(request.sent_at > since for request in self._pending.values())
 
     def next_number(self) -> int:
-        self._number = (self._number + 1) % 256
+        """Return the number for a request, which is never `UNASKED`."""
+        self._number = self._number % 255 + 1
         self._pending.pop(self._number, None)
         return self._number
 
@@ -176,6 +178,14 @@ class EchoSender:
         echo = Echo(self._replica.key, number, is_answer, backlog, reports)
         self._outbox.append((peer, echo))
         return echo
+
+    def send_one_way(self, peer: Peer, key: int) -> Echo:
+        """Send and return an echo that gets no reply.
+
+        With a number of this node's, the peer could take it for the answer to a request that was
+        lost long ago, and so measure a long queue.
+        """
+        return self.send(peer, key, UNASKED, is_answer=True)
 
     def send_reports(self, peer: Peer, key: int, reports: Sequence[LineReport], now: int) -> None:
         """Send particular reports to the node `key`, in an echo that measures nothing."""

@@ -40,6 +40,21 @@ def test_neighbours_are_told_the_limit_and_only_unlimited_ones_must_reply(node):
     assert sent == [(fast, False, True), (slow, True, True)]
 
 
+def test_notice_is_not_taken_for_the_answer_to_any_lost_request(node):
+    peer = node.keys[1]
+    node.limit()
+    node.sharing.neighbours = [peer]
+    node.congestion.add_report(report_of(peer), node.now)
+    ((_, notice),) = notified(node)
+
+    other = LoneNode()
+    for _ in range(300):  # the numbers wrap around
+        assert other.monitor.measure_late_peer(peer, other.now)
+        other.now += 10 * SECOND
+        other.receive(peer, number=notice.number, is_answer=notice.is_answer)
+        assert not other.congestion.is_backing_off()
+
+
 @pytest.mark.parametrize(
     ("rate", "neighbours", "seconds", "count"),
     [
