@@ -11,6 +11,7 @@ Each line below imports only from the lines under it:
     sharing         divides rate limits among tree links and bulk messages
     budget          the node's share of the cluster's probes, echoes and repairs
     path_limits     limits the tree's links across queues that are further away
+    demand          how much of its limit each of the tree's links needs
     paths           the round trips to individual peers, split into distance and queueing delay
     capacity        measures the capacity of the node's own link
     backlogs        how long updates have waited for a rate limit

@@ -84,4 +84,6 @@ def admit(controller: Controller, messages: Outbox, answers_probe: bool, now: in
         if is_needed or sharing.admit_bulk(peer, message.size, now):
             controller.count_sent(message.size, now)
             kept.append((peer, message))
+            if isinstance(message, Push):
+                sharing.demands.count(sharing.key_at(peer), message.size + DATAGRAM_OVERHEAD)
     return kept

@@ -14,6 +14,7 @@ from priomon_core.state.peers import Peer
 from priomon_core.state.replica import Replica
 
 PAIRS_PER_LINK = 8  # see `has_room_to_link`
+UNTHROTTLE_MARGIN = 1.5  # without its throttle, a link sends more copies and resends
 MAX_CLAIMS_BYTES = 44  # of forwarded membership claims in a message that may meet a queue
 
 
@@ -154,6 +155,17 @@ class Congestion(Activity):
     def has_backlog(self, key: int) -> bool:
         """Return whether updates to or from a node are waiting for room."""
         return self.controller.backlogs.of(key) > 0
+
+    def absorbs_bursts(self, key: int) -> bool:
+        """Return whether a tree link that has a limit can take a round's datagrams all at once."""
+        return self._sharing.absorbs_bursts(key)
+
+    def is_short_of_room(self, key: int, is_throttled: bool) -> bool:
+        """Return whether a tree link that has a limit needs a throttle to stay within it."""
+        if self.has_backlog(key) or not self.absorbs_bursts(key):
+            return True
+        margin = UNTHROTTLE_MARGIN if is_throttled else 1
+        return self.link_rate(key) < margin * self._sharing.demands.of(key)
 
     def max_bulk_bytes(self, peer: Peer) -> int:
         """Return the maximum size of an anti-entropy message to a peer, or `NO_LIMIT`."""

@@ -21,6 +21,7 @@ from typing import Any
 
 from priomon_core.config import NO_LIMIT, SECOND
 from priomon_core.congestion.budget import ControlBudget
+from priomon_core.congestion.demand import Demands
 from priomon_core.congestion.line_reports import LineReport, LineReports
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, Meter
 from priomon_core.congestion.path_limits import PathLimits, rate_at
@@ -30,6 +31,9 @@ from priomon_core.state.replica import Replica
 LINK_SHARE = 0.8  # the share of the rate for non-critical updates on all tree links together
 BULK_SHARE = 0.3  # the share of a slow network link for the bulk messages of any one node
 MAX_BACKLOG_NS = SECOND  # with a longer backlog, bulk messages get no more than BULK_SHARE
+# On a slower line, a round's datagrams outlast the tree's ack timeout. This allows for a limit of
+# almost twice the capacity, as without encryption.
+MIN_BURST_RATE = 2500
 
 # Comparing this node with its peers
 MAX_PEER_SAMPLE = 5  # recent echo replies used to estimate how many peers are rate limited
@@ -60,6 +64,7 @@ class RateSharing:
     Other attributes:
         reports: The latest reports from rate-limited nodes.
         path_limits: The limits for queues beyond the node's own network link.
+        demands: What the tree links with a limit need of it.
         neighbours: The keys of the nodes that share the rate. The strategy sets them.
         linked_peers: The addresses of those nodes, which are current even while nothing is limited.
         key_at: Maps a peer's address to its node key. `GossipNode` sets it.
@@ -71,6 +76,7 @@ class RateSharing:
         self.sent = self.received = IDLE
         self.reports = reports
         self.path_limits = PathLimits()
+        self.demands = Demands()
         self.neighbours: list[int] = []
         self.linked_peers: Container[Any] = ()
         self.key_at: Callable[[Any], int | None] = _no_key
@@ -88,6 +94,7 @@ class RateSharing:
 
     def expire(self, now: int) -> None:
         """Forget former neighbours, and the bulk messages that have had time to arrive."""
+        self.demands.start_round(filter(self.link_rate, self.neighbours), now)
         if self.path_limits.rates:
             self.path_limits.keep_only(list(filter(self.may_fill_path, self.neighbours)))
         self._bulk_to = {key: meter for key, meter in self._bulk_to.items() if meter.backlog(now)}
@@ -153,6 +160,14 @@ class RateSharing:
     def is_slow(self, peer: Any) -> bool:
         """Return whether this node, the peer or the path between them has a rate limit."""
         return self.line_rate(self.key_at(peer)) > 0
+
+    def absorbs_bursts(self, key: int) -> bool:
+        """Return whether a tree link that has a limit can take a round's datagrams all at once.
+
+        The path counts besides the two ends, whose limits may be due to a line that a site shares.
+        """
+        rate = min(self.line_rate(key), self.path_limits.rates.get(key, NO_LIMIT))
+        return rate >= MIN_BURST_RATE and not self._budget.drain_rate(key)
 
     def _path_rate(self, key: int | None) -> int:
         """Return the limit on the path to a peer, which applies unless this node has its own."""

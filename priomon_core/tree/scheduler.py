@@ -1,6 +1,6 @@
 """Priority scheduling for a tree link that runs over a slow network link.
 
-A link is throttled while the node at either end has a rate limit (see congestion/). A throttled
+A link is throttled while it is short of room under a rate limit (see congestion/). A throttled
 link does not send in step with the root's heartbeats (pulses). It sends only while the node's
 network link is idle, so updates wait in the replica, where they can be batched, and not in a
 network queue.
@@ -11,6 +11,7 @@ network queue.
   datagram carries.
 - Ordinary (non-critical) updates are limited by a token bucket that fills at the link's share of
   the rate. Critical updates drain the same bucket, so ordinary ones get only what is left.
+  Towards a child, they travel with the pulse unless they have fallen behind; see `awaits_pulse`.
 
 Ordinary updates are ordered by priority class. The class improves by one for every `ageing`
 that an update has waited for this link, but never reaches critical. A small part of every
@@ -47,6 +48,7 @@ MIN_RESERVED_NS = SECOND // 50
 MAX_RESERVED_NS = SECOND // 15
 IDLE_BACKLOG_NS = SECOND // 30  # a network link with a shorter backlog counts as idle
 PEER_BURST_NS = SECOND // 2  # idle time of the peer's link that critical updates may use as credit
+MAX_PULSE_WAIT_NS = SECOND  # at a longer period, one small push per second costs little
 MIN_RETRY_NS = 2 * SECOND
 
 # Looking up a member of an enum is slow.
@@ -84,6 +86,7 @@ class Throttle:
         self._link = link
         self._key = key
         self._rate = 1  # bytes per second
+        self._absorbs_bursts = False
         self._batch = MIN_BATCH  # the size of the bucket, and of a push of ordinary updates
         self._tokens = 0.0  # bytes; negative after critical updates have overdrawn the bucket
         self._filled_at = now
@@ -99,6 +102,7 @@ class Throttle:
     def set_rate(self, rate: int) -> None:
         """Set the rate at which this node may send to the neighbour, in bytes per second."""
         self._rate = rate
+        self._absorbs_bursts = self._congestion.absorbs_bursts(self._key)
         per_period = rate * self._period // SECOND
         # A batch leaves at once, so a large one is a queue by itself.
         max_batch = max(QUEUED_BYTES, per_period // MAX_BATCHES)
@@ -127,6 +131,17 @@ class Throttle:
     def has_spare(self) -> bool:
         """Return whether the token bucket holds enough for a batch of non-critical updates."""
         return self._tokens >= max(MIN_BATCH, self._batch // 2)
+
+    def awaits_pulse(self, sent_at: int, now: int) -> bool:
+        """Return whether the updates for a child should wait for the next pulse.
+
+        Small pushes in between would fill any rate with headers. They are worth that only on a
+        line that is too slow to take a round's datagrams all at once.
+        """
+        if self.critical_since != NEVER or self._waiting_since:
+            return False
+        max_wait = min(self._period, MAX_PULSE_WAIT_NS) * 9 // 8  # the pulse may be a little late
+        return now - sent_at <= max_wait and self._absorbs_bursts
 
     def spend(self, size: int, now: int) -> None:
         """Charge a message of `size` bytes to the token bucket and to the node's send backlog."""

@@ -1,4 +1,7 @@
-"""The sender for throttled links, on which either end has a rate limit; see congestion/.
+"""The sender for throttled links, which are short of room under a rate limit; see congestion/.
+
+A limit outlasts the burst that caused it, such as a cold start. A link that stays within its share
+anyway sends like any other, which costs fewer datagrams and repairs a loss sooner.
 
 A throttled link has its own update log, and a `Throttle` decides what it carries and when. It may
 skip pulses, so it marks them as not busy, which makes the nodes below wait longer for the next one.
@@ -46,7 +49,7 @@ class ThrottledSender(Sender):
             return
         neighbours = self._neighbours
         rate = self._congestion.link_rate(link.key)
-        if not rate:
+        if not (rate and self._needs_throttle(link)):
             if link.throttle is not None:
                 # The peer goes back to a shared log, and anti-entropy fetches what it lacks.
                 neighbours.intervals.remove_link(link)
@@ -66,6 +69,15 @@ class ThrottledSender(Sender):
             link.wants_ack = False
         link.throttle.set_rate(rate)
         self.has_links = True
+
+    def _needs_throttle(self, link: Link) -> bool:
+        """Return whether a link that has a rate limit might exceed it without a throttle."""
+        neighbours = self._neighbours
+        if not (
+            link.is_open() and neighbours.repair.is_stable() and neighbours.shares_roster(link)
+        ):
+            return True  # new origins are large, and come in bursts
+        return self._congestion.is_short_of_room(link.key, link.throttle is not None)
 
     def next_tick(self, now: int) -> int:
         """Return when the network link becomes idle, or the next regular poll if that is sooner."""
@@ -159,8 +171,11 @@ class ThrottledSender(Sender):
             is_due = is_overdue or (has_pulse and throttle.has_spare())
             if not is_due and throttle.has_tokens():
                 is_due = throttle.owes_ack or (link.has_gap and throttle.try_again("gap", now))
+            keyed = not neighbours.shares_roster(link)
+            if not (is_due or is_parent or keyed) and throttle.awaits_pulse(link.sent_at, now):
+                return
             slack = neighbours.choose_slack(link, False)
-            updates = throttle.select(log, not neighbours.shares_roster(link), is_due, now, slack)
+            updates = throttle.select(log, keyed, is_due, now, slack)
             if updates is None and not is_due:
                 return
             parts = [] if updates is None else self._flow.split_into_pushes(updates, now, 0, slack)

@@ -5,9 +5,11 @@ from itertools import pairwise
 import pytest
 
 from priomon_core.config import SECOND
+from priomon_core.congestion import Congestion
+from priomon_core.congestion.admission import admit
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
 from priomon_core.metrics import Metric
-from priomon_core.state.messages import Pulse
+from priomon_core.state.messages import Pulse, Push
 from tests.support.lone_node import METRICS, MS, identity_of, introduce, report_of
 from tests.support.lone_tree import CRITICAL, LOW, ROOT, LoneTree
 
@@ -102,6 +104,70 @@ def test_idle_tree_resends_a_push_over_a_lossy_link_until_it_gets_an_ack(node):
 # Throttled links
 
 
+def run_rounds(node, rounds, metric=LOW, updates=1):
+    """Publish some updates in each round, and return how many pushes took them to the child."""
+    sent = []
+    for _ in range(rounds):
+        known = len(node.log)
+        node.pulses_from(PARENT)()
+        node.push(CHILD)
+        for _ in range(updates):
+            node.publish(metric)
+            node.run(1 / updates)
+        outbox = [(peer, message) for _, peer, message in node.log[known:]]
+        admit(node.congestion.controller, outbox, False, node.now)  # as `GossipNode` does
+        node.congestion.sharing.expire(node.now)
+        sent += [m for peer, m in outbox if peer == CHILD and isinstance(m, Push)]
+    return sum(push.entries.count > 0 for push in sent)
+
+
+def is_throttled(node):
+    return node.tree.links[CHILD].throttle is not None
+
+
+@pytest.mark.parametrize(("rate", "stays"), [(2499, True), (2500, False)])
+def test_link_with_room_is_throttled_only_until_it_is_measured_unless_very_slow(node, rate, stays):
+    throttle(node, CHILD, rate)
+    assert is_throttled(node)
+    run_rounds(node, 5)
+    assert is_throttled(node) == stays
+    assert node.last(CHILD, "updates").pulse.busy != stays
+
+
+def test_link_is_throttled_again_while_its_pushes_exceed_its_share(node):
+    node.congestion.add_report(report_of(node.keys[CHILD], 4000, links=8), node.now)  # 426 B/s
+    states = []
+    for metric, updates in [(LOW, 1), (CRITICAL, 10), (LOW, 1)]:
+        run_rounds(node, 10, metric, updates)
+        states.append(is_throttled(node))
+    assert states == [False, True, False]
+
+
+@pytest.mark.parametrize("sign", ["slow path", "backlog", "new node"])
+def test_link_with_a_high_limit_is_throttled_at_other_signs_of_a_shortage(node, sign):
+    throttle(node, CHILD, rate=100_000)
+    run_rounds(node, 5)
+    assert not is_throttled(node)
+    if sign == "slow path":  # a line that a site shares
+        node.congestion.sharing.path_limits.rates[node.keys[CHILD]] = 1500
+    elif sign == "backlog":
+        node.congestion.note_backlog(node.keys[CHILD], SECOND, node.now)
+    else:
+        introduce(node.replica, identity_of(99, METRICS))
+    node.run(1)
+    assert is_throttled(node)
+
+
+def test_throttled_link_spends_no_spare_rate_on_small_pushes(node, monkeypatch):
+    monkeypatch.setattr(Congestion, "is_short_of_room", lambda *_: True)
+    throttle(node, CHILD, rate=100_000)
+    run_rounds(node, 2, LOW, 4)
+    assert run_rounds(node, 5, LOW, 4) == 5
+    assert to(CHILD, node.publish(CRITICAL)) == ["updates"]
+    node.publish(LOW)
+    assert "updates" in to(CHILD, node.run(1.3))  # although no pulse comes
+
+
 def test_throttled_child_is_not_promised_the_next_pulse_and_syncs_when_the_limit_ends(node):
     throttle(node, CHILD)
     assert not node.last(CHILD, "pulse").pulse.busy
@@ -161,7 +227,7 @@ def test_slowest_link_still_carries_a_pulse_every_three_seconds(node):
 
 
 def test_throttled_link_answers_once_and_resends_at_most_every_two_seconds(node):
-    throttle(node, PARENT, rate=100_000)
+    throttle(node, PARENT, rate=1900)
     assert node.push(PARENT, asks=True) == [(PARENT, "ack")]
     assert to(PARENT, node.run(0.25)) == []
     push = send_update(node)
@@ -176,7 +242,7 @@ def test_throttled_link_answers_once_and_resends_at_most_every_two_seconds(node)
 
 
 def test_gap_on_a_throttled_link_is_reported_without_waiting_for_updates(node):
-    throttle(node, PARENT, rate=100_000)
+    throttle(node, PARENT, rate=1900)
     node.run(0.5)
     node.push(PARENT, lost=1)
     node.run(2.25)
