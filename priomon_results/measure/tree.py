@@ -10,6 +10,8 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from priomon_results.formatting import format_count
+from priomon_results.schema import Run
 from priomon_results.store import RunWriter
 
 Parents = Mapping[int, int | None]
@@ -99,3 +101,19 @@ class TreeHistory:
             "depth": self._depth,
             "root": None if root is None else names[root],
         }
+
+
+def describe_tree(run: Run) -> str:
+    """Say what the tree was at the end, or that the run did not store that; "" without a tree."""
+    tree = run.summary.get("tree")
+    if not tree and run.summary and run.strategy == "tree":
+        if "tree" not in run.summary:
+            return "The tree was not stored before 0.12.0."
+        if run.mode == "live":
+            return "The tree was not stored, because an agent is older than 0.12.0."
+    if not tree or not tree["roots"]:
+        return ""
+    depth = format_count(tree["depth"], "hop")
+    if tree["roots"] == 1:
+        return f"At the end, the tree had the root {tree['root']}, and was {depth} deep."
+    return f"At the end, there were {tree['roots']:,} trees, up to {depth} deep."

@@ -52,6 +52,7 @@ from priomon_results.measure.saving import (
     find_saving,
     variants_of,
 )
+from priomon_results.measure.tree import describe_tree
 from priomon_results.overview.faults import (
     describe_disagreement,
     describe_faults,
@@ -69,7 +70,6 @@ from priomon_results.overview.tree import (
     describe_imagined_firewalls,
     describe_slow_start,
     describe_split_tree,
-    describe_tree,
 )
 from priomon_results.priority_report import describe_sharing, format_latency
 from priomon_results.schema import Run

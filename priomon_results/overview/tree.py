@@ -1,26 +1,9 @@
-"""Describes a run's tree, and the wrong states of the protocol that the run has found."""
+"""Describes the wrong states of the protocol that a run has found."""
 
 from __future__ import annotations
 
-from priomon_results.formatting import format_count, format_seconds
+from priomon_results.formatting import format_seconds
 from priomon_results.measure.entry import Summary
-from priomon_results.schema import Run
-
-
-def describe_tree(run: Run) -> str:
-    """Say what the tree was at the end, or that the run did not store that; "" without a tree."""
-    tree = run.summary.get("tree")
-    if not tree and run.summary and run.strategy == "tree":
-        if "tree" not in run.summary:
-            return "The tree was not stored before 0.12.0."
-        if run.mode == "live":
-            return "The tree was not stored, because an agent is older than 0.12.0."
-    if not tree or not tree["roots"]:
-        return ""
-    depth = format_count(tree["depth"], "hop")
-    if tree["roots"] == 1:
-        return f"At the end, the tree had the root {tree['root']}, and was {depth} deep."
-    return f"At the end, there were {tree['roots']:,} trees, up to {depth} deep."
 
 
 def describe_split_tree(summary: Summary) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from priomon_results.overview.tree import describe_tree
+from priomon_results.measure.tree import describe_tree
 from priomon_results.plots.chart import (
     CHARACTER_WIDTH_PX,
     MUTED,

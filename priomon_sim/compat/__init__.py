@@ -1,1 +1,1 @@
-"""Support for users' code and scenarios that were written for earlier releases."""
+"""Support for users' code that was written for earlier releases."""

@@ -10,11 +10,11 @@ import numpy as np
 
 from priomon_core.config import SEAL_OVERHEAD, UDP_IPV4_HEADERS
 from priomon_core.errors import SettingError
-from priomon_sim.compat.network_notes import note_changed_meanings
 from priomon_sim.faults.actions import announce_changes
 from priomon_sim.network import topology
 from priomon_sim.network.links import Links
 from priomon_sim.network.sparse import Adjacency, CompleteGraph, SparseGraph
+from priomon_sim.planning.compat.network_notes import note_changed_meanings
 from priomon_sim.planning.fault_plan import plan_faults
 from priomon_sim.planning.network_notes import find_notes
 from priomon_sim.planning.network_plan import NetworkPlan

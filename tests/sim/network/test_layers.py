@@ -8,7 +8,7 @@ import pytest
 import priomon_sim as sim
 from priomon import PriomonError
 from priomon_core import ROOT
-from priomon_sim.compat.keys_of_0_4 import has_later_key
+from priomon_sim.planning.compat.keys_of_0_4 import has_later_key
 from priomon_sim.planning.plan import create_plan
 from priomon_sim.scenario.bare_words import expand_bare_words
 from priomon_sim.scenario.model import Scenario

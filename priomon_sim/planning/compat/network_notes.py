@@ -7,10 +7,10 @@ from math import inf
 
 import yaml
 
-from priomon_sim.compat.keys_of_0_4 import has_later_key
 from priomon_sim.faults.targets import parse_targets
 from priomon_sim.network.conditions import QUEUE_KEYS, LinkChange, LinkModel
 from priomon_sim.network.routes import Pair
+from priomon_sim.planning.compat.keys_of_0_4 import has_later_key
 from priomon_sim.planning.network_notes import find_degrades, list_fault_models
 from priomon_sim.planning.network_plan import NetworkPlan
 from priomon_sim.planning.timeline import Timeline

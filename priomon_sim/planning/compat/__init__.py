@@ -1,0 +1,1 @@
+"""Notes for scenarios that were written for earlier releases."""
