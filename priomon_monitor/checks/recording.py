@@ -57,7 +57,9 @@ class CheckRecorder:
         self._due_at = now + INTERVAL_NS - SECOND // 2  # calls can be slightly early
         is_current = self._agent.last_round is not None and self._sees_majority()
         rows = self._rows() if is_current else ()
-        self._uptime.record(rows, now / SECOND, self._agent.unix_time())
+        clock = self._agent.cluster_clock
+        is_dated = clock is None or clock.store_offset == clock.offset  # no step is in doubt
+        self._uptime.record(rows if is_dated else (), now / SECOND, self._agent.unix_time())
         own_times = self._pop_slowest()
         if self._history is not None:
             self._record_history(self._history, rows, own_times)

@@ -3,7 +3,7 @@
 Uptime is the time that a check was up, divided by the time that it was up or down. A warning counts
 as up, except for the share of probes that fail intermittently. Time in which the check was unknown
 or paused, or failed during maintenance, is left out. So is time in which this agent was not
-running, until uptime_backfill.py has fetched it from a peer.
+running or doubted its clock, until uptime_backfill.py has fetched it from a peer.
 """
 
 from __future__ import annotations

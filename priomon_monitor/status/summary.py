@@ -19,6 +19,7 @@ MINOR_DOWNTIME_UPTIME = 0.99  # a day with less uptime is drawn as a major outag
 FULL_DAY_COVERAGE = 0.9  # a day of which less was observed is drawn as incomplete
 # A check that is down is recorded every few seconds, so an older outage is not the current one.
 ONGOING_SECONDS = 60
+MAX_LEAD_SECONDS = 60  # what begins further in the future was recorded with a wrong clock
 
 _HEADLINES = {  # for one service, and for several
     State.DOWN: ("{} is down", "{} are down"),
@@ -115,14 +116,14 @@ def format_uptime(totals: Totals) -> str:
 
 def list_incidents(report: Report) -> tuple[list[Incident], bool]:
     """Return the incidents of the last 90 days, latest first, and whether some are omitted."""
-    since = report.now - DAYS * DAY_SECONDS
+    since, until = report.now - DAYS * DAY_SECONDS, report.now + MAX_LEAD_SECONDS
     incidents = chain(
         (each for service in report.services for each in _incidents_of(report, service)),
         (Incident(*period, "", has_ended=True, is_ongoing=False) for period in report.unobserved),
     )
     latest = nlargest(
         MAX_INCIDENTS + 1,
-        (incident for incident in incidents if incident.end > since),
+        (each for each in incidents if each.end > since and each.start < until),
         key=lambda incident: (incident.is_ongoing, incident.start),
     )
     records = (service.record for service in report.services)
@@ -134,7 +135,8 @@ def list_incidents(report: Report) -> tuple[list[Incident], bool]:
 
 def _incidents_of(report: Report, service: Service) -> Iterator[Incident]:
     name, record = full_name(report, service), service.record
-    observed_until = record.intervals[-1].end if record.intervals else 0
+    until = report.now + MAX_LEAD_SECONDS
+    observed_until = max((each.end for each in record.intervals if each.start < until), default=0)
     for start, end in record.outages:
         has_ended = end < observed_until
         is_recent = report.now - end <= ONGOING_SECONDS

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from priomon_core.alerting import dating
-from priomon_monitor.status import middleware
+from priomon_monitor.status import middleware, summary
 from tests.histories.history import History
 from tests.histories.player import play
 
@@ -38,6 +38,12 @@ def test_machine_is_not_back_after_a_year(clock):
     judge = play(History("a1 a2", steps))
     assert not judge.violations
     assert judge.messages["mail"][-1]["title"] == "Resolved: a2 is back after 3 min"
+
+
+def test_no_uptime_is_recorded_while_the_clock_is_in_doubt(monkeypatch):
+    monkeypatch.setattr(summary, "MAX_LEAD_SECONDS", 10**12)  # the page shows all that is stored
+    steps = [("clock", "a1", "a year ahead"), ("shop", "fails"), ("wait", 60)]
+    assert not play(History("a1", [*steps, ("clock", "a1", "right")])).violations
 
 
 def test_judge_notices_a_wrong_time_in_a_message(monkeypatch):

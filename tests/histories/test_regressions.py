@@ -353,6 +353,13 @@ CASES = {
         ),
         {"down"},
     ),
+    "a site fails while the only clock is ahead, which is corrected during a suspend": (
+        History(
+            "a1",
+            [("clock", "a1", "a year ahead"), ("shop", "fails"), ("wait", 35), ("sleep", 700)],
+        ),
+        {"check_down"},
+    ),
     "the link between two sites drops again and again": (
         History(
             "a1 a2 b1",

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from priomon_monitor.checks.uptime_record import DAY_SECONDS, MAX_OUTAGES, Record, Totals
+from priomon_monitor.checks.uptime_record import DAY_SECONDS, MAX_OUTAGES, Interval, Record, Totals
 from priomon_monitor.status import summary
 from priomon_monitor.status.rendering import render_documents, slug_of
 from priomon_monitor.status.report import Report, Service, State
@@ -67,6 +67,14 @@ def test_page_says_when_it_omits_incidents():
         return len(incidents), is_truncated
 
     assert (list_incidents(3), list_incidents(60)) == ((3, False), (MAX_OUTAGES, True))
+
+
+def test_what_a_clock_that_was_ahead_has_recorded_is_ignored():
+    record = Record()
+    for start in (NOON + 365 * DAY_SECONDS, NOON - 300):
+        record.add(Interval(start, start + 300, 0.0), start + 300)
+    incidents, _ = summary.list_incidents(report(service(state=State.DOWN, record=record)))
+    assert incidents == [summary.Incident(NOON - 300, NOON, "Shop", False, is_ongoing=True)]
 
 
 def test_outage_whose_end_was_not_observed_is_not_shown_as_over():
