@@ -119,6 +119,26 @@ def test_entries_cross_a_firewall_and_cost_a_device_little(writer, store, max_by
     assert missing <= max_missing
 
 
+@pytest.mark.parametrize("seed", seeds(2))
+def test_device_fetches_what_it_missed_as_soon_as_it_has_a_new_parent(seed):
+    groups = star(2, 6, "200 MB", loss="0%")
+    fleet = AlertingFleet(groups, seed=seed, gossip={"period": "30 s"})
+    fleet.run_to(400)
+    driver, shops = fleet.driver, [fleet.driver.nodes[shop] for shop in fleet.shops]
+    (parent,) = shops[0].strategy._core_list_neighbours()
+    victim, survivor = sorted(["hub-0", "hub-1"], key=lambda h: fleet.node(h).replica.key != parent)
+    driver.stop(fleet.names.index(victim))
+    fleet.node(survivor).stores.config.put({"setting": "new"}, driver.now, None)
+    driver.flush(fleet.names.index(survivor))
+    adopted = []
+    for second in range(405, 650, 5):
+        fleet.run_to(second)
+        assert all(shop.stores.config.get("setting", driver.now) for shop in adopted)
+        parents = [fleet.node(survivor).replica.key]
+        adopted = [shop for shop in shops if shop.strategy._core_list_neighbours() == parents]
+    assert adopted == shops
+
+
 @pytest.mark.verify
 @pytest.mark.parametrize(
     "groups",
