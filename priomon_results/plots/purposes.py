@@ -97,8 +97,9 @@ def find_height(panel: Panel) -> int:
 
 def plot_purposes(groups: Groups) -> Chart:
     """Plot a bar for each kind of run. A single kind also gets one for each group of nodes."""
-    if not all(PURPOSES_KEY in run.run.summary for run in chain(*groups.values())):
-        return make_chart(TITLE, groups, reason=NOT_STORED)
+    for run in chain(*groups.values()):
+        if PURPOSES_KEY not in run.run.summary:
+            return make_chart(TITLE, groups, reason=_explain_lack(run))
     summaries = {label: [run.run.summary for run in runs] for label, runs in groups.items()}
     bars = {label: average_purposes(each) for label, each in summaries.items()}
     if len(groups) == 1:
@@ -117,8 +118,7 @@ def plot_purposes_over_time(run: RunRows) -> Chart:
     title = f"{TITLE}, over time"
     rows = run.rows("purpose_sample")
     if not len(rows["t"]):
-        reason = "No node has sent anything." if PURPOSES_KEY in run.run.summary else NOT_STORED
-        return make_chart(title, {"": [run]}, reason=reason)
+        return make_chart(title, {"": [run]}, reason=_explain_lack(run))
     ends = _choose_bar_ends(np.unique(rows["t"]), run.rows("fault", "t")["t"])
     edges = np.append(0.0, ends)
     node_seconds = np.diff(_count_node_seconds(run, edges))
@@ -140,6 +140,13 @@ def plot_purposes_over_time(run: RunRows) -> Chart:
         panel.y.high = WARMUP_FACTOR * later
         note = f"the warm-up reaches {format_bytes(top.max())}/s, and is cut off"
     return make_chart(title, {"": [run]}, [panel], note)
+
+
+def _explain_lack(run: RunRows) -> str:
+    """Say why a run has no traffic by purpose."""
+    if not run.run.summary:
+        return "The run has not finished, so its traffic by purpose was not stored."
+    return "No node has sent anything." if PURPOSES_KEY in run.run.summary else NOT_STORED
 
 
 def _choose_bar_ends(times: Floats, faults: Floats) -> Floats:

@@ -39,7 +39,7 @@ def has_tree(run: RunRows) -> bool:
 
 
 def _explain_lack(title: str, run: RunRows) -> Chart:
-    reason = describe_tree(run.run) or "This run has no tree."
+    reason = describe_tree(run.run) or "This run has stored no tree."
     return make_chart(title, {"": [run]}, reason=reason)
 
 

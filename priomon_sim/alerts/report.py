@@ -1,4 +1,4 @@
-"""Runs a scenario with alerting, and reports what people would have been told."""
+"""Runs a scenario with alerting, and reports the notifications that it would send."""
 
 from __future__ import annotations
 

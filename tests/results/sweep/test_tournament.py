@@ -168,7 +168,7 @@ def test_report_has_the_verdict_all_entries_and_the_plots(
         )
     names = {
         f"{name}.{kind}"
-        for name in ("headlines", "sweep", "frontier", "growth")
+        for name in ("headlines", "sweep", "frontier", "growth", "sweep-traffic_by_purpose")
         for kind in ("svg", "png")
     }
     assert {path.name for path in (tmp_path / "plots").iterdir()} == names
@@ -181,7 +181,7 @@ def test_report_has_the_verdict_all_entries_and_the_plots(
         "PrioMon tournament",
     ):
         assert part in html, part
-    assert html.count("<figure><svg") == 3
+    assert html.count("<figure><svg") == 4
 
 
 def test_frontier_plot_has_a_panel_per_setting_with_the_reference_cost_and_the_goal(

@@ -53,7 +53,9 @@ def test_sweep_writes_a_database_plots_and_a_report(database: Path) -> None:
         "plots",
     }
     assert {path.name for path in (folder / "plots").iterdir()} == {
-        f"{name}.{kind}" for name in ("sweep", "headlines") for kind in ("svg", "png")
+        f"{name}.{kind}"
+        for name in ("sweep", "headlines", "sweep-traffic_by_purpose")
+        for kind in ("svg", "png")
     }
 
 
