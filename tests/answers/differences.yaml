@@ -3,6 +3,11 @@
 # agents, simulations: patterns for the paths that compare.py prints, by program
 # changelog: words from the release's entry in CHANGELOG.md
 
+0.12.0:
+  - simulations: [strategy tree.*, own filter.*, run.start_up.bytes_per_node]
+    reason: These runs use the tree under loss, whose new links and requests now survive a lost datagram.
+    changelog: a new link repairs losses even if its acceptance was lost
+
 0.11.0:
   - simulations: [network churn.busiest_node_bytes_per_second]
     reason: The busiest node of this run was down for a while.

@@ -206,7 +206,8 @@ def test_command_reports_only_what_applies_and_stores_no_row_per_node(tmp_path):
     ):
         assert "steps of 10 ms" in text and "estimate error" in text
         assert not any(word in text for word in ("the baseline", "onverge", "arrived within"))
-    assert {plot.stem for plot in (tmp_path / "plots").iterdir()} == {"traffic", "custom"}
+    plots = {plot.stem for plot in (tmp_path / "plots").iterdir()}
+    assert plots == {"traffic", "traffic_by_purpose", "purpose_over_time", "custom"}
     stored = sim.reopen(tmp_path / "million.db")
     assert (stored.db["sample"].count, stored.db["node_sample"].count) == (4, 0)
     again = json.loads(invoke(tmp_path / "scenario.yaml", "-o", tmp_path, "--seed", 2, "--json"))
