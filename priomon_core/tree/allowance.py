@@ -6,19 +6,28 @@ first half of those. Below them lies a *reserve*: the more of it a metric has us
 leave to others. One node's metric thus gets at most 5 of the 50 tokens, and none if it has used up
 the others alone. The same metric of all nodes together gets 25. An update that gets no token leaves
 with the next push.
+
+The tokens protect a node's budget, so a new link must not bring new ones. Its ends cannot know what
+the old link has spent, but critical updates reach every node. So a new link starts as if it had
+carried the recent ones.
+
+Repairs take no token, but pause once the first half is gone. A flood of alarms builds queues, behind
+which an answer takes seconds, and the link would repeat itself many times before it arrives.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
-from priomon_core.data_budget import LINK_ALARM_BURST, TokenBucket
+from priomon_core.config import SECOND
+from priomon_core.data_budget import LINK_ALARM_BURST, Backoff, TokenBucket
 from priomon_core.metrics import Priority
 from priomon_core.state.table import Values
 
 RESERVE = 50  # tokens
 REPEAT_WEIGHT = 8  # for each token that it has used, a cause must leave this many more to others
+FIRST_RETRY_NS, MAX_RETRY_NS = SECOND, 4 * SECOND  # pauses between repairs without spare tokens
 NEW_ORIGIN = ""  # takes the place of a metric's name
 
 Cause = tuple[int, str]  # an origin's key and the name of its metric
@@ -32,11 +41,29 @@ class Allowance:
         self._tokens = TokenBucket(LINK_ALARM_BURST + RESERVE)
         self._used_by_cause: Counter[Cause] = Counter()
         self._used_by_metric: Counter[str] = Counter()
+        self._resends = Backoff(FIRST_RETRY_NS)
+        self._gap_reports = Backoff(FIRST_RETRY_NS)
+
+    def charge(self, times: Iterable[int], interval: int) -> None:
+        """Take a token for each push at these past `times`, which must spare the reserve."""
+        for at in times:
+            self._tokens.take(interval, at)
+
+    def _has_spare(self, interval: int, now: int) -> bool:
+        """Return whether a token of the first half is left."""
+        return self._tokens.count(interval, now) >= RESERVE + LINK_ALARM_BURST // 2
 
     def take_spare(self, interval: int, now: int) -> bool:
         """Take a token of the first half, and return whether there was one."""
-        is_ample = self._tokens.count(interval, now) >= RESERVE + LINK_ALARM_BURST // 2
-        return is_ample and self._tokens.take(interval, now)
+        return self._has_spare(interval, now) and self._tokens.take(interval, now)
+
+    def try_resend(self, interval: int, now: int) -> bool:
+        """Return whether to resend what the peer's ack lacks, and if so, count that."""
+        return self._has_spare(interval, now) or self._resends.try_now(MAX_RETRY_NS, now)
+
+    def try_gap_report(self, interval: int, now: int) -> bool:
+        """Return whether to ask the peer for missing pushes, and if so, count that."""
+        return self._has_spare(interval, now) or self._gap_reports.try_now(MAX_RETRY_NS, now)
 
     def take_for(self, updates: list[Update], values: Values, interval: int, now: int) -> bool:
         """Take a token for a push of critical updates, and return whether they may have one."""

@@ -10,8 +10,10 @@ cdef class LinkIntervals:
     cdef Replica _replica
     cdef long long _period, _roster_checksum
     cdef Backoff _search_backoff
+    cdef object _urgent_times
     cpdef bint refresh(self, dict links) except -1
     cpdef add_link(self, Link link)
+    cpdef note_urgent(self, long long now)
     cpdef remove_link(self, Link link)
     cdef long long _interval_of(self, long long key) except -1
     cdef bint may_search(self, long long now) except -1

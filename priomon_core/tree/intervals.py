@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from priomon_core.data_budget import Backoff
+from collections import deque
+
+from priomon_core.data_budget import LINK_ALARM_BURST, Backoff
 from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer
 from priomon_core.tree.allowance import Allowance
@@ -27,6 +29,7 @@ class LinkIntervals:
         self._period = period
         self._roster_checksum = -1  # the roster's checksum when the intervals were computed
         self._search_backoff = Backoff(period)
+        self._urgent_times: deque[int] = deque(maxlen=LINK_ALARM_BURST)
 
     def refresh(self, links: dict[Peer, Link]) -> bool:
         """Recompute the intervals if nodes have joined or left, and return whether any have."""
@@ -50,6 +53,7 @@ class LinkIntervals:
         link.interval = max(self.own, self._interval_of(link.key)) if self._replica.metered else 0
         if link.interval and link.allowance is None:
             link.allowance = Allowance()
+            link.allowance.charge(self._urgent_times, link.interval)
         if link.interval and link.throttle is not None:
             link.throttle = None  # the link keeps the log that it had as a throttled link
             link.invalidate_sync()
@@ -59,6 +63,11 @@ class LinkIntervals:
         elif not link.interval and link.throttle is None and link.own_log is not None:
             self.remove_link(link)
             link.invalidate_sync()
+
+    def note_urgent(self, now: int) -> None:
+        """Record that this node passes on critical updates, which cost a metered link a token."""
+        if self._replica.metered:
+            self._urgent_times.append(now)
 
     def remove_link(self, link: Link) -> None:
         """Discard a link's own update log, if it has one."""

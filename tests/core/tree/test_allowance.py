@@ -12,6 +12,7 @@ from priomon_core.state.replica import AgentReplica
 from priomon_core.tree.allowance import RESERVE, Allowance
 from priomon_sim.engine.publications import PublicationLog
 from tests.support.lone_node import identity_of
+from tests.support.tree_rules import TreeRules
 
 METRICS = [replace(CPU, alarm=80.0), replace(MEMORY, alarm=80.0)]
 METRICS.append(replace(STORAGE, priority=Priority.CRITICAL))
@@ -84,3 +85,30 @@ def test_first_alarm_leaves_at_once_however_many_nodes_flap_at_any_pace(seed):
     assert LINK_ALARM_BURST <= sent < LINK_ALARM_BURST + RESERVE + link.now // REFILL
     assert nodes > 20 or link.cross(LOAD, 0)
     assert link.cross(FULL, random.randrange(nodes))
+
+
+@pytest.mark.parametrize(
+    ("alarms", "age", "spare"), [(0, 0, 51), (20, 0, 31), (500, 0, 0), (500, 100, 51)]
+)
+def test_new_link_starts_as_if_it_had_carried_the_recent_alarms(alarms, age, spare):
+    node = TreeRules(peer_budgets=[10_000_000])
+    for _ in range(alarms):
+        node.neighbours.intervals.note_urgent(node.now)
+    link = node.link(len(node.keys) - 1)
+    now = node.now + age * REFILL_INTERVALS * link.interval
+    assert sum(link.allowance.take_spare(link.interval, now) for _ in range(200)) == spare
+
+
+def test_charged_link_keeps_its_reserve():
+    link = MeteredLink(agent_store())
+    link.allowance.charge([0] * LINK_ALARM_BURST, INTERVAL)
+    assert link.cross(FULL)
+
+
+@pytest.mark.parametrize("repair", [Allowance.try_resend, Allowance.try_gap_report])
+def test_repairs_pause_only_without_spare_tokens(repair):
+    allowance, times = Allowance(), range(10 * SECOND, 30 * SECOND, SECOND // 4)
+    assert all(repair(allowance, INTERVAL, now) for now in times)
+    allowance.charge([0] * LINK_ALARM_BURST, INTERVAL)
+    seconds = [now / SECOND for now in times if repair(allowance, INTERVAL, now)]
+    assert seconds == [10, 11, 12.5, 14.75, 18.25, 22.25, 26.25]
