@@ -11,8 +11,8 @@ The tokens protect a node's budget, so a new link must not bring new ones. Its e
 the old link has spent, but critical updates reach every node. So a new link starts as if it had
 carried the recent ones.
 
-Repairs take no token, but pause once the first half is gone. A flood of alarms builds queues, behind
-which an answer takes seconds, and the link would repeat itself many times before it arrives.
+Repairs take no token, but pause once the first half is gone. A flood of alarms builds queues,
+behind which an answer takes seconds, and the link would repeat itself many times meanwhile.
 """
 
 from __future__ import annotations
