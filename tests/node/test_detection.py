@@ -248,6 +248,7 @@ def test_leaving_node_is_not_suspected(cluster: VirtualCluster) -> None:
 
 
 def test_briefly_isolated_node_refutes_suspicion(cluster: VirtualCluster) -> None:
+    cluster.wait(2 * PERIOD_SECONDS)  # until every node has a neighbour that watches it
     home = cluster.agents["n3"].identity.address
     cluster.cut = lambda source, target: home in (source, target)
     cluster.until(
