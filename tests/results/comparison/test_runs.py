@@ -38,7 +38,7 @@ MEASURES = measures_in([*COLD_START_ENTRIES, *COMMON_ENTRIES])
 BANDED = {
     name: draw
     for name, draw in OVERLAYS.items()
-    if name not in ("custom", "priorities", "reaction", "values")
+    if name not in ("custom", "priorities", "reaction", "traffic_by_purpose", "values")
 }
 STORES = ("a.db", "b.db")
 
