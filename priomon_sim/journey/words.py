@@ -26,7 +26,7 @@ from priomon_sim.journey.stages import list_stages, split_delay
 
 MAX_ALIKE_READINGS = 3  # more in a row share a line
 OUTER_LINES = 8  # at each end of a hop; the messages between them share a line
-MIN_TOLD_NS = 500_000  # a shorter wait would be printed as 0
+MIN_SHOWN_WAIT_NS = 500_000  # a shorter wait would be printed as 0
 
 COPIES = (Purpose.COPIES_OF_CRITICAL_UPDATES.label, Purpose.COPIES_OF_HIGH_UPDATES.label)
 REQUESTS = {
@@ -188,7 +188,7 @@ def _tell_hop(journey: Journey, index: int, stages: Sequence[Stage]) -> list[Eve
     waits = [
         (stage, WAITS[stage.wait].format(time=_format_time(stage.end - stage.start), **words))
         for stage in stages
-        if stage.wait is not None and stage.end - stage.start >= MIN_TOLD_NS
+        if stage.wait is not None and stage.end - stage.start >= MIN_SHOWN_WAIT_NS
     ]
     groups = [list(group) for _, group in groupby(hop.datagrams, _choose_group)]
     sends = [(group[0].sent, _tell_datagrams(journey, group)) for group in groups]
