@@ -50,7 +50,16 @@ CASES = {
     "shops": [str(OWN_SCENARIOS / "shops.yaml")],
     "calm-sweep": ["sweep", str(OWN_SCENARIOS / "calm-sweep.yaml"), "--on=serial"],
 }
-PUBLISHED_CASES = ("million", "churn", "ten-million", "lean", "loss20", "ten-thousand")
+PUBLISHED_CASES = (
+    "million",
+    "churn",
+    "ten-million",
+    "lean",
+    "loss20",
+    "ten-thousand",
+    "day",
+    "hours-crash",
+)
 
 Cost = tuple[float, float]  # the processor time (s) and the peak memory (MB)
 

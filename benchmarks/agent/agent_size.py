@@ -12,6 +12,7 @@ import re
 import subprocess
 import sys
 import time
+from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from statistics import fmean
@@ -30,11 +31,17 @@ WARM_UP_SECONDS = 30
 class Agent:
     """A real agent on loopback, which runs until `stack` is closed."""
 
-    def __init__(self, stack: ExitStack, python: str, variables: dict[str, str]) -> None:
+    def __init__(
+        self,
+        stack: ExitStack,
+        python: str,
+        variables: dict[str, str],
+        options: Sequence[str] = ("--state-dir", ".", "--disable-health", "all"),
+    ) -> None:
         folder = Path(stack.enter_context(TemporaryDirectory()))
         log = folder / "log"
-        command = [python, "-m", "priomon_node", "run", "--name", folder.name, "--state-dir", "."]
-        command += ["--bind", "127.0.0.1:0", "--http", "127.0.0.1:0", "--disable-health", "all"]
+        command = [python, "-m", "priomon_node", "run", "--name", folder.name, *options]
+        command += ["--bind", "127.0.0.1:0", "--http", "127.0.0.1:0"]
         with log.open("w") as output:
             self.process = psutil.Popen(
                 command, cwd=folder, env=os.environ | variables, stderr=output

@@ -1,9 +1,10 @@
 """Regenerate the tables and pictures in docs/ and results/.
 
 Name groups or single parts. The default is every group except `peers`, which needs root and the
-other tools. `screenshots` needs Chromium, and `kernel` needs root on Linux, tc and nftables. Real
-agents and processor times need an idle machine. Each part leaves its runs in results/figures.
-`scale` takes over an hour, and resumes. Its last part publishes the sizes that have been measured.
+other tools. `screenshots` needs Chromium, `disk` needs root on Linux, and `kernel` also needs tc
+and nftables. Real agents and processor times need an idle machine. Each part leaves its runs in
+results/figures. `scale` takes over an hour, and resumes. Its last part publishes the sizes that
+have been measured.
 """
 
 from __future__ import annotations
@@ -150,6 +151,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "sick-root": table_from("failures.sick_root --seeds 911..913"),
         "random-networks": transcript("fuzz --bandwidth --seeds 8001..8200", exit_codes=(0, 1)),
     },
+    "disk": {"disk-writes": table_from("agent.disk_writes")},
     "peers": {"peers": peers},
 }
 PARTS = {name: part for group in GROUPS.values() for name, part in group.items()}
