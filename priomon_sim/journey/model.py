@@ -150,7 +150,7 @@ class Hop:
 
 
 class Stage(NamedTuple):
-    """A stretch of a delay. `hop` is an index into `Journey.hops`, or None before publication."""
+    """A part of a delay. `hop` is an index into `Journey.hops`, or None before publication."""
 
     start: int
     end: int

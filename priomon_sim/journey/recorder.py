@@ -39,7 +39,7 @@ class _Tagged(NamedTuple):
     datagram: Datagram
 
 
-class _Holding(NamedTuple):
+class _Holder(NamedTuple):
     """A generation of `node` that has had the update `since` then. `waits` is by tree neighbour."""
 
     node: int
@@ -72,7 +72,7 @@ class UpdateRecorder:
         self._metric = simulation.plan.fleet.metrics_of(change.node)[change.metric]
         is_urgent = change.is_alarm or self._metric.priority == Priority.CRITICAL
         self._waits = WaitReader(simulation, change.slot, is_urgent)
-        self._holdings: dict[int, _Holding] = {}  # by slot
+        self._holders: dict[int, _Holder] = {}  # by slot
         self._attempts: dict[int, list[Datagram]] = defaultdict(list)  # by target
         self._requests: dict[int, list[Datagram]] = defaultdict(list)  # by source
         self._buffered: dict[int, list[Datagram]] = defaultdict(list)  # by paused node
@@ -93,7 +93,7 @@ class UpdateRecorder:
             self.awaited_count = len(self._awaited)
         else:
             self._awaited = {self._observer}
-        self._holdings[change.slot] = origin = _Holding(change.node, driver.now, None, {})
+        self._holders[change.slot] = origin = _Holder(change.node, driver.now, None, {})
         driver.clock.call_at(driver.now, lambda event: self._note_waits(origin))
         for at, action in self._simulation.plan.timeline.actions:
             if at > driver.now:
@@ -201,7 +201,7 @@ class UpdateRecorder:
     def _has_update(self, node: int) -> bool:
         """Return whether a node's current generation has, or once had, the update."""
         slot, change = self._driver.slots[node], self._change
-        if slot == change.slot or slot not in self._holdings:
+        if slot == change.slot or slot not in self._holders:
             return bool(self._driver.versions.item(slot, change.slot) >= change.version)
         return True
 
@@ -222,7 +222,7 @@ class UpdateRecorder:
 
     def _find_wait(self, sender: int, target: int) -> Wait:
         """Return the reason that held when the update came, or else the one that holds now."""
-        holding = self._holdings.get(sender)
+        holding = self._holders.get(sender)
         if holding is None:  # it is forwarding the update at once
             return Wait.ROUND
         wait = holding.waits.get(target, Wait.ROUND)
@@ -230,7 +230,7 @@ class UpdateRecorder:
             return self._waits.read(holding.node, target, holding.since)
         return wait
 
-    def _note_waits(self, holding: _Holding) -> None:
+    def _note_waits(self, holding: _Holder) -> None:
         for peer in self._waits.list_links(holding.node) or ():
             holding.waits[peer] = self._waits.read(holding.node, peer, holding.since)
 
@@ -238,7 +238,7 @@ class UpdateRecorder:
         """Note whether the datagrams that a node has just handled gave it the update."""
         driver = self._driver
         slot = driver.slots[node]
-        if slot in self._holdings or not datagrams:
+        if slot in self._holders or not datagrams:
             return
         if not self._has_update(node):
             for datagram in datagrams:
@@ -249,7 +249,7 @@ class UpdateRecorder:
             delivery.has_update, delivery.wait = True, Wait.PROTOCOL
             self._attempts[node].append(delivery)
         delivery.is_useless = False
-        self._holdings[slot] = holding = _Holding(node, driver.now, delivery, {})
+        self._holders[slot] = holding = _Holder(node, driver.now, delivery, {})
         self._note_waits(holding)
         if node in self._awaited:
             outcome = Outcome.OVERTAKEN if self._is_overtaken(slot) else Outcome.ARRIVED
@@ -290,7 +290,7 @@ class UpdateRecorder:
                 if self._attempts.get(node):
                     return self._attempts[node][-1].sender, node
                 for peer in list_neighbours(node) or ():
-                    if slots[peer] in self._holdings:
+                    if slots[peer] in self._holders:
                         return slots[peer], node
                     if peer not in seen:
                         seen.add(peer)
@@ -309,23 +309,23 @@ class UpdateRecorder:
 
     def count_reached(self, at: int) -> int:
         """Return how many other nodes had got the update by a time."""
-        return len({each.node for each in self._holdings.values() if each.since <= at}) - 1
+        return len({each.node for each in self._holders.values() if each.since <= at}) - 1
 
     def list_hops(self, ending: Ending) -> list[Hop]:
         """Return the hops from the origin to the end of a wait."""
-        holding, hops = self._holdings[ending.holder], []
+        holding, hops = self._holders[ending.holder], []
         if ending.stopped_before is not None:
             target, wait = ending.stopped_before
             hops.append(self._create_hop(holding, target, ending.at, wait, None))
         while (delivery := holding.delivery) is not None:
-            source = self._holdings[delivery.sender]
+            source = self._holders[delivery.sender]
             hops.append(self._create_hop(source, holding.node, holding.since, None, delivery))
             holding = source
         return hops[::-1]
 
     def _create_hop(
         self,
-        source: _Holding,
+        source: _Holder,
         target: int,
         until: int,
         wait: Wait | None,

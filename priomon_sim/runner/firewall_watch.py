@@ -1,6 +1,6 @@
 """Finds the simulated nodes that believe in a firewall which the scenario does not have.
 
-A belief lasts while a node has closed any peer (see priomon_core/failure/reach.py). It is
+A node assumes a firewall while it has closed any peer (see priomon_core/failure/reach.py). That is
 *imagined* unless a firewall, NAT or a fault has kept the node from one of those peers.
 """
 
@@ -17,7 +17,7 @@ from priomon_sim.runner.build import Simulation
 
 
 @dataclass(slots=True)
-class Belief:
+class Assumption:
     """The time (ns) in which a node believed in a firewall, and the peers behind that."""
 
     node: int
@@ -32,11 +32,11 @@ class FirewallWatch:
     def __init__(self, simulation: Simulation) -> None:
         self._simulation = simulation
         self._has_detection = simulation.scenario.detection.detector != "none"
-        self._beliefs: list[Belief] = []
-        self._current: dict[int, Belief] = {}  # by node
+        self._assumptions: list[Assumption] = []
+        self._current: dict[int, Assumption] = {}  # by node
 
     def look(self) -> None:
-        """Note the beliefs as they are now."""
+        """Record which nodes assume a firewall now."""
         if not self._has_detection:
             return
         driver = self._simulation.driver
@@ -45,19 +45,19 @@ class FirewallWatch:
             detection = node.detection
             if detection is None or not detection.reach.closed or not driver.running[index]:
                 continue
-            belief = earlier.get(index)
-            if belief is None:
-                belief = Belief(index, now, now)
-                self._beliefs.append(belief)
-            belief.until = now
-            belief.peers.update(detection.reach.closed)
-            self._current[index] = belief
+            assumption = earlier.get(index)
+            if assumption is None:
+                assumption = Assumption(index, now, now)
+                self._assumptions.append(assumption)
+            assumption.until = now
+            assumption.peers.update(detection.reach.closed)
+            self._current[index] = assumption
 
     def summarise(self) -> dict[str, Any] | None:
         """Return the summary's `imagined_firewalls`, or None if no node imagined one."""
         actions = self._simulation.dispatcher.applied
         cuts = [(at, action) for at, action in actions if _blocks_traffic(action)]
-        imagined = [each for each in self._beliefs if not self._is_founded(each, cuts)]
+        imagined = [each for each in self._assumptions if not self._is_founded(each, cuts)]
         if not imagined:
             return None
         longest = max(imagined, key=lambda each: each.until - each.since)
@@ -74,14 +74,14 @@ class FirewallWatch:
             },
         }
 
-    def _is_founded(self, belief: Belief, cuts: Sequence[TimedAction]) -> bool:
+    def _is_founded(self, assumption: Assumption, cuts: Sequence[TimedAction]) -> bool:
         """Return whether the scenario keeps a node from one of its closed peers, or once did."""
-        links, node = self._simulation.driver.links, belief.node
+        links, node = self._simulation.driver.links, assumption.node
         return any(
             not (links.can_connect(node, peer) and links.can_connect(peer, node))
             or not links.can_talk(node, peer)
-            or any(at <= belief.until and _separates(cut, node, peer) for at, cut in cuts)
-            for peer in belief.peers
+            or any(at <= assumption.until and _separates(cut, node, peer) for at, cut in cuts)
+            for peer in assumption.peers
         )
 
 

@@ -1,4 +1,4 @@
-"""How much a node thinks that a link of the tree needs."""
+"""A node estimates the rate that each link of the tree needs."""
 
 import pytest
 

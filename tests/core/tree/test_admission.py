@@ -1,4 +1,4 @@
-"""How many links a node of the tree accepts, and which peers are exempt from that limit."""
+"""A node of the tree accepts a limited number of links, and exempts some peers from that limit."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Which pulses a node of the tree follows, and when it declines to be the root."""
+"""A node of the tree follows the best pulse, and may decline to be the root."""
 
 import pytest
 
