@@ -252,6 +252,14 @@ def test_node_on_a_slow_network_waits_for_the_answer_to_its_graft(milliseconds, 
     assert [kind for _, kind in sent] == ["graft"] * grafts
 
 
+def test_metered_leaf_grafts_to_one_peer_at_a_time_unless_that_stays_silent():
+    node = LoneTree(budget=10_000_000)
+    sent = [each for peer in (OTHER, 3, 4) for each in node.offer(peer, Pulse(ROOT, 1, 3))]
+    assert sent == [(OTHER, "graft")]
+    node.run(10)
+    assert node.offer(3, Pulse(ROOT, 11, 3)) == [(3, "graft")]
+
+
 def test_new_node_looks_for_a_near_peer_before_it_joins_a_running_tree():
     node = LoneTree()
     assert node.offer(OTHER, Pulse(ROOT, 100, 3)) == []
