@@ -53,6 +53,7 @@ class Timekeeper:
         """Read the system clock. Call this once a second."""
         if self.clock.tick(unix_ns, now, self._status.table.members):
             self._replicator.catch_up()
+            self._replicator.announce_clock(now)  # or they take their own step for a pause
         self._follow_clock(now)
 
     def readings(self, now: int) -> tuple[EntryItem, ...]:

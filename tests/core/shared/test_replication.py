@@ -1,16 +1,19 @@
 """To how many peers a node sends changes of the shared stores, and how often it compares them."""
 
+from collections import Counter
 from random import Random
 
 import pytest
 
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.data_budget import MONTH, PACKET_OVERHEAD_BYTES
+from priomon_core.metrics import BUILT_IN
 from priomon_core.shared.entry import FOREVER, Entry
 from priomon_core.shared.ranges import Range
 from priomon_core.shared.registry import Stores
 from priomon_core.shared.status import StatusItem
 from priomon_core.shared.sync import EntryItem, RangeItem, Step, Sync
+from priomon_core.state.replica import AgentReplica
 from tests.support.lone_node import identity_of, introduce, replica_with_peers
 
 CONFIG, LEASES = 0, 1  # the numbers of stores
@@ -155,13 +158,37 @@ def test_node_answers_at_most_four_bursts_per_round_and_skips_leases_and_unknown
     assert node.receive(ranges=question, entries=entry(store=7))
 
 
-@pytest.mark.parametrize(("period", "budget", "count"), [(60, 0, 8), (60, BUDGET, 1), (1, 0, 0)])
+@pytest.mark.parametrize(("period", "budget", "count"), [(60, 0, 8), (60, BUDGET, 3), (1, 0, 0)])
 def test_node_catches_up_between_long_rounds_within_its_budget(period, budget, count):
     node = Node(budget=budget, period=period * SECOND)
     node.stores.replicator.catch_up()
     for second in range(50):
         node.stores.replicator.tick(node.now + second * SECOND)
     assert len(node.sent()) == count
+
+
+def test_metered_node_repeats_a_comparison_only_if_it_may_have_missed_a_change():
+    node = Node(budget=BUDGET)
+    node.receive(entries=entry(), push=True)
+    assert node.comparisons(60) == [1]
+    node.stores.replicator.catch_up()
+    assert node.comparisons(60) == [1, 3, 7]
+
+
+@pytest.mark.parametrize("servers", [1, 2, 3, 7])
+def test_each_metered_node_has_two_sponsors_that_send_it_no_leases(servers):
+    identities = [identity_of(number, budget=BUDGET * (number >= servers)) for number in range(20)]
+    copies = Counter()
+    for own in identities[:servers]:
+        replica, outbox = AgentReplica(own, BUILT_IN), []
+        for other in identities:
+            if other is not own:
+                introduce(replica, other)
+        stores = Stores(replica, outbox, replica.peer_of, GossipSettings(), Random(1))
+        stores.config.put({"rule": "x"}, 0, None)
+        stores.leases.put({"lease": "x"}, 0, 60 * SECOND)
+        copies.update(replica.key_at(peer) for peer, _ in outbox)
+    assert {copies[device.key] for device in identities[servers:]} == {min(servers, 2)}
 
 
 def test_node_answers_comparisons_again_after_a_tick():

@@ -163,3 +163,18 @@ def test_clocks_that_were_wrong_together_are_corrected_without_a_gap(machines, s
         cluster.wait(20)
         for name in names:
             assert set(cluster.chart(name, name)["metrics"]["cpu"]["mean"][3:]) == {10}, name
+
+
+@pytest.mark.essential
+def test_metered_machine_that_is_corrected_long_after_its_peers_has_no_gap():
+    with RecordedCluster(("history",)) as cluster:
+        for name in ("n0", "n1", "shop"):
+            cluster[name].clock_error = -3000
+        start_comparing_clocks(cluster, "n0", "n1")
+        cluster.start("shop", data="100 MB/month")
+        cluster.wait(30)
+        cluster["n0"].clock_error = cluster["n1"].clock_error = 0
+        cluster.wait(70)
+        cluster["shop"].clock_error = 0
+        cluster.wait(20)
+        assert set(cluster.chart("shop", "shop")["metrics"]["cpu"]["mean"][3:]) == {10}

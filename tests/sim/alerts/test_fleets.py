@@ -3,9 +3,12 @@
 import numpy as np
 import pytest
 
+from priomon_core.cluster.goodbyes import prefer_permanent_peers
 from priomon_core.config import SECOND
 from priomon_core.data_budget import send_interval
+from priomon_core.state.messages import State
 from priomon_sim.alerts.recipients import AlertingResult
+from priomon_sim.engine.generations import Addresses
 from priomon_sim.invariants.alerting import ChaosRun
 from tests.support.core_cluster import seeds
 from tests.support.fleet_alerts import (
@@ -119,24 +122,53 @@ def test_entries_cross_a_firewall_and_cost_a_device_little(writer, store, max_by
     assert missing <= max_missing
 
 
-@pytest.mark.parametrize("seed", seeds(2))
-def test_device_fetches_what_it_missed_as_soon_as_it_has_a_new_parent(seed):
-    groups = star(2, 6, "200 MB", loss="0%")
+def change_setting_as_parent_dies(line, seed):
+    """Return a fleet at 400 s, and the hub that survives and has just changed a setting."""
+    groups = star(2, 6, "200 MB", loss="0%", **line)
     fleet = AlertingFleet(groups, seed=seed, gossip={"period": "30 s"})
     fleet.run_to(400)
-    driver, shops = fleet.driver, [fleet.driver.nodes[shop] for shop in fleet.shops]
-    (parent,) = shops[0].strategy._core_list_neighbours()
+    driver = fleet.driver
+    (parent,) = fleet.node("shop-0").strategy._core_list_neighbours()
     victim, survivor = sorted(["hub-0", "hub-1"], key=lambda h: fleet.node(h).replica.key != parent)
     driver.stop(fleet.names.index(victim))
     fleet.node(survivor).stores.config.put({"setting": "new"}, driver.now, None)
     driver.flush(fleet.names.index(survivor))
-    adopted = []
+    return fleet, fleet.node(survivor)
+
+
+@pytest.mark.parametrize("seed", seeds(2))
+@pytest.mark.parametrize("line", [{}, FIREWALL], ids=["open", "firewall"])
+def test_device_gets_a_setting_at_once_although_its_parent_has_died(line, seed):
+    fleet, _ = change_setting_as_parent_dies(line, seed)
+    fleet.run_to(401)
+    shops = [fleet.driver.nodes[shop] for shop in fleet.shops]
+    assert all(shop.stores.config.get("setting", fleet.driver.now) for shop in shops)
+
+
+@pytest.mark.parametrize("seed", seeds(2))
+def test_device_behind_nat_fetches_what_it_missed_as_soon_as_it_has_a_new_parent(seed):
+    fleet, survivor = change_setting_as_parent_dies(NAT, seed)
+    shops, adopted = [fleet.driver.nodes[shop] for shop in fleet.shops], []
     for second in range(405, 650, 5):
         fleet.run_to(second)
-        assert all(shop.stores.config.get("setting", driver.now) for shop in adopted)
-        parents = [fleet.node(survivor).replica.key]
+        assert all(shop.stores.config.get("setting", fleet.driver.now) for shop in adopted)
+        parents = [survivor.replica.key]
         adopted = [shop for shop in shops if shop.strategy._core_list_neighbours() == parents]
     assert adopted == shops
+
+
+@pytest.mark.parametrize("line", [{}, NAT], ids=["open", "nat"])
+def test_guest_says_goodbye_to_its_metered_children(line):
+    groups = star(2, 4, "200 MB", loss="0%", **line)
+    fleet = AlertingFleet(groups, has_alerting=False, start="seed")
+    fleet.run_to(60)
+    (key,) = fleet.node("shop-0").strategy._core_list_neighbours()
+    (index,) = [i for i, node in enumerate(fleet.driver.nodes) if node.replica.key == key]
+    guest = fleet.driver.nodes[index]
+    prefer_permanent_peers(guest, Addresses(fleet.driver.generations, guest.replica), {key})
+    fleet.driver.stop(index, announced=True)
+    fleet.run_to(60.1)
+    assert fleet.node("shop-0").detection.membership.state(key) == State.LEFT
 
 
 @pytest.mark.verify
