@@ -10,6 +10,7 @@ from typing import Any
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
+from priomon_sim.scenario.added_groups import list_groups
 from priomon_sim.scenario.errors import (
     Problem,
     ScenarioError,
@@ -19,6 +20,7 @@ from priomon_sim.scenario.errors import (
 )
 from priomon_sim.scenario.examples import TAG_KEYS, correct_kind
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS, MetricSettings
+from priomon_sim.scenario.group_examples import name_groups
 from priomon_sim.scenario.groups import REFUSED_KEYS, SHARED_METRIC_KEY
 from priomon_sim.scenario.repairs import (
     complete_metric,
@@ -76,6 +78,7 @@ def _list_problems(
     path = error_path(detail, source.data)
     location = source.location_of(path, key=detail["type"] == "extra_forbidden")
     message, line = _explain_error(detail, path, source, schema)
+    line = name_groups(line, list_groups(source))
     if location.file.startswith("--set "):
         line = "\n".join(map(to_option, line.splitlines()))
     yield replace(location.problem(path, message), example=line)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from priomon_sim.scenario.examples import find_example
@@ -39,14 +39,12 @@ def fit_groups(path: YamlPath, written: object, groups: Mapping[str, Any]) -> di
     return {_fix_name(name): example}
 
 
-def name_groups(example: Any, groups: Mapping[str, Any]) -> Any:
-    """Return an example with the user's groups in place of node0 and node1."""
-    if isinstance(example, dict):
-        return {key: name_groups(value, groups) for key, value in example.items()}
-    if isinstance(example, list):
-        return [name_groups(value, groups) for value in example]
-    names = [*map(_fix_name, groups)]
-    return {"node0": names[0], "node1": names[-1]}.get(example, example)
+def name_groups(example: str, groups: Sequence[str]) -> str:
+    """Return an example with the user's groups, if there are any, in place of node0 and node1."""
+    if not groups:
+        return example
+    names = {"node0": groups[0], "node1": groups[-1]}
+    return re.sub(r"\bnode[01]\b", lambda match: _fix_name(names[match[0]]), example)
 
 
 def _fix_name(name: str) -> str:

@@ -30,7 +30,7 @@ from priomon_sim.scenario.examples import (
     walk_paths,
 )
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS
-from priomon_sim.scenario.group_examples import fit_groups, name_groups
+from priomon_sim.scenario.group_examples import fit_groups
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path, parse_scalar
@@ -199,6 +199,9 @@ def _split_line(line: str) -> tuple[YamlPath, Any]:
     while isinstance(value, dict) and len(value) == 1 and "." not in next(iter(value)):
         ((key, value),) = value.items()
         path += (key,)
+        if path[:-1] == ("groups",) and isinstance(value, dict) and len(value) == 2:
+            # The count only makes the line valid. Setting the whole group would erase its keys.
+            value.pop("count", None)
     return path, value
 
 
@@ -282,11 +285,9 @@ def _place(path: YamlPath, value: Any, written: object) -> Iterator[dict[str, An
 
 def _show_example(path: YamlPath, written: object, source: Source) -> str:
     """Return a line with a usual value for the setting at `path`, or for its section."""
+    if path[0] == "groups" and isinstance(groups := source.data.get("groups"), dict) and groups:
+        return _format_line({"groups": fit_groups(path, written, groups)})
     example = find_example(path, written)
-    if isinstance(groups := source.data.get("groups"), dict) and groups:
-        if path[0] == "groups":
-            return _format_line({"groups": fit_groups(path, written, groups)})
-        example = name_groups(example, groups)
     if example and path[-1] in TAG_KEYS:  # a kind is shown with its keys
         return _format_line(example)
     for settings in (example, _list_defaults()):

@@ -169,3 +169,18 @@ def test_example_in_an_error_has_the_users_group_and_works(file, name, group, li
     assert example.startswith(f"groups: {{{line}")
     file.write_text(f"duration: 10\n{example}")
     load(file)
+
+
+def test_example_for_an_override_keeps_the_rest_of_the_group(file):
+    with pytest.raises(ScenarioError, match=r"try  --set 'groups.shops.latency=80 ms'$"):
+        load(file, [("groups.shops.latency", "fast")])
+    with pytest.raises(ScenarioError, match=r"grid: \{groups.shops.latency: \[80 ms\]\}\}$"):
+        plan_sweep(file, grid={"groups.shops.latency": ["fast"]})
+
+
+@pytest.mark.parametrize("link", [{}, {"frm": "office"}])
+def test_example_for_a_link_has_the_users_groups(file, link):
+    file.write_text(json.dumps(FLEET | {"network": {"links": [link]}}))
+    with pytest.raises(ScenarioError) as caught:
+        load(file)
+    assert all("{from: office, to: shops," in each.example for each in caught.value.problems)
