@@ -49,7 +49,9 @@ def replace_file(path: Path, content: bytes) -> None:
                 temporary.unlink()
 
 
-NODE_COLUMNS = frozenset({"node", "origin", "observer", "subject", "target", "peer", "a", "b"})
+NODE_COLUMNS = frozenset(
+    {"node", "origin", "observer", "subject", "target", "peer", "parent", "root", "a", "b"}
+)
 """The columns that hold the numbers of nodes. A node's number is not the one in its name."""
 
 Format = Literal["csv", "json", "parquet"]

@@ -85,4 +85,6 @@ def test_exports_name_the_nodes_that_they_number(tmp_path):
     assert added["query"] == ["node_name", "target_name"]
     assert added["edge"] == ["a_name", "b_name"]
     assert added["update_spread"] == ["origin_name"]
+    assert added["tree_node"] == ["node_name", "parent_name", "root_name"]
+    assert added["node_parents"] == []
     assert added["updates"] == added["node_totals"] == added["node_values"] == []
