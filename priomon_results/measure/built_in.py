@@ -540,6 +540,13 @@ SPIKE_ENTRY = CatalogEntry(
     defined_by=ANY_BOUND,
 )
 
+# A summary names the node in a sentence, so these need no `meaning`.
+WORST_LAG_ENTRIES = only_with(
+    conditions.NODE_LAGS,
+    CatalogEntry("worst_lag.observer.seconds", "lag as observer max", "s"),
+    CatalogEntry("worst_lag.origin.seconds", "lag as origin max", "s"),
+)
+
 SKIPPED_ENTRY = CatalogEntry(skipped_percent, "samples skipped", "%", higher_is_better=True)
 FILTER_SAVING_ENTRY = CatalogEntry(
     lambda summary: ratio(100, published_percent(summary)),
@@ -592,5 +599,6 @@ CLOSING_ENTRIES = (
     SPIKE_ENTRY,
     FILTER_SAVING_ENTRY,
     SKIPPED_ENTRY,
+    *WORST_LAG_ENTRIES,
 )
 """The entries that reports list last, each with a condition of its own."""

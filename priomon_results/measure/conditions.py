@@ -46,6 +46,7 @@ COLD_START = Condition(
 WARMUP = Condition(lambda run: run.get("start_up"))
 DELIVERIES = Condition(lambda run: run.get("delivery"))
 KNOWN_VALUES = Condition(lambda run: run.get("within_bound"), otherwise=Missing.NEVER)
+NODE_LAGS = Condition(lambda run: run.get("worst_lag"))
 TRUE_VALUES = Condition(lambda run: run.get("truth"))
 LIMITED_LINES = Condition(lambda run: run.get("bottleneck"))
 DATA_BUDGET = Condition(lambda run: run.get("budget_used"), _has_budget)

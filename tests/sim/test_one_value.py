@@ -23,6 +23,7 @@ from priomon_results.measure.entry import (
 )
 from priomon_results.measure.headlines import list_headlines
 from priomon_results.measure.names import measure_identifier
+from priomon_results.overview.groups import describe_worst_lags, name_straggler
 from priomon_results.overview.tables import overview_rows
 from priomon_sim.cli.main import main
 from priomon_sim.sweeps.goals import available_measures, find_measure, parse_goals
@@ -123,6 +124,18 @@ def test_every_figure_that_a_summary_leads_with_is_in_its_sweep_and_can_be_a_goa
         )
         value *= 1 if unit == measure.unit else 100
         assert text == (format_factor(value) if unit == "times" else format_value(value, unit))
+
+
+def test_lag_of_the_node_that_a_summary_names_is_in_its_sweep_and_can_be_a_goal():
+    slow = [{"from": "*", "to": "node2", "latency": "4 s"}]
+    settings = SMALL | {"network": {"links": slow}, "start": "known", "duration": 30}
+    summary = run(**settings).summary
+    assert name_straggler(summary)[0].startswith("node2 is furthest behind")
+    swept = read_sweep(sim.sweep(**settings, grid={"nodes": [4]}, seeds=1, quiet=True))
+    goals = available_measures(sim.load(**settings))
+    for role, sentence in describe_worst_lags(summary).items():
+        measure = find_measure(f"lag_as_{role}_max", goals)
+        assert f" is {format_value(swept[measure.name], 's')} (" in sentence
 
 
 @pytest.mark.parametrize(
