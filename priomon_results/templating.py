@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import html
+import re
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -22,9 +24,16 @@ def _load_environment() -> Environment:
     # Imported here, so that the workers of a sweep, which write no HTML, start faster.
     from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
-    return Environment(
+    environment = Environment(
         loader=FileSystemLoader(TEMPLATES),
         autoescape=True,
         undefined=StrictUndefined,
         trim_blocks=True,
     )
+    environment.filters["to_html"] = _to_html
+    return environment
+
+
+def _to_html(text: object) -> str:
+    """Return a sentence for the terminal as escaped HTML, with its `commands` shown as code."""
+    return re.sub(r"`([^`]+)`", r"<code>\1</code>", html.escape(str(text)))

@@ -121,6 +121,13 @@ def test_report_escapes_user_supplied_text(make_run: MakeRun, tmp_path: Path) ->
     assert page.text.count(evil) >= 6
 
 
+def test_report_shows_commands_as_code(make_run: MakeRun, tmp_path: Path) -> None:
+    page = write(tmp_path, [make_run(notes=["add `--set 'a=<b>'` or `c`"]).run.id])
+    tags = [tag for tag, _ in page.tags]
+    assert tags.count("code") >= 2 and "b" not in tags
+    assert "--set 'a=<b>'" in page.text and "`" not in page.text
+
+
 def test_an_interrupted_run_gets_a_report_that_says_so(
     make_header: Callable[..., Any], tmp_path: Path
 ) -> None:
