@@ -184,7 +184,7 @@ def _state_lines(explanation: Explanation) -> list[str]:
     if accusers:
         evidence.append(f"{format_names(accusers)} could not reach it")
     if explanation.get("only_sends"):
-        evidence.append("it sends, but does not answer, so check its firewall")
+        evidence.append("it sends, but does not answer, so look for a firewall or packet loss")
     elif last_answer:
         evidence.append(f"it last {last_answer}")
     if evidence:

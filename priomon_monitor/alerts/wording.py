@@ -95,7 +95,7 @@ def describe_absence(machine: Machine) -> tuple[Reason, Statement]:
         return Reason.MISSING, Statement("", "has not come back")
     details = []
     if machine.only_sends:
-        details.append("It sends, but does not answer, so check its firewall.")
+        details.append("It sends, but does not answer, so look for a firewall or packet loss.")
     if machine.accuser_count > 1:
         details.append(f"{machine.accuser_count} machines could not reach it.")
     load = [

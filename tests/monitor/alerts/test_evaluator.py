@@ -211,7 +211,7 @@ def test_down_alert_says_that_a_machine_only_sends_until_it_stops(observer: Obse
     observer.wait(0.1)
     observer.agent.detection.note_sender(origin_key("db-1", 1), observer.agent.now)
     observer.wait(0.1)
-    hint = "It sends, but does not answer, so check its firewall."
+    hint = "It sends, but does not answer, so look for a firewall or packet loss."
     assert f"db-1 is down. {hint}" in observer.notice_texts()
     observer.wait(1)
     assert "db-1 is down." in observer.notice_texts()

@@ -30,7 +30,7 @@ function explainState(why) {
     lines.push(`${names} could not reach it ${ago(accusers[0].seconds_ago)}${recovery}.`);
   }
   if (why.only_sends) {
-    lines.push("It sends, but does not answer, so check its firewall.");
+    lines.push("It sends, but does not answer, so look for a firewall or packet loss.");
   } else {
     for (const { path, seconds_ago: seconds } of contacts) {
       lines.push(`${path === "direct" ? "This machine" : path} reached it ${ago(seconds)}.`);
