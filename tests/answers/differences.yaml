@@ -1,12 +1,20 @@
 # The answers that each release changes on purpose.
 #
-# agents, simulations: patterns for the paths that compare.py prints, by program
+# agents, fleets, simulations: patterns for the paths that compare.py prints, by program
 # changelog: words from the release's entry in CHANGELOG.md
 
 0.12.0:
   - simulations: [strategy tree.*, own filter.*, run.start_up.bytes_per_node]
     reason: These runs use the tree under loss, whose new links and requests now survive a lost datagram.
     changelog: a new link repairs losses even if its acceptance was lost
+
+  - fleets: ["machines with groups' names.*"]
+    reason: The group db replayed the web servers, because only exact names chose a machine.
+    changelog: recorded machines that have its name and a number
+
+  - fleets: [baselines of budgets]
+    reason: A group's budget is a setting of the protocol, as the scenario's own is, so a saving must include it.
+    changelog: differ only in a group's `metrics` or `data` share a baseline
 
 0.11.0:
   - simulations: [network churn.busiest_node_bytes_per_second]

@@ -121,6 +121,7 @@ def ask_cluster():
         ask(f"GET /v1/{route}", get, f"/v1/{route}")
     ask("gaps in the history", lambda: get("/v1/history/calm?seconds=30")["gaps"])
     ask("period", lambda: get("/v1/status")["period_seconds"])
+    ask("firewalls", lambda: {key: get("/v1/status")[key] for key in ("blocked", "relays")})
     ask("state in a query", lambda: run_command("query calm --json")["state"])
     ask("GET /metrics", read_series)
     ask("nodes()", list_objects, priomon.nodes)
