@@ -253,6 +253,8 @@ def interpolate(start: Any, stop: Any, fraction: float, scale: str) -> Any:
         exact = first * (last / first) ** fraction
     rounded = float(f"{exact:.{RANGE_DIGITS}g}")
     is_integer = isinstance(first, int) and isinstance(last, int)
+    if quantity is BUDGET:  # tables show it as text, and `format` would write 271400 kB/month
+        return f"{rounded / 1e6:g} MB/month"
     if quantity:
         return quantity.format(round(rounded) if is_integer else rounded)
     return round(exact) if is_integer else rounded

@@ -121,6 +121,8 @@ def test_range_of_budgets(file):
     budgets = [plan.base.variant(each.values, 1).groups["shops"].data for each in plan.points]
     assert budgets == [10**8, 10**9, 10**10]
     assert plan.units() == {"groups.shops.data": ""}  # stored as text, as in a list
+    plan = plan_sweep(file, grid={"groups.shops.data": axis | {"to": "2 GB/month"}})
+    assert plan.points[1].values == {"groups.shops.data": "447.2 MB/month"}
 
 
 def test_spellings_that_can_mean_only_one_unit(file):
