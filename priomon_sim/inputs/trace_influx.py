@@ -8,7 +8,7 @@ from priomon_sim.inputs.trace_reading import Reading, list_names
 from priomon_sim.inputs.trace_rows import NAME_THE_MACHINES
 from priomon_sim.inputs.trace_wide import has_components
 
-VALUE, FIELD = "_value", "_field"
+VALUE, FIELD, MEASUREMENT = "_value", "_field", "_measurement"
 QUERY_COLUMNS = ("", "result", "table", "_start", "_stop")
 
 
@@ -46,6 +46,10 @@ def find_influx_formulas(
                 f"cannot tell how to get {metric} from {list_names(fields, 3)}; export one field "
                 f"with its values, or name the column {VALUE} in workload.columns",
             )
+    # The metric is simply the enabled one, so show what it was given, such as mem used_percent.
+    columns = [table.names.index(name) for name in (MEASUREMENT, FIELD) if name in table.names]
+    if series := [cell for index in columns for cell in sorted({*table.cells(index)})]:
+        reading.notes.append(f"InfluxDB's {' '.join(series)} was read as {metric}")
     return {metric: Formula([(table.names.index(VALUE), VALUE)], unit=reading.units[metric])}
 
 

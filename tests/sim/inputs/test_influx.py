@@ -30,6 +30,7 @@ def test_export_loads_as_it_is(tmp_path, between):
     trace = read(tmp_path, HEADER + series(0, "db") + between + series(1, "web") + "\n")
     assert (trace.nodes, trace.interval, trace.warnings) == (["db", "web"], 10, [])
     assert [rows[:, 0].tolist() for rows in trace.series] == [[0.5, 1.5, 2.5], [10.5, 11.5, 12.5]]
+    assert "InfluxDB's cpu usage_user was read as cpu" in trace.notes
 
 
 @pytest.mark.parametrize(
