@@ -66,11 +66,12 @@ def assign_group_replays(
         replays[member] = uses[machine] * len(positions) + positions[machine]
         uses[machine] += 1
 
-    def list_machines(chosen: Iterable[int]) -> str:
-        return format_names([trace.nodes[each] for each in chosen])
+    def list_machines(indexes: Iterable[int]) -> str:
+        return format_names([trace.nodes[each] for each in indexes])
 
+    chosen = {(owners[member], machine) for member, machine in machines.items()}
     notes = [
-        f"{group} takes {list_machines(each for each in pool if uses[each])} by name"
+        f"{group} takes {list_machines(each for each in pool if (group, each) in chosen)} by name"
         for group, pool in named.items()
         if group in owners
     ]

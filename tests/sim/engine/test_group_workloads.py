@@ -74,6 +74,11 @@ def test_note_names_the_machines_that_are_left_out_and_repeats_differ(replay):
     assert "no node replays x" in notes and len({*times}) == 3
 
 
+def test_note_omits_a_groups_machine_that_only_another_group_replays(replay):
+    replayed, _, notes = replay(["db1", "db2"], {"db": 1, "office": 1})
+    assert replayed["office-0"] == "db2" and "db takes db1 by name" in notes
+
+
 def test_random_window_ignores_names(replay):
     replayed, _, notes = replay(["db1", "x", "y"], {"db": 3}, random_window=True)
     assert {*replayed.values()} == {"db1", "x", "y"} and "by name" not in notes
