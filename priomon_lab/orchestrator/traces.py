@@ -85,7 +85,7 @@ class TraceMerger:
 
     Agents report that they are running every `follow_every` ns, and their full state every
     `probe_every` ns. Membership events go to `dispatcher`, snapshots to `history`, and known
-    versions to `recorder`. `workload` gets the times of the agents' samples.
+    versions to `recorder`. `workload` gets the times of the agents' readings.
     """
 
     def __init__(
@@ -191,6 +191,8 @@ class TraceMerger:
                     now, version, values = content
                     if kind == "offered":
                         self._note_sample(node, now)
+                    elif self._workload is not None:
+                        self._workload.note_check(node, now)
                     sample = now, node, version, np.array(values, float).tolist()
                     self._offered[slot].append(sample)
                     value_log.record_reading(slot, now, version, sample[3], kind == "offered")

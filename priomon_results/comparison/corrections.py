@@ -12,7 +12,8 @@ from priomon_results.measure.entry import Summary
 class Correction(NamedTuple):
     """What runs from before a `release` got wrong, if it `affects` them.
 
-    The error is too large to compare the `incomparable` headlines at all.
+    The error is too large to compare the `incomparable` measures at all. They stand for the same
+    measures of a metric or a group too, such as "cpu: accuracy".
     """
 
     release: str
@@ -22,6 +23,14 @@ class Correction(NamedTuple):
 
     def __str__(self) -> str:
         return f"Before {self.release}, {self.text}."
+
+    def rules_out(self, measure: str) -> bool:
+        """Return whether the measure with this name cannot be compared across the release."""
+        return measure.rpartition(": ")[2] in self.incomparable
+
+    def is_missing_in(self, code_version: str) -> bool:
+        """Return whether a version is older than the correction."""
+        return _parse_release(code_version) < _parse_release(self.release)
 
 
 def _has_alarms(summary: Summary) -> bool:
@@ -40,6 +49,23 @@ def _has_early_fault(summary: Summary) -> bool:
     return bool(has_fault) and summary.get("settled") is False and not summary.get("start_up")
 
 
+VARYING_WAIT = Correction(
+    "0.12.0",
+    "all changes of a node waited equally long for a sample, so reaction times, accuracy and "
+    "errors are not comparable",
+    lambda summary: (summary.get("truth") or {}).get("against") == "workload",
+    [
+        "reaction time p50",
+        "reaction time p99",
+        "accuracy",
+        "alarm reaction time p50",
+        "alarm reaction time p99",
+        "alarm accuracy",
+        "mean error",
+        "rms error",
+        "true error p99",
+    ],
+)
 CORRECTIONS = (
     Correction(
         "0.11.0",
@@ -59,6 +85,7 @@ CORRECTIONS = (
         "a group did not take the recorded machines that are named after it",
         lambda summary: summary.get("node_groups") and summary.get("replayed_machines"),
     ),
+    VARYING_WAIT,
 )
 
 
@@ -68,7 +95,8 @@ def find_corrections(*sides: tuple[str, Sequence[Summary]]) -> list[Correction]:
     return [
         correction
         for correction in CORRECTIONS
-        if _parse_release(old) < _parse_release(correction.release) <= _parse_release(new)
+        if correction.is_missing_in(old)
+        and not correction.is_missing_in(new)
         and any(map(correction.affects, summaries))
     ]
 

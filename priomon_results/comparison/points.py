@@ -198,7 +198,7 @@ def _find_correction(measure: Measure, corrections: Iterable[Correction]) -> Cor
     """Return a correction of the measure, or of another figure of the same entry."""
     siblings = measure.entry.measures() if measure.entry else []
     names = {each.name for each in (measure, *siblings)}
-    return next((each for each in corrections if names.intersection(each.incomparable)), None)
+    return next((each for each in corrections if any(map(each.rules_out, names))), None)
 
 
 def _find_direction(row: PointRow) -> Effect:

@@ -355,7 +355,7 @@ def compare_sweeps(
         warning,
         find_differences({name: points for name, points in pairs.items() if name in true}),
         [row for row in by_point if row.effect in DIRECTIONS],
-        {name for correction in corrections for name in correction.incomparable},
+        {name for name in pairs if any(each.rules_out(name) for each in corrections)},
         name_points({point: run.values for (point, _), run in runs_a.items()}, a.parameters),
     )
 

@@ -213,7 +213,7 @@ def judge_difference(before: Side, after: Side) -> Trade:
     for headline in max(old, new, key=len) | old | new:
         a, b = old.get(headline), new.get(headline)
         redefining = find_redefining(headline.name, paths)
-        differs = redefining or any(headline.name in each.incomparable for each in corrections)
+        differs = redefining or any(each.rules_out(headline.name) for each in corrections)
         if a and b and has_baseline and not (differs or a.is_pending or b.is_pending):
             pairs = _pair_values(a, before, b, after) if is_paired else []
             rows.append(TradeRow(headline, a, b, _judge(a, b, pairs, same_seed), pairs))

@@ -163,7 +163,7 @@ def _explain_delay(
 
     check_extension(chart)
     compile_if_quicker(scenario, 2, as_json)
-    journey = find_journey(scenario, question, as_json, stored.check_hash if stored else None)
+    journey = find_journey(scenario, question, as_json, stored)
     if not as_json:
         _print_journey(journey)
     make_folder(chart.parent)

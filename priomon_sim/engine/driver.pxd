@@ -33,7 +33,7 @@ cdef class ReplicaNode(Node):
     cpdef resume_ticks(self)
     @cython.locals(deadline=cython.longlong)
     cdef long long next_wake(self) except -1
-    @cython.locals(core=GossipNode, traffic=Traffic, local=cython.longlong, idle_until=cython.longlong, version=int, is_due=bint)
+    @cython.locals(core=GossipNode, traffic=Traffic, local=cython.longlong, idle_until=cython.longlong, sample_due=cython.longlong, version=int, is_due=bint)
     cdef wake(self, long long now)
     @cython.locals(log=DeliveryLog, marks=Row, keeps_origins=bint)
     cdef _log_delivery(self, int source, object content, long long now)

@@ -1,6 +1,7 @@
 """The values that the machines of a run really have, as step functions of time.
 
-Samples read these functions, and accuracy is measured against them.
+Samples read these functions, and accuracy is measured against them. Nodes find their rows on a
+regular grid; row_starts.py decides when each row really begins.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.alarm_checks import Reading
+from priomon_sim.engine.row_starts import ReadingPlan, RowStarts
 from priomon_sim.faults.spikes import Spike, Spikes
 from priomon_sim.inputs.row_means import Averaging, RowMeans
 
@@ -25,8 +27,8 @@ def draw_phases(nodes: int, step: int, seed: int) -> list[int]:
     """Return how far (ns) each node is into its first row when the run starts.
 
     Each phase is uniformly distributed, so it is independent of the node's samples and rounds.
-    Multiples of the golden ratio cover the step evenly for any number of nodes, so the mean wait
-    for a sample varies little between seeds even if all nodes sample at once.
+    Multiples of the golden ratio cover the step evenly for any number of nodes, so the nodes do not
+    all move on to their next row at once.
     """
     first = Random(f"{seed} workload").random()
     return [int((first + node * GOLDEN_FRACTION) % 1 * step) for node in range(nodes)]
@@ -35,7 +37,8 @@ def draw_phases(nodes: int, step: int, seed: int) -> list[int]:
 class TrueValues:
     """Every node's metric values at every time (ns) of a run, whether or not the node is up.
 
-    The past is final. The future can still change through `spikes`.
+    The past is final, apart from the time since a real agent's last sample. The future can still
+    change through `spikes`, and depends on when the nodes take their samples.
 
     Attributes:
         series: By node: float64 [rows, metrics]. The rows repeat if the run is longer.
@@ -47,7 +50,8 @@ class TrueValues:
         is_sampled: Whether the rows are real agents' samples, between which nothing is known.
 
     With `averaging`, nodes read some metrics as means of several rows. That argument and `step`
-    have one value for all nodes, or a list with one for each.
+    have one value for all nodes, or a list with one for each. Without `readings`, the rows begin
+    exactly on their grid.
     """
 
     def __init__(
@@ -58,6 +62,7 @@ class TrueValues:
         spikes: Iterable[tuple[int, Spike]] = (),
         is_sampled: bool = False,
         averaging: Averaging | list[Averaging | None] | None = None,
+        readings: ReadingPlan | None = None,
     ) -> None:
         self.series = [np.asarray(rows, np.float64) for rows in series]
         self.row_lengths = step if isinstance(step, list) else [step] * len(series)
@@ -70,9 +75,18 @@ class TrueValues:
             for rows, each in zip(self.series, averagings, strict=True)
         ]
         self._averaged = [each.metrics if each else () for each in averagings]
+        self._starts = {
+            node: RowStarts(rows, self.row_lengths[node], self.phases[node], readings)
+            for node, rows in enumerate(self.series)
+            if readings
+        }
         self.spikes: dict[int, Spikes] = {}
         for node, spike in spikes:
             self.spikes_of(node).add(spike)
+
+    def keep_rows_on_grid(self) -> None:
+        """Let the rows begin on their grid, as in the runs of releases before 0.12.0."""
+        self._starts.clear()
 
     def spikes_of(self, node: int) -> Spikes:
         """Return the spikes of a node, in order to change them."""
@@ -88,6 +102,8 @@ class TrueValues:
         values: list[float] = rows[row % len(rows)].tolist()
         if means := self._means[node]:
             means.apply_to_sample(values, row)
+        if starts := self._starts.get(node):
+            starts.note_sample(now)
         if node in self.spikes:
             self.spikes[node].apply(values, now)
         return values
@@ -115,9 +131,21 @@ class TrueValues:
         return (row + calm_rows) * self.row_lengths[node] - self.phases[node]
 
     def note_sample(self, node: int, now: int) -> None:
-        """Record that a real agent has taken a sample; see `Spikes`."""
+        """Record that a real agent has taken a sample; see `Spikes` and `RowStarts`."""
+        if starts := self._starts.get(node):
+            starts.note_sample(now)
         if node in self.spikes:
             self.spikes[node].note_sample(now)
+
+    def expect_sample(self, node: int, now: int, due: int) -> None:
+        """Record when a simulated node's next sample is due; see `RowStarts`."""
+        if starts := self._starts.get(node):
+            starts.expect_sample(now, due)
+
+    def note_check(self, node: int, now: int) -> None:
+        """Record that a node has published a check; see `RowStarts`."""
+        if starts := self._starts.get(node):
+            starts.note_check(now)
 
     def note_restart(self, node: int, now: int) -> None:
         """Record that a node has started again; see `Spikes`."""
@@ -133,17 +161,23 @@ class TrueValues:
 
         The times rise from `start`. Each row holds until the next time, and may equal the next row.
         """
-        rows, phase, step = self.series[node], self.phases[node], self.row_lengths[node]
-        first_change = start + step - (start + phase) % step
-        times = np.append(np.int64(start), np.arange(first_change, end, step, dtype=np.int64))
+        rows, (first_row, changes) = self.series[node], self._list_changes(node, start, end)
+        times = np.concatenate(([start], changes))
         spikes = list(self.spikes[node].between(start, end)) if node in self.spikes else []
         if edges := [at for spike in spikes for at in (spike.start, spike.end) if start < at < end]:
             times = np.union1d(times, edges)
-        values = rows[(times + phase) // step % len(rows)]
+        values = rows[(first_row + changes.searchsorted(times, "right")) % len(rows)]
         for spike in spikes:
             first, last = times.searchsorted([spike.start, spike.end])
             values[first:last, spike.metric] = spike.value
         return times, values
+
+    def _list_changes(self, node: int, start: int, end: int) -> tuple[int, NDArray[np.int64]]:
+        if starts := self._starts.get(node):
+            return starts.list_starts(start, end)
+        step = self.row_lengths[node]
+        row, elapsed = divmod(start + self.phases[node], step)
+        return row, np.arange(start + step - elapsed, end, step, dtype=np.int64)
 
     def at(self, time: int) -> NDArray[np.float64]:
         """Return the values at one time, float64 [nodes, metrics], without taking a sample."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any, NamedTuple, cast
@@ -14,6 +14,7 @@ from priomon_sim.journey.choice import ChangeFinder
 from priomon_sim.journey.model import Change, Journey, Outcome
 from priomon_sim.journey.readings import ReadingLog
 from priomon_sim.journey.recorder import UpdateRecorder
+from priomon_sim.journey.stored import StoredRun
 from priomon_sim.runner.build import Simulation, build_simulation
 from priomon_sim.runner.experiment import run_to
 from priomon_sim.runner.garbage import gc_disabled
@@ -49,15 +50,15 @@ def find_journey(
     scenario: Scenario,
     question: Question,
     quiet: bool = True,
-    check_hash: Callable[[str], None] | None = None,
+    stored: StoredRun | None = None,
 ) -> Journey:
-    """Return the journey of a change. `check_hash` gets the trace hash of the whole run.
+    """Return the journey of a change. If the run is a `stored` one, it is repeated as it was.
 
     Raises `SettingError` if there is no such change, or if the scenario does not repeat itself.
     """
-    change, hashes = _find_change(scenario, question, quiet, check_hash)
+    change, hashes = _find_change(scenario, question, quiet, stored)
     gc.collect()  # frees the first run
-    with _repeat(scenario, quiet, "following the change") as (simulation, checkpoints):
+    with _repeat(scenario, quiet, stored, "following the change") as (simulation, checkpoints):
         driver = simulation.driver
         if scenario.has_user_code:
             start_probes(simulation)
@@ -91,17 +92,17 @@ def find_journey(
 
 
 def _find_change(
-    scenario: Scenario, question: Question, quiet: bool, check_hash: Callable[[str], None] | None
+    scenario: Scenario, question: Question, quiet: bool, stored: StoredRun | None
 ) -> tuple[Change, dict[int, str]]:
     """Return the change that a question means, and the trace hash at each checkpoint."""
-    with _repeat(scenario, quiet, "finding the change") as (simulation, checkpoints):
+    with _repeat(scenario, quiet, stored, "finding the change") as (simulation, checkpoints):
         print_notes(simulation.plan.notes, quiet)
         prober = start_probes(simulation)
         finder = ChangeFinder(simulation, prober.observer)
         hashes = {now: simulation.driver.traffic.trace_hash() for now in checkpoints}
         prober.probe_if_stopped()
-    if check_hash is not None:
-        check_hash(simulation.driver.traffic.trace_hash())
+    if stored is not None:
+        stored.check_hash(simulation.driver.traffic.trace_hash())
     if question.change is None:
         return finder.find_slowest_alarm(), hashes
     return finder.find_change(*question.change), hashes
@@ -109,11 +110,13 @@ def _find_change(
 
 @contextmanager
 def _repeat(
-    scenario: Scenario, quiet: bool, doing: str
+    scenario: Scenario, quiet: bool, stored: StoredRun | None, doing: str
 ) -> Iterator[tuple[Simulation, Iterator[int]]]:
     """Yield a new simulation, and an iterator that runs it from one checkpoint (ns) to the next."""
     with run_progress(scenario, quiet, doing) as progress, apply_shared_state(scenario):
         simulation = build_simulation(scenario)
+        if stored is not None and stored.has_rows_on_grid:
+            simulation.driver.workload.keep_rows_on_grid()
 
         def advance() -> Iterator[int]:
             for number in range(1, CHECKPOINTS + 1):

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import SettingError
+from priomon_results.comparison.corrections import VARYING_WAIT
 from priomon_results.comparison.live_runs import FOR_LIVE_RUN, default_runs
 from priomon_results.schema import Run
 from priomon_results.store import Store
@@ -36,6 +37,7 @@ class StoredRun:
         if run.status != "complete":
             raise SettingError(f"{self._name} is {run.status}; choose a complete run with --run")
         self.scenario = _restore_scenario(run, database)
+        self.has_rows_on_grid = VARYING_WAIT.is_missing_in(run.code_version)
 
     def check_hash(self, trace_hash: str) -> None:
         """Raise `SettingError` unless this is the stored run's trace hash."""

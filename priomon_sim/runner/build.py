@@ -8,11 +8,12 @@ from functools import cached_property, partial
 from itertools import groupby
 from math import isqrt
 from operator import itemgetter
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 from numpy.typing import NDArray
 
+from priomon_core.alarm_checks import select_checked
 from priomon_core.config import UDP_IPV4_HEADERS, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.filter import reload_filters
@@ -27,6 +28,7 @@ from priomon_sim.engine.fleet_workload import create_fleet_rows, draw_fleet_phas
 from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.lifecycle import EventDriver
 from priomon_sim.engine.queries import QueryLoad
+from priomon_sim.engine.row_starts import ReadingPlan
 from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.engine.workload import note_implied_speed
 from priomon_sim.faults.actions import (
@@ -132,7 +134,13 @@ class ClusterPlan(Plan):
             plan_spikes(self),
             is_sampled=self.phases is None,
             averaging=self.averagings,
+            readings=None if self.phases is None else self._plan_readings(),
         )
+
+    def _plan_readings(self) -> ReadingPlan:
+        checked = select_checked(self.metrics, self.sample_every, self.alarm_every)
+        thresholds = {index: cast(float, self.metrics[index].alarm) for index in checked}
+        return ReadingPlan(self.sample_every, self.alarm_every, thresholds)
 
     @property
     def per_cable(self) -> bool:

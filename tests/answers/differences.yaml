@@ -16,6 +16,18 @@
     reason: A group's budget is a setting of the protocol, as the scenario's own is, so a saving must include it.
     changelog: differ only in a group's `metrics` or `data` share a baseline
 
+  - simulations:
+      - "*.truth.*"
+      - alarms*.count
+      - alarms*.in_time
+      - alarms*.in_warmup
+      - alarms*.reaction_seconds.*
+      - "*: accuracy.*"
+      - "*: reaction time*"
+      - followed*spike.values
+    reason: A row of the workload now begins at a random moment between two samples.
+    changelog: varies from change to change
+
 0.11.0:
   - simulations: [network churn.busiest_node_bytes_per_second]
     reason: The busiest node of this run was down for a while.

@@ -10,9 +10,11 @@ from click.testing import CliRunner
 
 import priomon_sim as sim
 from priomon_results.comparison.agreement import compare_summaries
+from priomon_results.comparison.corrections import CORRECTIONS
 from priomon_results.comparison.trade import weigh_change
 from priomon_results.formatting import format_factor
 from priomon_results.measure import catalog
+from priomon_results.measure.catalog import find_built_in
 from priomon_results.measure.entry import (
     CatalogEntry,
     Goal,
@@ -223,7 +225,15 @@ def test_comparison_with_an_older_run_names_the_corrections_that_affect_it():
     for pair, count in [((old, new), 1), ((new, old), 1), ((old, old), 0), ((new, new), 0)]:
         trade = weigh_change(*([each] for each in pair))
         assert sum(note.startswith("Before 0.11.0") for note in trade.notes) == count
-        assert sum(row.effect == "not comparable" for row in trade.rows) == count
+        assert sum(note.startswith("Before 0.12.0") for note in trade.notes) == count
+        for row in trade.rows:
+            is_corrected = row.headline.metric or row.headline.name == "data budget used max"
+            assert (row.effect == "not comparable") == bool(count and is_corrected)
+
+
+def test_corrections_name_measures_of_the_catalog():
+    for name in {name for correction in CORRECTIONS for name in correction.incomparable}:
+        assert find_built_in(name) or find_built_in(f"cpu: {name}"), name
 
 
 def test_filter_comes_before_the_saving_with_its_own_factor():

@@ -119,6 +119,18 @@ def test_stored_run_gives_the_same_answers_as_its_scenario():
         assert stored == invoke(f"why cut.yaml --seed 7 {question} --json")
 
 
+def test_run_of_an_earlier_release_is_explained_with_its_fixed_wait():
+    def list_waits():
+        why = "why results/cut node1 --metric cpu --by node0 --json"
+        answers = [json.loads(invoke(f"{why} --at {at}s")) for at in (8, 11)]
+        return {round(each["began"] % 1, 6) for each in answers}
+
+    invoke("cut.yaml --quiet")
+    assert len(list_waits()) == 2
+    edit_run("code_version = '0.11.0+abc'")
+    assert len(list_waits()) == 1
+
+
 @pytest.mark.parametrize("question", ["", "node1 --by node0"])
 @pytest.mark.parametrize(
     ("edit", "message"),

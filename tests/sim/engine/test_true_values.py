@@ -9,6 +9,7 @@ from priomon_core.config import SECOND
 from priomon_sim.engine.true_values import TrueValues, draw_phases
 from priomon_sim.faults.spikes import Spike
 from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.experiment import run_to
 
 END = 100
 
@@ -57,9 +58,11 @@ def test_phases_cover_a_step_evenly_and_stay_when_nodes_are_added(seed):
 
 @pytest.mark.parametrize("setting", ["gossip.period=3 s", "sample_every=100 ms", "together=true"])
 def test_workload_with_its_own_speed_does_not_depend_on_the_protocol(scenario, setting):
-    workload = "workload={kind: synthetic, every: 1 s}"
-    first, second = (
-        build_simulation(scenario(workload, *more)).driver.workload.steps(1, 0, 5 * SECOND)
-        for more in ([], [setting])
-    )
-    assert all(map(np.array_equal, first, second))
+    def list_steps(*more):
+        simulation = build_simulation(scenario("workload={kind: synthetic, every: 1 s}", *more))
+        run_to(simulation, 8 * SECOND)
+        return [each[:5] for each in simulation.driver.workload.steps(1, 0, 8 * SECOND)]
+
+    (times, rows), (other_times, other_rows) = list_steps(), list_steps(setting)
+    assert np.array_equal(rows, other_rows)
+    assert np.abs(times - other_times).max() < 2 * SECOND  # each is within a row of the grid

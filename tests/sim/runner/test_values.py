@@ -76,10 +76,16 @@ def test_true_values_are_the_rows_of_the_trace_while_the_node_is_up(polled):
     run, trace, _ = polled
     for column, metric in enumerate(METRICS):
         rows = read(run, "node0", metric, "true")
-        assert 0 < rows[1]["t"] <= 1
-        for time in np.arange(0.001, 30, 0.1):
-            expected = None if 10 <= time < 13 else trace[int(time + 1 - rows[1]["t"])][column]
-            assert value_at(rows, time) == expected
+        assert [row["t"] for row in rows if row["value"] is None] == [10]
+        numbers = {row[column]: number for number, row in enumerate(trace)}
+        shown = {row["t"]: numbers[row["value"]] for row in rows if row["value"] is not None}
+        # Row n is on the grid from some time between n - 1 and n s, and moves by under a gap.
+        assert all(number - 2.5 < time < number + 2.5 for time, number in shown.items())
+        for start, end in (0, 10), (13, 30):
+            assert {*np.diff([shown[time] for time in shown if start <= time < end])} == {1}
+            assert start in shown
+        for row in read(run, "node0", metric, "skipped"):
+            assert value_at(rows, row["t"]) == row["value"]
 
 
 @pytest.mark.essential
