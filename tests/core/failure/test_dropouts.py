@@ -6,7 +6,7 @@ import pytest
 from priomon_core.events import Died, Stalled, Suspected
 from tests.combinations.story import name_nodes
 from tests.combinations.test_known_conflicts import membership, start, take_events, time_verdict
-from tests.support.firewalls import FirewalledCluster
+from tests.support.firewalls import FirewalledCluster, close_firewalls
 from tests.support.long_periods import AlarmCluster
 
 DEVICE = 2
@@ -42,6 +42,20 @@ def test_crashed_parent_is_no_dropout():
     cluster.driver.stop(parent)
     cluster.raise_alarm(DEVICE)
     assert time_delivery(cluster, 1 - parent) <= 20
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize("spare", range(3))
+def test_crashed_parent_is_no_dropout_if_a_new_firewall_leaves_one_witness(spare, seed):
+    cluster = start(seed, size=6, metered=[DEVICE, 5])
+    (parent,) = cluster.driver.nodes[DEVICE].strategy.links
+    server = [node for node in (0, 1, 3, 4) if node != parent][spare]
+    paths = nx.complete_graph(6)
+    paths.remove_edges_from((DEVICE, node) for node in range(6) if node != server)
+    close_firewalls(cluster.driver, paths)
+    cluster.driver.stop(parent)
+    cluster.raise_alarm(DEVICE)
+    assert time_delivery(cluster, server) <= 20
 
 
 @pytest.mark.parametrize(("behind_nat", "seconds"), [([1, 2], 210), ([], 30)])

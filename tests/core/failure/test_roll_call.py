@@ -215,6 +215,32 @@ def test_minoritys_verdict_remains_a_question_until_the_node_has_refuted():
     assert membership.peer_state(key).to_claim(key).accuser == node.replica.key
 
 
+@pytest.mark.parametrize("is_deaf", [True, False])
+def test_verdict_is_a_question_if_the_node_has_heard_nobody_meanwhile(is_deaf):
+    node = prober()
+    key = node.keys[0]
+    node.receive(WITNESS)
+    node.now += SECOND
+    node.detection.accuse(key, node.now, "no answer")
+    if not is_deaf:
+        node.receive(WITNESS)
+    while node.membership.state(key) != State.DEAD:
+        node.now += SECOND
+        node.detection.wake(node.now)
+    assert node.membership.sees_majority(node.now)
+    assert (node.membership.peer_state(key).to_claim(key) == question(node, 0)) is is_deaf
+
+
+@pytest.mark.parametrize("is_verdict", [True, False])
+def test_mute_node_takes_back_its_verdicts_when_a_majority_has_missed_its_refutation(is_verdict):
+    node = prober()
+    membership, own, key, accuser = node.membership, node.replica.key, *node.keys[:2]
+    membership.apply_claim(Claim(own, State.SUSPECT, 0, accuser), node.now)
+    membership.declare_dead(key, node.now, "no answer")
+    membership.apply_claim(Claim(own, State.DEAD, 0, accuser if is_verdict else own), node.now)
+    assert (membership.peer_state(key).to_claim(key) == question(node, 0)) is is_verdict
+
+
 def tree_cluster(count, seed):
     cluster = CoreCluster(count, seed, loss=0.02, strategy=STRATEGIES.load("tree"))
     cluster.run(20)
