@@ -187,6 +187,10 @@ class Reach(Activity):
         """Return whether anything suggests a firewall between this node and a peer."""
         return peer in self.doubts or self._is_unheard(peer)
 
+    def count_proven_doubts(self) -> int:
+        """Return how many doubted peers have answered a test only through their helper."""
+        return sum(doubt.proofs > 0 for doubt in self.doubts.values())
+
     def list_relays(self) -> list[Peer]:
         """Return the relays that have worked, latest first. Suspects are the last resort."""
         present = list(filter(self.is_present, reversed(self._relays)))

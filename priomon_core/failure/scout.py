@@ -123,11 +123,13 @@ class Scout:
     def _choose_proof_pause(self) -> int:
         """Return the pause after a doubt's first proof, so that one burst cannot supply them all.
 
-        A node cannot afford to wait if it hears few peers, or if a peer already needs a relay.
+        Bursts strike paths independently, so the doubts that have proofs share the wait. A node
+        cannot afford to wait if it hears few peers, or if a peer already needs a relay.
         """
         if self._reach.routes:
             return 0
-        return min(STEP_NS * (self._count_heard() - 1), MAX_PROOF_PAUSE_NS)
+        pause = min(STEP_NS * (self._count_heard() - 1), MAX_PROOF_PAUSE_NS)
+        return pause // max(self._reach.count_proven_doubts(), 1)
 
     def may_hide_return(self, key: int, now: int) -> bool:
         """Return whether an unknown firewall may have kept a dead node from refuting."""

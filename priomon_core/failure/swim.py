@@ -186,10 +186,10 @@ class Swim:
                 return True
         return key in self._open or type(self) is not Swim  # a subclass may use any answer
 
-    def _has_only_silent_helpers(self, key: int) -> bool:
-        """Return whether the probe of a node has asked helpers, and none of them has replied."""
+    def _list_replies(self, key: int) -> list[bool] | None:
+        """Return whether each helper of a probe has replied, or None if no probe is open."""
         probe = self._open.get(key)
-        return probe is not None and bool(probe.helpers) and not any(probe.helpers.values())
+        return None if probe is None else list(probe.helpers.values())
 
     def heard(self, key: int, now: int) -> None:
         """Close the probe of a node that replied, and mark it as a responsive helper in others."""

@@ -12,13 +12,13 @@ HUB, SHOP, OTHER_SHOP = range(3)
 
 
 def wait(node, seconds=1):
-    node.now += seconds * SECOND
+    node.now += round(seconds * SECOND)
     node.detection.wake(node.now)
     return node.sent()
 
 
-def hear_through_hub(node):
-    node.receive(HUB, Ask.INDIRECT_ACK, requester=node.replica.key, target=node.keys[SHOP])
+def hear_through_hub(node, peer=SHOP):
+    node.receive(HUB, Ask.INDIRECT_ACK, requester=node.replica.key, target=node.keys[peer])
 
 
 def relay_to(node, peer, kind=Ask.PING):
@@ -85,6 +85,34 @@ def test_proofs_outlast_a_burst_unless_the_node_hears_few_peers(heard, seconds):
         assert not node.detection.reach.closed
         answer_tests_through_hub(node)
     assert node.detection.reach.closed
+
+
+@pytest.mark.parametrize(("blocked", "seconds"), [(1, 12.5), (2, 6.5)])
+def test_blocked_peers_share_the_wait_for_proofs(blocked, seconds):
+    node = Prober(peers=16)
+    hear_peers(node, 9)
+    shops = asked = range(16 - blocked, 16)
+    for _ in range(int(2 * seconds) + 1):
+        assert not node.detection.reach.closed
+        for shop in set(shops) & set(asked):
+            hear_through_hub(node, shop)
+        asked = dict(wait(node, 0.5))
+    assert node.detection.reach.closed
+
+
+def test_probe_first_asks_only_the_helper_that_has_supplied_a_proof():
+    node = Prober(peers=16)
+    hear_peers(node, 15)
+    hear_through_hub(node)
+    answer_tests_through_hub(node)
+    node.detection.probe(node.keys[OTHER_SHOP], node.now)
+    rounds = []
+    while len(rounds) < 2:
+        sent = wait(node, 0.125)
+        if helpers := [peer for peer, call in sent if call.target == node.keys[OTHER_SHOP]]:
+            rounds.append(helpers)
+    assert rounds[0] == [HUB]
+    assert len(rounds[1]) == 3
 
 
 def test_doubt_about_a_peer_that_has_crashed_ends_quickly():
