@@ -172,6 +172,7 @@ def tune(
             )
             warn_of_leaks(leaks, store, pool, progress)
         notes = read_notes(store, find_sweep(store).id)
+    notes += [note for note in problem.notes if not any(note in each for each in notes)]
     result = TuningResult(problem, ranked, current_command())
     if result.best.feasible and (as_json or not quiet):
         result = replace(result, price=measure_price(problem, result.original, result.best))

@@ -24,6 +24,7 @@ from priomon_results.measure.entry import Goal, Measure, Summary
 from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points, reset_failed_points
+from priomon_sim.planning.plan import create_plan
 from priomon_sim.runner.progress import RunCounts
 from priomon_sim.scenario.document import Scenario, load, read_source, validate_source
 from priomon_sim.scenario.errors import ScenarioError
@@ -67,6 +68,8 @@ class TuningProblem:
     objective: Measure
     deployed: Scenario | None = None
     """The running cluster: the scenario as it was exported, or else without `--set`, if valid."""
+    notes: Sequence[str] = ()
+    """The notes on the user's scenario. Runs may lack some, because the search adds keys to it."""
 
     @property
     def goals(self) -> Sequence[Goal]:
@@ -98,7 +101,8 @@ def load_problem(
     An integer for `seeds` means that many seeds, starting with the scenario's. Raises
     `ScenarioError` and `SettingError`.
     """
-    pinned = _pin_sampling(load(path, overrides))
+    given = load(path, overrides)
+    pinned = _pin_sampling(given)
     source, _ = read_source(path, [*overrides, *pinned])
     scenario = validate_source(source, path.parent)
     measures = available_measures(scenario)
@@ -122,7 +126,7 @@ def load_problem(
         deployed = read_exported(scenario) or load(path)
     except ScenarioError:
         deployed = None
-    return TuningProblem(plan, space, objective, deployed)
+    return TuningProblem(plan, space, objective, deployed, create_plan(given).notes)
 
 
 def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
