@@ -22,16 +22,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.alarm_checks import CHECK_WINDOW_NS, FOLLOWED_SAMPLES
-from priomon_core.config import NEVER
-from priomon_results.measure.arrays import Integers, expand_ranges
 
-SHARE_BITS = 24  # leaves a float enough bits to add a row's rank exactly
 # The constants of the generator SplitMix64.
-INCREMENT = np.uint64(0x9E3779B97F4A7C15)
-MIXERS = (
-    (np.uint64(30), np.uint64(0xBF58476D1CE4E5B9)),
-    (np.uint64(27), np.uint64(0x94D049BB133111EB)),
-)
+INCREMENT = 0x9E3779B97F4A7C15
+FIRST_FACTOR = 0xBF58476D1CE4E5B9
+SECOND_FACTOR = 0x94D049BB133111EB
+MASK = 0xFFFFFFFFFFFFFFFF
 
 
 class ReadingPlan(NamedTuple):
@@ -42,12 +38,15 @@ class ReadingPlan(NamedTuple):
     thresholds: Mapping[int, float]
 
 
-def draw_shares(seed: int, rows: Integers) -> NDArray[np.float64]:
-    """Return an independent, uniform share from 0 to below 1 for each row number."""
-    bits = (rows + seed).astype(np.uint64) * INCREMENT
-    for shift, factor in MIXERS:
-        bits = (bits ^ (bits >> shift)) * factor
-    return np.asarray((bits >> np.uint64(64 - SHARE_BITS)) / 2**SHARE_BITS)
+def draw_share(key: int) -> float:
+    """Return an independent, uniform share from 0 to below 1 for each key.
+
+    It has only 24 bits, so that a float can hold its sum with a row's rank exactly.
+    """
+    bits = key * INCREMENT & MASK
+    bits = (bits ^ (bits >> 30)) * FIRST_FACTOR & MASK
+    bits = (bits ^ (bits >> 27)) * SECOND_FACTOR & MASK
+    return (bits >> 40) / 2.0**24
 
 
 class RowStarts:
@@ -59,16 +58,20 @@ class RowStarts:
     def __init__(
         self, rows: NDArray[np.float64], length: int, phase: int, plan: ReadingPlan
     ) -> None:
-        self._length, self._phase, self._plan = length, phase, plan
-        self._samples = array("q", [0])
-        self._gap_ends = array("q", [0])  # by sample
-        self._longest_gap = plan.sample_every
+        self._length, self._phase = length, phase
+        self._sample_every, self._alarm_every = plan.sample_every, plan.alarm_every
+        self._starts = array("q", [0] * (1 + phase // length))  # by row, up to the gap's end
+        self._sampled_at = 0
         self._is_end_guessed = False
-        self._checks = array("q")
-        self._crossings: Integers | None = None  # by row: the crossings up to and including it
+        self._checks: list[int] = []  # those that were published in the gap
+        self._crossings = array("q")  # by row: the crossings up to and including it
         if plan.thresholds:
             is_above = rows[:, [*plan.thresholds]] >= [*plan.thresholds.values()]
-            self._crossings = (is_above != np.roll(is_above, 1, axis=0)).any(axis=1).cumsum()
+            crosses = (is_above != np.roll(is_above, 1, axis=0)).any(axis=1)
+            self._crossings.frombytes(crosses.cumsum(dtype=np.int64).tobytes())
+        self._followed = 0  # the time after a crossing in which checks publish other changes too
+        if plan.sample_every > CHECK_WINDOW_NS:
+            self._followed = FOLLOWED_SAMPLES * plan.sample_every + CHECK_WINDOW_NS
 
     def note_sample(self, now: int) -> None:
         """Record a sample.
@@ -76,80 +79,68 @@ class RowStarts:
         Without `expect_sample`, as for a real agent, its gap is guessed to last one interval, and
         is corrected by the next sample unless that is a whole interval late.
         """
-        every = self._plan.sample_every
-        if now > self._samples[-1]:
-            if self._is_end_guessed and now < self._gap_ends[-1] + every:
-                self._end_gap(now)
-            self._samples.append(now)
-            self._gap_ends.append(now)
-        self._gap_ends[-1], self._is_end_guessed = self._samples[-1] + every, True
+        if now < self._sampled_at:  # the clock of a real agent has been corrected
+            return
+        if self._is_end_guessed and now - self._sampled_at < 2 * self._sample_every:
+            self._draw_gap(now)
+            for check in self._checks:
+                self._begin_by(check)
+        self._begin_by(now)
+        self._checks.clear()
+        self._sampled_at, self._is_end_guessed = now, True
+        self._draw_gap(now + self._sample_every)
 
     def expect_sample(self, now: int, due: int) -> None:
         """Record when the next sample is due. That counts only at the time of the last one."""
-        if now == self._samples[-1]:
-            self._end_gap(max(due, now))
+        if now == self._sampled_at:
+            self._draw_gap(due)
             self._is_end_guessed = False
-
-    def _end_gap(self, end: int) -> None:
-        self._gap_ends[-1] = end
-        self._longest_gap = max(self._longest_gap, end - self._samples[-1])
 
     def note_check(self, now: int) -> None:
         """Record a check that the node has published."""
         self._checks.append(now)
+        self._begin_by(now)
 
-    def list_starts(self, start: int, end: int) -> tuple[int, Integers]:
+    def list_starts(self, start: int, end: int) -> tuple[int, NDArray[np.int64]]:
         """Return the row that holds at `start`, and when the later ones begin, before `end`."""
-        latest = self._samples[bisect_right(self._samples, start) - 1]
-        first = bisect_left(self._samples, latest - self._longest_gap + 1)
-        chosen = slice(first, bisect_right(self._samples, max(start, end - 1)))
-        samples, gap_ends = np.array(self._samples[chosen]), np.array(self._gap_ends[chosen])
-        next_samples = np.concatenate((samples[1:], [NEVER]))
+        self._extend_on_grid(end)
+        following = bisect_right(self._starts, start, 1)  # row 0 holds before the run too
+        return following - 1, np.array(self._starts[following : bisect_left(self._starts, end)])
 
-        # A row begins at the latest when its gap ends, or when a reading shows it.
-        span = np.array([samples[0], max(end, gap_ends.max())])
-        first_row, stop_row = (self._find_rows(span) + 1).tolist()
-        rows = np.arange(first_row, stop_row)
-        grid = rows * self._length - self._phase
-        closed_at = np.minimum(gap_ends, next_samples)
-        starts = np.maximum(grid, closed_at[samples.searchsorted(grid) - 1])
-        since, until = (bisect_left(self._checks, time) for time in (samples[0], end))
-        if checks := self._checks[since:until]:
-            starts = np.minimum(starts, np.append(checks, NEVER)[np.searchsorted(checks, grid)])
+    def _find_row(self, time: int) -> int:
+        return (time + self._phase) // self._length
 
-        gaps, drawn_rows, drawn = self._draw_starts(samples, gap_ends)
-        is_kept = drawn <= next_samples[gaps]
-        np.minimum.at(starts, drawn_rows[is_kept] - first_row, drawn[is_kept])
-        starts = np.minimum.accumulate((starts - rows)[::-1])[::-1] + rows  # keeps them rising
-        low, high = starts.searchsorted([start + 1, end]).tolist()
-        return first_row - 1 + low, starts[low:high]
+    def _extend_on_grid(self, until: int) -> None:
+        for row in range(len(self._starts), self._find_row(until) + 1):
+            self._starts.append(row * self._length - self._phase)
 
-    def _find_rows(self, times: Integers) -> Integers:
-        return (times + self._phase) // self._length
+    def _begin_by(self, time: int) -> None:
+        """Make sure that the row which a reading shows has begun, and so have the earlier ones."""
+        self._extend_on_grid(time)
+        row = self._find_row(time)
+        while row and self._starts[row] > time:
+            self._starts[row] = time
+            row, time = row - 1, time - 1
 
-    def _draw_starts(self, begins: Integers, ends: Integers) -> tuple[Integers, Integers, Integers]:
-        """Return the gap, the number and a random start of each row in some gaps."""
-        gaps = np.arange(len(begins))
-        if self._crossings is not None:
-            gaps, begins, ends = self._divide_gaps(begins, ends, self._crossings)
-        before, after = self._find_rows(begins), self._find_rows(ends)
-        parts, rows = expand_ranges(before + 1, after + 1)
-        begins, before = begins[parts], before[parts]
-        spacings = (ends[parts] - begins) / (after[parts] - before)
-        offsets = (rows - before - 1 + draw_shares(self._phase, before)) * spacings
-        return gaps[parts], rows, begins + 1 + offsets.astype(np.int64)
+    def _draw_gap(self, end: int) -> None:
+        """Draw the starts of the rows from the last sample until `end`, in place of any others."""
+        begin = self._sampled_at
+        while self._starts[-1] > begin:
+            self._starts.pop()
+        since = begin - self._followed
+        if self._crossings and self._count_crossings(end) > self._count_crossings(since):
+            while begin + self._alarm_every < end:
+                self._draw_rows(begin, begin + self._alarm_every)
+                begin += self._alarm_every
+        self._draw_rows(begin, end)
 
-    def _divide_gaps(
-        self, begins: Integers, ends: Integers, crossings: Integers
-    ) -> tuple[Integers, Integers, Integers]:
-        """Divide the gaps in which a check can publish. Return each part's gap, begin and end."""
-        sample_every, alarm_every, _ = self._plan
-        followed = 0  # the time after a crossing in which checks publish other changes too
-        if sample_every > CHECK_WINDOW_NS:
-            followed = FOLLOWED_SAMPLES * sample_every + CHECK_WINDOW_NS
-        laps, rows = np.divmod(self._find_rows(np.stack([begins - followed, ends])), len(crossings))
-        earlier, later = laps * crossings[-1] + crossings[rows]
-        lengths = np.where(later > earlier, alarm_every, self._longest_gap)
-        gaps, ranks = expand_ranges(np.zeros_like(begins), -((begins - ends) // lengths))
-        begins = begins[gaps] + ranks * lengths[gaps]
-        return gaps, begins, np.minimum(begins + lengths[gaps], ends[gaps])
+    def _count_crossings(self, until: int) -> int:
+        laps, row = divmod(self._find_row(max(until, 0)), len(self._crossings))
+        return laps * self._crossings[-1] + self._crossings[row]
+
+    def _draw_rows(self, begin: int, end: int) -> None:
+        before, last = self._find_row(begin), self._find_row(end)
+        share = draw_share(self._phase + before)
+        for row in range(len(self._starts), last + 1):
+            spacing = (end - begin) / (last - before)
+            self._starts.append(begin + 1 + int((row - before - 1 + share) * spacing))
