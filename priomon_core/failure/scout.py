@@ -217,17 +217,24 @@ class Scout:
     # Probes
 
     def _watch(self, now: int) -> None:
-        """Probe a random relayed peer, if that is due."""
+        """Probe a random relayed peer, if that is due. Prefer one whose relay has failed."""
         if not self._owed_probes:
             return
         self._owed_probes -= 1
-        peers = [*self._reach.closed, *self._misses]
+        peers = self._list_stranded() or [*self._reach.closed, *self._misses]
         first = self._random.randrange(len(peers))
         peer = next(filter(self._reach.is_alive, peers[first:] + peers[:first]), None)
         key = None if peer is None else self._directory.key_at(peer)
         if key is not None and self._may_probe(key, now):
             self._probe(key, now)
             self._seek_second_relay(now)
+
+    def _list_stranded(self) -> list[Peer]:
+        """Return the live peers without a budget that were last heard through a failed relay."""
+        reach = self._reach
+        failed = {relay for relay in set(reach.routes.values()) if not reach.is_alive(relay)}
+        peers = [peer for peer, relay in reach.routes.items() if relay in failed]
+        return [peer for peer in peers if reach.is_alive(peer) and not self._pace_of(peer)]
 
     def confirm_suspects(self, now: int) -> None:
         """Probe relayed suspects that lack accusers, as the rotation would. Call once per round."""
@@ -251,8 +258,9 @@ class Scout:
         return not is_metered and self._congestion.has_room_for_extra_ping(key, now)
 
     def note_failure(self, key: int) -> None:
-        """Record that this node has accused another one."""
-        if self._directory.peer_of(key) in self._reach.closed:
+        """Record that this node has accused another one. Others may have depended on it."""
+        peer = self._directory.peer_of(key)
+        if peer in self._reach.closed or peer in self._reach.routes.values():
             self._owed_probes = min(self._owed_probes + PROBES_PER_FAILURE, FIRST_PROBES)
 
     # Peers that are too far away for a relay

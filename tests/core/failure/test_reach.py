@@ -63,6 +63,28 @@ def test_only_a_direct_answer_opens_a_closed_peer():
     assert not node.detection.reach.is_active
 
 
+def test_peers_behind_a_failed_relay_are_probed_at_once():
+    node = find_firewall()
+    for _ in range(8):  # until the first probes are done
+        wait(node)
+        node.receive(HUB)
+        for key in node.keys:
+            node.detection.detector.heard(key, node.now)
+    node.detection.accuse(node.keys[HUB], node.now, "test")
+    node.sent()
+    assert [peer for peer, call in wait(node) if call.kind == Ask.PING and peer != HUB] == [SHOP]
+
+
+@pytest.mark.parametrize(("kind", "seems_slow"), [(Ask.PING, False), (Ask.ACK, True)])
+def test_relayed_suspect_seems_slow_only_if_it_answers_without_refuting(kind, seems_slow):
+    node = find_firewall()
+    node.membership.suspect(node.keys[SHOP], node.now, "test")
+    node.now += SECOND
+    node.detection.relayed_by = node.address(HUB)
+    node.receive(SHOP, kind)
+    assert node.congestion.controller.reports.has_hearsay() == seems_slow
+
+
 def hear_peers(node, count):
     for peer in [HUB, *range(OTHER_SHOP, 1 + count)]:
         node.receive(peer)
