@@ -23,7 +23,7 @@ BUDGET = 50_000_000  # bytes per month
 class Node:
     """The stores of a node that has been idle for so long that it has just compared them."""
 
-    def __init__(self, peers=20, budget=0, period=SECOND):
+    def __init__(self, peers=20, budget=0, period=SECOND, neighbours=()):
         self.replica, self.keys = replica_with_peers(peers, budget=budget)
         self.outbox = []
         self.stores = Stores(
@@ -32,6 +32,7 @@ class Node:
             self.replica.peer_of,
             GossipSettings(period=period),
             Random(1),
+            lambda: [self.keys[peer] for peer in neighbours],
         )
         self.now = 0
         self.comparisons(86)
@@ -189,6 +190,12 @@ def test_each_metered_node_has_two_sponsors_that_send_it_no_leases(servers):
         stores.leases.put({"lease": "x"}, 0, 60 * SECOND)
         copies.update(replica.key_at(peer) for peer, _ in outbox)
     assert {copies[device.key] for device in identities[servers:]} == {min(servers, 2)}
+
+
+@pytest.mark.parametrize(("neighbours", "copies"), [([1], 0), ([1, 2], 2)])
+def test_metered_node_forwards_a_sponsors_entry_unless_it_is_a_leaf(neighbours, copies):
+    node = Node(budget=BUDGET, neighbours=neighbours)
+    assert len(node.receive(entries=entry(), push=True)) == copies
 
 
 def test_node_answers_comparisons_again_after_a_tick():
