@@ -39,8 +39,12 @@ def test_high_priority_is_fresher_and_costs_more_under_random_loss():
 @pytest.mark.verify
 @pytest.mark.parametrize("loss", [BURSTS, "2%", "0%"], ids=["bursts", "rare", "none"])
 def test_high_priority_costs_little_more_where_copies_do_not_help(loss):
-    high, medium = high_and_medium(network={"loss": loss})
-    assert high.bytes_per_node_per_second < 1.15 * medium.bytes_per_node_per_second
+    """At rare loss, the ratio of single seeds ranges from 1 to 1.2, so the limit is for a mean."""
+    runs = [high_and_medium(network={"loss": loss}, seed=seed) for seed in range(1, 5)]
+    high, medium = (
+        [run.bytes_per_node_per_second for run in each] for each in zip(*runs, strict=True)
+    )
+    assert mean(high) < 1.15 * mean(medium)
 
 
 def run_pushes(redundancy, loss, count, random, in_bursts=False, start=0):

@@ -2,6 +2,7 @@
 
 import pytest
 
+from priomon_core.config import SECOND
 from tests.support.lone_node import MS
 from tests.support.lone_tree import LOW, LoneTree
 
@@ -57,10 +58,23 @@ def test_early_request_counts_as_a_loss_for_two_minutes_after_a_proof(rounds, is
     assert request_last_push(node, 100 * MS) == is_lossy
 
 
-def test_new_link_needs_no_proof_and_gives_none():
+@pytest.mark.parametrize(("after", "is_proof"), [(100 * MS, False), (400 * MS, True)])
+def test_new_link_needs_no_proof_but_can_give_one(after, is_proof):
     node = root_after(5)
-    assert request_last_push(node, 100 * MS)
-    assert request_last_push(node, 400 * MS)
-    node.run(0.5)
+    assert request_last_push(node, after)
+    node.now += SECOND - after
     run_rounds(node, 10)
-    assert not request_last_push(node, 100 * MS)
+    assert request_last_push(node, 100 * MS) == is_proof
+
+
+@pytest.mark.parametrize(("after", "is_proof"), [(100 * MS, False), (200 * MS, True)])
+def test_gap_that_stays_open_on_a_lossy_link_proves_the_loss(after, is_proof):
+    node = root_after(12)
+    node.tree.links[CHILD].lossy_until = node.now + SECOND
+    node.push(CHILD, lost=1)
+    node.now += after
+    node.push(CHILD)
+    node.tree.links[CHILD].mark_received(0, 1000, node.now)
+    node.now += SECOND - after
+    run_rounds(node, 2)
+    assert request_last_push(node, 100 * MS) == is_proof
