@@ -6,6 +6,7 @@ from random import Random
 import numpy as np
 import pytest
 
+import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.engine.row_starts import ReadingPlan
 from priomon_sim.engine.true_values import TrueValues
@@ -119,3 +120,16 @@ def test_samples_and_published_checks_are_true_while_the_tree_moves_them(period,
     assert len(readings) > 8 * (60 / period + 1)
     for now, node, _, (cpu, *_) in readings:
         assert driver.workload.steps(node, now, now + 1)[1][0, 0] == cpu
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_alarms_of_one_hot_machine_wait_half_a_sample_in_the_median(seed, tmp_path):
+    lines = [f"{t},hot,{70 + t % 2 * 20}\n{t},calm,70" for t in range(120)]
+    (tmp_path / "gpus.csv").write_text("\n".join(["time_s,host,gpu_temp", *lines]))
+    metrics = {name: {"enabled": False} for name in ("cpu", "memory", "network", "storage")}
+    metrics["gpu_temp"] = {"unit": "degC", "bound": 2, "alarm": 85}
+    workload = {"kind": "trace", "path": tmp_path / "gpus.csv"}
+    settings = {"nodes": 2, "duration": 115, "defaults": "agent", "seed": seed, "quiet": True}
+    times = sim.run(**settings, metrics=metrics, workload=workload).truth["alarms"]
+    assert 0.3 < times["reaction_seconds"]["p50"] < 0.7  # four standard errors of 100 uniform waits
+    assert 0.85 < times["reaction_seconds"]["p99"] < 1.05
