@@ -164,8 +164,12 @@ class RateSharing:
     def absorbs_bursts(self, key: int) -> bool:
         """Return whether a tree link that has a limit can take a round's datagrams all at once.
 
-        The path counts besides the two ends, whose limits may be due to a line that a site shares.
+        Only the limit of a node's own link follows a measured capacity. A path's limit rises until
+        the queue returns, so it proves no room by itself. But it counts besides the two ends, whose
+        limits may be due to a line that a site shares.
         """
+        if key in self.path_limits.rates and not self.explains_delay(key):
+            return False
         rate = min(self.line_rate(key), self.path_limits.rates.get(key, NO_LIMIT))
         return rate >= MIN_BURST_RATE and not self._budget.drain_rate(key)
 

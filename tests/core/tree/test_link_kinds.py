@@ -158,6 +158,18 @@ def test_link_with_a_high_limit_is_throttled_at_other_signs_of_a_shortage(node, 
     assert is_throttled(node)
 
 
+def test_link_across_a_shared_line_is_throttled_until_the_limit_of_its_path_ends(node):
+    node.congestion.controller.back_off(SECOND, node.now)
+    rates = {node.keys[CHILD]: 10_000}  # this may be far more than the line carries
+    node.congestion.sharing.path_limits.rates = rates
+    node.congestion.share_among(list(rates), node.tree.links)
+    run_rounds(node, 10)
+    assert is_throttled(node)
+    node.congestion.sharing.path_limits.rates.clear()
+    run_rounds(node, 1)
+    assert not is_throttled(node)
+
+
 def test_throttled_link_spends_no_spare_rate_on_small_pushes(node, monkeypatch):
     monkeypatch.setattr(Congestion, "is_short_of_room", lambda *_: True)
     throttle(node, CHILD, rate=100_000)
