@@ -44,7 +44,7 @@ def test_crashed_parent_is_no_dropout():
     assert time_delivery(cluster, 1 - parent) <= 20
 
 
-@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize("seed", [4, 1])
 @pytest.mark.parametrize("spare", range(3))
 def test_crashed_parent_is_no_dropout_if_a_new_firewall_leaves_one_witness(spare, seed):
     cluster = start(seed, size=6, metered=[DEVICE, 5])
