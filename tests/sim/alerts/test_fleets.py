@@ -188,6 +188,6 @@ def test_chaos_on_a_fleet_reports_most_outages_once(groups):
     for seed in (1, 2):
         result.add(ChaosRun(seed, load_fleet(groups, seed=seed)).run())
     reported = len(result.delays) + len(result.outage_delays)
-    assert result.counts["lost"] <= reported / 5, result.findings
+    assert result.counts["lost"] <= reported / 8, result.findings
     assert result.counts["twice"] + result.counts["end twice"] <= 1, result.findings
     assert not result.counts["false"], result.findings
