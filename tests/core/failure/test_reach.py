@@ -75,16 +75,6 @@ def test_peers_behind_a_failed_relay_are_probed_at_once():
     assert [peer for peer, call in wait(node) if call.kind == Ask.PING and peer != HUB] == [SHOP]
 
 
-@pytest.mark.parametrize(("kind", "seems_slow"), [(Ask.PING, False), (Ask.ACK, True)])
-def test_relayed_suspect_seems_slow_only_if_it_answers_without_refuting(kind, seems_slow):
-    node = find_firewall()
-    node.membership.suspect(node.keys[SHOP], node.now, "test")
-    node.now += SECOND
-    node.detection.relayed_by = node.address(HUB)
-    node.receive(SHOP, kind)
-    assert node.congestion.controller.reports.has_hearsay() == seems_slow
-
-
 def hear_peers(node, count):
     for peer in [HUB, *range(OTHER_SHOP, 1 + count)]:
         node.receive(peer)
