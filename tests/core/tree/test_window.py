@@ -1,0 +1,102 @@
+"""The window of a start holds bulk back on a slow line, and only there."""
+
+from random import Random
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
+from priomon_core.tree.window import StartWindow
+
+MS = SECOND // 1000
+DATAGRAM = 1000  # bytes on the wire
+
+
+def starting(round_trip=100 * MS):
+    window = StartWindow()
+    window.note_start(0)
+    window.note_answer(round_trip, 0)
+    return window
+
+
+def fill(window, now, most=100):
+    """Send datagrams while there is room, and return their number."""
+    for count in range(most):
+        if not window.has_room(now):
+            return count
+        window.spend(DATAGRAM - DATAGRAM_OVERHEAD, now)
+    return most
+
+
+@pytest.mark.parametrize("round_trip", [MS, 100 * MS, 1200 * MS])
+def test_bulk_waits_only_while_its_confirmation_is_overdue(round_trip):
+    window = starting(round_trip)
+    assert fill(window, 0) == 100
+    assert window.has_room(round_trip + 300 * MS)
+    assert not window.has_room(round_trip + 301 * MS)
+    assert window.has_room(round_trip + 1001 * MS)  # every offer may have been lost
+
+
+def test_line_that_has_proven_fast_needs_no_window_until_an_answer_is_late():
+    window = starting()
+    fill(window, 0, 5)
+    window.note_answer(100 * MS, 100 * MS)
+    assert not window.is_active(100 * MS)
+    window.note_answer(SECOND, 2 * SECOND)
+    assert fill(window, 2 * SECOND) == 30
+
+
+def test_after_a_late_answer_the_window_is_what_the_line_has_proven():
+    window = starting()
+    fill(window, 0, 20)
+    window.note_answer(SECOND, SECOND)  # 20 kB/s, for 0.1 s and 0.5 s
+    assert fill(window, SECOND) == 12
+
+
+def test_answer_confirms_only_the_bulk_before_its_offer():
+    window = starting()
+    fill(window, 200 * MS, 3)
+    window.note_answer(500 * MS, 600 * MS)
+    assert fill(window, 600 * MS) == 1
+
+
+def test_window_ends_with_the_start_and_the_next_start_assumes_no_queue():
+    window = starting()
+    window.note_answer(SECOND, SECOND)
+    assert fill(window, 9 * SECOND) == 4
+    assert fill(window, 10 * SECOND) == 100
+    window.note_start(20 * SECOND)
+    assert fill(window, 20 * SECOND) == 100
+
+
+def test_offers_follow_only_much_new_bulk_and_keep_a_pause():
+    window = starting()
+    fill(window, 0, 2)
+    assert not window.try_offer(0)
+    fill(window, 0, 1)
+    assert window.try_offer(0)
+    assert not window.try_offer(100 * MS)
+    fill(window, 100 * MS, 1)
+    assert window.try_offer(100 * MS)
+    fill(window, 110 * MS, 1)
+    assert not window.try_offer(110 * MS)
+
+
+@pytest.mark.parametrize("rate", [8_000, 32_000, 128_000])
+@pytest.mark.parametrize("seed", range(3))
+def test_busy_line_with_loss_is_well_used_and_keeps_a_short_queue(rate, seed):
+    random, window = Random(seed), starting()
+    idle_at, answers, queues, sent = 0, [], [], 0
+    for now in range(0, 9 * SECOND, 10 * MS):
+        while answers and answers[0][0] <= now:
+            window.note_answer(now - answers.pop(0)[1], now)
+        count = fill(window, now, 1 + rate // 50_000)
+        sent += count * DATAGRAM
+        idle_at = max(idle_at, now) + count * DATAGRAM * SECOND // rate
+        if window.try_offer(now) and random.random() > 0.36:
+            answers.append((idle_at + 100 * MS, now))
+        queues.append(idle_at - now)
+        if now == 0:
+            window.note_answer(500 * MS, 0)  # a late one
+    assert max(queues) < 0.7 * SECOND
+    assert sent > 0.4 * 9 * rate
