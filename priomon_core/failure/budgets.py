@@ -8,6 +8,7 @@ it receives nothing until it sends something itself. So these rules apply:
 - A node that hears that a dormant node is believed dead passes that on when the node next sends.
 - A metered leaf leaves reported suspicions to others, and waits for the verdict. It sees too little
   of the cluster to judge, so it sends its own verdicts only as questions (liveness.py).
+- A metered leaf probes a node itself if its polls keep bringing a question in place of a verdict.
 - After an outage, it is the metered node that restores the contact. Others ping it only rarely.
 """
 
@@ -112,11 +113,27 @@ class BudgetRules:
 
         Returns True if the node has left the same question unanswered for two send intervals.
         """
+        return self._has_waited(
+            question, 2 * max(self._replica.pace(question.key), self._period), now
+        )
+
+    def is_asked_again(self, question: Claim, now: int) -> bool:
+        """Return whether this node is a leaf, and an earlier poll has brought the same question.
+
+        Its parent may have no verdict to give, and a running node would have refuted by now.
+        """
+        own = self._replica.key
+        if question.key == own or not self._is_leaf():
+            return False
+        return self._has_waited(question, max(self._replica.pace(own) // 2, self._period), now)
+
+    def _has_waited(self, question: Claim, wait: int, now: int) -> bool:
+        """Keep an open question. Once it has been kept for `wait`, drop it and return True."""
         self._held = {key: held for key, held in self._held.items() if self._is_open(held[0])}
         if not self._is_open(question):
             return False
         _, since = self._held.setdefault(question.key, (question, now))
-        if now - since < 2 * max(self._replica.pace(question.key), self._period):
+        if now - since < wait:
             return False
         del self._held[question.key]
         return True

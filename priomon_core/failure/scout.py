@@ -292,6 +292,20 @@ class Scout:
         if needs_relay and is_affordable:
             self._probe(key, now)
 
+    def pass_on_accusation(self, claim: Claim, now: int) -> None:
+        """Tell an open peer of a distant node's suspicion that this node does not trust.
+
+        Others may trust it, and this node may be the only way by which the peer can hear of it.
+        """
+        reach, membership, key = self._reach, self._membership, claim.key
+        peer, state = self._directory.peer_of(key), membership.peer_state(key)
+        if peer not in reach.open or not reach.is_alive(peer) or membership.is_credible(claim, now):
+            return
+        is_refuted = state is not None and state.incarnation > claim.incarnation
+        is_distant = reach.needs_relay(self._directory.peer_of(claim.accuser))
+        if is_distant and not is_refuted and self._may_probe(key, now):
+            self._outbox.append((peer, Call(self._replica.key, Ask.PING, claims=(claim,))))
+
     def may_accuse(self, key: int, now: int) -> bool:
         """Return whether a failed probe of a node means anything.
 

@@ -75,6 +75,23 @@ def test_peers_behind_a_failed_relay_are_probed_at_once():
     assert [peer for peer, call in wait(node) if call.kind == Ask.PING and peer != HUB] == [SHOP]
 
 
+@pytest.mark.parametrize(
+    ("accuser", "accused_incarnation", "is_told"),
+    [(SHOP, 1, True), (SHOP, 0, False), (HUB, 1, False)],
+)
+def test_gateway_that_has_just_refuted_passes_on_a_distant_accusation(
+    accuser, accused_incarnation, is_told
+):
+    node = find_firewall()
+    key = node.keys[OTHER_SHOP]
+    node.receive(OTHER_SHOP, claims=(Claim(key, State.ALIVE, 1),))
+    node.receive(HUB, claims=(Claim(node.replica.key, State.SUSPECT, 0, node.keys[HUB]),))
+    claim = Claim(key, State.SUSPECT, accused_incarnation, node.keys[accuser])
+    sent = node.receive(HUB, claims=(claim,))
+    assert node.membership.state(key) == State.ALIVE
+    assert any(peer == OTHER_SHOP and claim in call.claims for peer, call in sent) == is_told
+
+
 def hear_peers(node, count):
     for peer in [HUB, *range(OTHER_SHOP, 1 + count)]:
         node.receive(peer)

@@ -241,6 +241,18 @@ def test_mute_node_takes_back_its_verdicts_when_a_majority_has_missed_its_refuta
     assert (membership.peer_state(key).to_claim(key) == question(node, 0)) is is_verdict
 
 
+@pytest.mark.parametrize("has_refuted", [False, True])
+def test_metered_leaf_probes_a_server_that_two_polls_have_questioned(has_refuted):
+    node = Prober(peers=WITNESS + 1, budget=10**7)
+    assert node.receive(WITNESS, claims=(question(node, 0),)) == []
+    assert node.receive(WITNESS, claims=(question(node, 0),)) == []
+    node.now += node.replica.pace(node.replica.key)
+    if has_refuted:
+        node.receive(WITNESS, claims=(Claim(node.keys[0], State.ALIVE, 1),))
+    sent = node.receive(WITNESS, claims=(question(node, 0),))
+    assert (0 in dict(sent)) != has_refuted
+
+
 def tree_cluster(count, seed):
     cluster = CoreCluster(count, seed, loss=0.02, strategy=STRATEGIES.load("tree"))
     cluster.run(20)
