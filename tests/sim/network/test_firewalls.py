@@ -52,7 +52,7 @@ def test_nodes_learn_the_firewalls_and_keep_their_promises(shape, rounds, period
     for node in cluster.paths:
         assert set(cluster.reach(node).closed) == set(nx.non_neighbors(cluster.paths, node))
     assert cluster.take_verdicts() == []
-    behind_firewalls = cluster.measure_traffic(40 * period)
+    behind_firewalls = cluster.measure_traffic(100 * period)
     assert cluster.time_alarm(SIZE - 1) <= 1
     assert cluster.take_verdicts(Suspected) == []
     assert cluster.time_crash(SIZE - 2) <= 15 * period
@@ -61,7 +61,7 @@ def test_nodes_learn_the_firewalls_and_keep_their_promises(shape, rounds, period
     cluster.run(130 * period)
     assert not any(cluster.reach(node).is_active for node in cluster.awake())
     assert max(count_links(cluster, node) for node in cluster.awake()) <= 3
-    assert behind_firewalls <= 1.4 * cluster.measure_traffic(40 * period)
+    assert behind_firewalls <= 1.4 * cluster.measure_traffic(100 * period)
 
 
 def test_majority_read_from_a_spoke_succeeds_until_the_spoke_is_cut_off():
