@@ -30,6 +30,7 @@ def load_agent_code() -> None:
     """Import everything that an agent for experiments needs."""
     cache_bytecode()
     import_module("priomon_lab.experiment.api")
+    import_module("priomon_lab.experiment.precise_loop")
     identify_code()
 
 
