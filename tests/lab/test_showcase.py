@@ -4,6 +4,7 @@ A simulation stands in for the live run, so the host's load plays no part.
 """
 
 from dataclasses import replace
+from statistics import mean
 
 import pytest
 
@@ -18,6 +19,11 @@ def simulate(**settings):
     return sim.run("scenarios/live-alarms.yaml", quiet=True, **settings)._rows.run
 
 
+def measure_saving(seed):
+    filtered, unfiltered = simulate(seed=seed), simulate(seed=seed, filter="none")
+    return find_saving(filtered.strategy, variants_of(filtered) | variants_of(unfiltered))
+
+
 def with_latency(factor):
     latency = {"kind": "uniform", "low": f"{5 * factor} ms", "high": f"{50 * factor} ms"}
     return {"network": {"latency": latency, "loss": "20%"}}
@@ -29,9 +35,9 @@ def test_alarms_arrive_first_the_filter_saves_and_the_crash_is_detected():
         name: each["reaction_seconds"]["p50"] for name, each in run.summary["priorities"].items()
     }
     assert 2 * times["critical"] < times["high"] < times["low"] / 2
-    saving = find_saving(run.strategy, variants_of(run) | variants_of(simulate(filter="none")))
-    assert saving.total / saving.by_encoding > 1
-    assert saving.by_filter > 1.5
+    savings = [measure_saving(seed) for seed in range(1, 9)]  # single seeds differ by 20%
+    assert all(saving.total > saving.by_encoding for saving in savings)
+    assert mean(saving.by_filter for saving in savings) > 1.5
     detection = run.summary["detection"]
     assert (detection["crashes"], detection["unnoticed"]) == (1, 0)
 

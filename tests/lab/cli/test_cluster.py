@@ -10,6 +10,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from statistics import median
 
 import psutil
 import pytest
@@ -173,8 +174,14 @@ def test_live_run_matches_its_simulation(scenario: Path, tmp_path: Path) -> None
 
 def check_live_values(store: Store) -> None:
     """Compare the values of a live run with its twin's, and with the agents' own counters."""
-    true = "SELECT name, peer, metric, t, value FROM node_values WHERE stage = 'true' AND t < 14"
-    assert store.query(f"{true} AND run = 1") == store.query(f"{true} AND run = 2") != []
+    true = (
+        "SELECT name, peer, metric, t, value FROM node_values"
+        " WHERE stage = 'true' AND t < 14 AND run = ? ORDER BY 1, 2, 3, 4"
+    )
+    pairs = list(zip(store.query(true, 1), store.query(true, 2), strict=True))
+    assert pairs and all((*live[:3], live[4]) == (*twin[:3], twin[4]) for live, twin in pairs)
+    # A row begins between two samples, which a real agent takes a little late.
+    assert median(abs(live[3] - twin[3]) for live, twin in pairs) < 0.05
     counts = store.query(
         "SELECT name, metric, published, filtered FROM value_series "
         "JOIN metric_count USING (run, node, metric) JOIN node USING (run, node) WHERE run = 1"
