@@ -10,6 +10,7 @@ cdef class StartWindow:
     cdef long long _size, _unconfirmed, _base, _offered_at, _ends_at
     cdef bint _has_queue
     cpdef note_start(self, long long now)
+    cpdef end(self)
     cpdef bint is_active(self, long long now) except -1
     cpdef bint has_room(self, long long now) except -1
     cpdef spend(self, long long size, long long now)

@@ -43,6 +43,10 @@ class StartWindow:
         self._has_queue = self._has_queue and now < self._ends_at
         self._ends_at = now + START_NS
 
+    def end(self) -> None:
+        """Stop limiting the bulk until the next start."""
+        self._ends_at = -NEVER
+
     def is_active(self, now: int) -> bool:
         """Return whether the cluster is starting, and the line may be too slow for that."""
         return now < self._ends_at and (self._has_queue or self._size < AMPLE_WINDOW_BYTES)

@@ -7,6 +7,8 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
 from priomon_core.tree.window import StartWindow
+from tests.support.lone_node import identity_of, introduce
+from tests.support.tree_rules import TreeRules
 
 MS = SECOND // 1000
 DATAGRAM = 1000  # bytes on the wire
@@ -34,6 +36,7 @@ def test_bulk_waits_only_while_its_confirmation_is_overdue(round_trip):
     assert fill(window, 0) == 100
     assert window.has_room(round_trip + 300 * MS)
     assert not window.has_room(round_trip + 301 * MS)
+    assert not window.has_room(round_trip + 1000 * MS)
     assert window.has_room(round_trip + 1001 * MS)  # every offer may have been lost
 
 
@@ -69,6 +72,22 @@ def test_window_ends_with_the_start_and_the_next_start_assumes_no_queue():
     assert fill(window, 20 * SECOND) == 100
 
 
+@pytest.mark.parametrize(("period", "has_window"), [(1, True), (10, True), (11, False)])
+def test_window_opens_only_if_a_round_soon_fetches_what_it_leaves_out(period, has_window):
+    neighbours = TreeRules(period=period * SECOND).neighbours
+    neighbours.note_growth(8, 0)
+    assert neighbours.window.is_active(0) == has_window
+
+
+def test_first_node_with_a_data_budget_closes_an_open_window():
+    neighbours = TreeRules().neighbours
+    neighbours.note_growth(8, 0)
+    introduce(neighbours.replica, identity_of(20, budget=50_000_000))
+    assert neighbours.window.is_active(MS)
+    neighbours.note_growth(1, MS)
+    assert not neighbours.window.is_active(MS)
+
+
 def test_offers_follow_only_much_new_bulk_and_keep_a_pause():
     window = starting()
     fill(window, 0, 2)
@@ -79,7 +98,8 @@ def test_offers_follow_only_much_new_bulk_and_keep_a_pause():
     fill(window, 100 * MS, 1)
     assert window.try_offer(100 * MS)
     fill(window, 110 * MS, 1)
-    assert not window.try_offer(110 * MS)
+    assert not window.try_offer(160 * MS)
+    assert window.try_offer(165 * MS)
 
 
 @pytest.mark.parametrize("rate", [8_000, 32_000, 128_000])
