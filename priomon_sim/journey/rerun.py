@@ -68,8 +68,8 @@ def find_journey(
             if driver.traffic.trace_hash() != hashes.get(now):
                 raise SettingError(
                     f"{scenario.name}: a second run differed from the first within {now / 1e9:g} "
-                    "s, so your classes keep state or draw unseeded random numbers; set "
-                    "`shared_state: isolated`"
+                    "s, so your classes keep state or draw unseeded random numbers; "
+                    f"{_suggest_remedy(scenario)}"
                 )
             if now >= change.ended and (recorder is None or recorder.is_done):
                 break
@@ -89,6 +89,12 @@ def find_journey(
         outcome=change.outcome or Outcome.RUN_ENDED,
     )
     return journey if recorder is None else _add_hops(journey, recorder)
+
+
+def _suggest_remedy(scenario: Scenario) -> str:
+    if scenario.shared_state == "isolated":
+        return "isolation cannot rewind an iterator or a file, so create it in each node"
+    return "set `shared_state: isolated`"
 
 
 def _find_change(
