@@ -157,27 +157,28 @@ def test_changed_input_is_named(record):
     assert "has no unchanged copy of load.csv" in invoke("why results/cut", exit_code=2)
 
 
-def write_drifting_protocol(variable, read):
+def write_drifting_protocol(user_folder, variable, read):
     """Write a protocol whose sizes depend on a global variable, and return its `why` command."""
-    Path("drift.py").write_text(
+    user_folder.write(
+        "drift.py",
         "import priomon_sim as sim\n"
         f"ROUNDS = {variable}\n"
         "class Drift(sim.Protocol):\n"
         "    def round(self, peers, now):\n"
         "        for peer in self.neighbours:\n"
-        f"            self.push(peer, [self.me], size=({read}) // 10)\n"
+        f"            self.push(peer, [self.me], size=({read}) // 10)\n",
     )
     return "why cut.yaml --set gossip.strategy=drift:Drift"
 
 
 def test_protocol_that_does_not_repeat_itself_is_refused(user_folder):
-    command = write_drifting_protocol("[]", "ROUNDS.append(now) or len(ROUNDS)")
+    command = write_drifting_protocol(user_folder, "[]", "ROUNDS.append(now) or len(ROUNDS)")
     assert "set `shared_state: isolated`" in invoke(command, exit_code=2)
     assert "node2 sends it to node4" in invoke(f"{command} --set shared_state=isolated")
 
 
 def test_state_that_isolation_cannot_restore_gets_other_advice(user_folder):
-    command = write_drifting_protocol("(n for n in range(10**9))", "next(ROUNDS)")
+    command = write_drifting_protocol(user_folder, "(n for n in range(10**9))", "next(ROUNDS)")
     output = invoke(f"{command} --set shared_state=isolated", exit_code=2)
     assert "cannot rewind an iterator" in output
     assert "set `shared_state" not in output
