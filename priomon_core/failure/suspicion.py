@@ -85,9 +85,16 @@ class Suspicion:
             earliest = now + self.min_timeout
             self.deadline = min(self.deadline, max(self.began + self._timeout(), earliest))
 
+    def has_lasted_minimum(self, now: int) -> bool:
+        """Return whether the timer would have ended by now with all confirmations."""
+        return now - self.began >= self._shortest_timeout()
+
+    def _shortest_timeout(self) -> int:
+        return self.wait + round(self.min_timeout * self.factor)
+
     def _timeout(self) -> int:
         if not self.needed:
-            return self.wait + round(self.min_timeout * self.factor)
+            return self._shortest_timeout()
         if len(self.accusers) == 1:
             return self.wait + round(self.max_timeout * self.factor)
         progress = log(len(self.accusers)) / log(self.needed + 1)

@@ -4,7 +4,8 @@ import networkx as nx
 import pytest
 
 from priomon_core.events import Died, Stalled, Suspected
-from tests.combinations.story import name_nodes
+from tests.combinations.cases import Case
+from tests.combinations.story import Story, name_nodes
 from tests.combinations.test_known_conflicts import membership, start, take_events, time_verdict
 from tests.support.firewalls import FirewalledCluster, close_firewalls
 from tests.support.long_periods import AlarmCluster
@@ -140,6 +141,24 @@ def test_other_sites_are_presumed_dead_until_the_server_returns(sites, site_size
     cluster.take_deaths_of_devices()
     cluster.run(60)
     assert (cluster.count_departed(), cluster.take_deaths_of_devices()) == ({0}, [])
+
+
+@pytest.mark.parametrize("seed", [1002, 1006, 1030])
+def test_returning_device_learns_that_a_presumed_peer_has_really_died(seed):
+    case = Case(
+        "partition",
+        "device",
+        "star",
+        10,
+        budgets=False,
+        nat=True,
+        alarms=True,
+        unit=True,
+        slow=False,
+    )
+    outcomes = {each.promise: each.value for each in Story(case, seed).run()}
+    assert outcomes["views"] < 100  # an unconfirmed suspicion alone lasts 108 s
+    assert outcomes["deaths"] == 0
 
 
 @pytest.mark.parametrize(
