@@ -3,6 +3,7 @@
 from cpython.buffer cimport (
     PyBUF_ANY_CONTIGUOUS, PyBUF_WRITABLE, PyBuffer_Release, PyObject_GetBuffer,
 )
+from cpython.list cimport PyList_GET_ITEM
 from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc
 from libc.math cimport exp, llrint, log
 from libc.string cimport memcpy
@@ -29,6 +30,10 @@ cdef inline tuple as_tuple(object record):
 cdef extern from *:
     int __builtin_ctzll(unsigned long long bits) noexcept
     int __builtin_clzll(unsigned long long bits) noexcept
+    void __builtin_prefetch(const void* address) noexcept
+
+cdef inline void prefetch_item(list items, Py_ssize_t index) noexcept:
+    __builtin_prefetch(PyList_GET_ITEM(items, index))
 
 cdef inline int bit_length(wide number) noexcept:
     return 64 - __builtin_clzll(number)

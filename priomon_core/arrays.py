@@ -34,6 +34,10 @@ def lowest_set_bit(bits: int) -> int:
     return (bits & -bits).bit_length() - 1
 
 
+def prefetch_item(items: list[Any], index: int) -> None:
+    """Do nothing. The C version starts to load an item's object into the processor's cache."""
+
+
 def alloc_ints(length: int) -> Any:
     """Return an array of 32-bit zeros."""
     return array("i", bytes(4 * length))

@@ -4,10 +4,9 @@ cimport cython
 
 from priomon_core.state.messages cimport Delta, Push, Summary
 from priomon_core.state.table cimport LongRow, Values
-from priomon_core.state.update_log cimport Entries
+from priomon_core.state.update_log cimport Entries, is_critical_entry
 
 cdef int _ROUTINE, _CRITICAL, _ACK, _TREE, _COMPARING, _REPAIR, _DETECTION, _MAX_PURPOSES
-cdef long long _NEVER
 
 @cython.final
 cdef class TrafficLedger:
@@ -25,7 +24,7 @@ cdef class TrafficLedger:
     @cython.locals(cells="long long*", group=int, purpose=int, first=cython.Py_ssize_t)
     cpdef dict totals(self)
 
-@cython.locals(entries=Entries, index=int, slot=int, base=int, version=int)
+@cython.locals(entries=Entries, index=int)
 cdef int _classify_push(Push push, Values values) except -1
 
 cdef int _classify_summary(Summary summary) except -1

@@ -10,7 +10,6 @@ from __future__ import annotations
 from enum import Enum
 from typing import Any
 
-from priomon_core.config import NEVER
 from priomon_core.congestion.echoes.message import Echo
 from priomon_core.purposes import Purpose
 from priomon_core.shared.sync import Sync
@@ -29,6 +28,7 @@ from priomon_core.state.messages import (
     Summary,
 )
 from priomon_core.state.table import LongRow, Values
+from priomon_core.state.update_log import is_critical_entry
 
 Counts = tuple[int, int, int]
 """Messages, their bytes on the wire, and the bytes of headers and encryption among those."""
@@ -61,7 +61,6 @@ _COMPARING = Purpose.COMPARING_VERSIONS
 _REPAIR = Purpose.REPAIR
 _DETECTION = Purpose.FAILURE_DETECTION
 _MAX_PURPOSES = len(Purpose) + MAX_OWN_PURPOSES
-_NEVER = NEVER
 
 
 class TrafficLedger:
@@ -171,8 +170,7 @@ def _classify_push(push: Push, values: Values) -> int:
         return _ROUTINE
     # A push with any other update would have been sent anyway.
     for index in range(entries.count):
-        slot, base, version = entries.slots[index], entries.bases[index], entries.versions[index]
-        if base <= 0 or values.weigh(slot, base, version, 0, _NEVER)[0] != 0:
+        if not is_critical_entry(entries, index, values):
             return _ROUTINE
     return _CRITICAL
 

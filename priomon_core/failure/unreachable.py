@@ -13,8 +13,6 @@ class Unreachable:
     A suspect that gets extra time for a slow path is left out too: new links add to the queue.
     """
 
-    __slots__ = ("_membership",)
-
     def __init__(self, membership: Membership) -> None:
         self._membership = membership
 

@@ -70,8 +70,7 @@ def has_crossing(entries: Entries, values: Values) -> bool:
     for index in range(entries.count):
         slot, version = entries.slots[index], entries.versions[index]
         base = max(entries.bases[index], 0)
-        is_urgent = values.crossed.cells[slot * values.depth + version * values.step] > base
-        if is_urgent and values.last_crossing(slot, version) > base:
+        if values.is_alarm(slot, base, version) and values.last_crossing(slot, version) > base:
             return True
     return False
 

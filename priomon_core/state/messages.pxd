@@ -1,5 +1,4 @@
-# Cython declarations for messages.py. Messages are never part of a reference cycle, so they need
-# no garbage collection.
+# Cython declarations for messages.py.
 
 cimport cython
 

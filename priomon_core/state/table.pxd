@@ -142,7 +142,7 @@ cdef class Values:
     cdef public long layout
     cdef public bint has_budgets, has_critical, has_crossed
     cdef public LongRow keys, published, budget, level
-    cdef public Row priority, introduction, changed, width, recent, crossed, younger, older
+    cdef public Row priority, introduction, changed, width, recent, crossed, newest_crossed, younger, older
     cdef public tuple uniform
     cdef public object workspace
 
@@ -163,6 +163,10 @@ cdef class Values:
 
     @cython.locals(recent="int*", at=cython.Py_ssize_t, steps=int, size=int, sizes=int)
     cpdef cache_sizes(self, Py_ssize_t slot, int version)
+
+    cpdef bint is_alarm(self, Py_ssize_t slot, int since, int version) noexcept
+    @cython.locals(line=cython.Py_ssize_t, metric=cython.Py_ssize_t, urgency=int)
+    cpdef int classify(self, Py_ssize_t slot, int since, int version) noexcept
 
     @cython.locals(
         line=cython.Py_ssize_t, first=cython.Py_ssize_t, first_priority=cython.Py_ssize_t,

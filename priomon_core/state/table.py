@@ -538,6 +538,7 @@ class Values:
             version and the two before it. Such a cell packs the sizes of updates that cover one to
             four versions into 7 bits each, with 0 for a size that does not fit. After those of all
             slots come twelve cells per slot for dense.py: four times (base, version, bits).
+        newest_crossed: `crossed` of the newest version. It fits the processor's cache too.
 
     Attributes by slot and metric (each origin has room for `metrics` metrics):
         priority: The metric's priority.
@@ -572,7 +573,7 @@ class Values:
         self.recent = Row(0)
         self.priority = Row(0)
         self.published = LongRow(0)
-        self.crossed = Row(0)
+        self.crossed = self.newest_crossed = Row(0)  # one row, if only newest versions are stored
         self.changed = Row(0)
         self.level = LongRow(0)
         self.width = Row(0)
@@ -704,6 +705,19 @@ class Values:
             recent[at + 2] = 0
         recent[at + 1] = sizes
         recent[at] = version
+
+    def is_alarm(self, slot: int, since: int, version: int) -> bool:
+        """Return whether an update carries a crossing of an alarm threshold, or its follow-up."""
+        return bool(self.crossed.cells[slot * self.depth + version * self.step] > since)
+
+    def classify(self, slot: int, since: int, version: int) -> int:
+        """Return an update's class before ageing. This reads less memory than `weigh`."""
+        line = slot * self.depth + version * self.step
+        urgency = 0 if self.crossed.cells[line] > since else _PRIORITY_CLASSES - 1
+        for metric in range(self.metrics):
+            if self.changed.cells[line * self.metrics + metric] > since:
+                urgency = min(urgency, self.priority.cells[slot * self.metrics + metric])
+        return urgency
 
     def weigh(self, slot: int, since: int, version: int, time: int, ageing: int) -> tuple[int, int]:
         """Return the priority class of an update (0 is the most urgent) and its `size_of_changes`.

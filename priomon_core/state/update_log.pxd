@@ -11,7 +11,6 @@ from priomon_core.state.table cimport LongRow, Row, Values, varint_size, zero_ro
 
 cdef Code SKIPPED
 cdef int KEY_BYTES, REQUEST_FLAG, _DENSE_HEADER_BITS
-cdef long long _NEVER
 cdef int _INTRODUCED, _PRIORITY_CLASSES, _STALE, _GAP, _SMALL_LOG, _MAX_UNACKED_PER_ORIGIN
 
 @cython.final
@@ -158,8 +157,14 @@ cpdef (int, int, int) apply_entries(Row own, Entries entries)
 @cython.locals(index=int, count=int, slots=Row)
 cpdef Row gap_slots(Entries entries, int gaps)
 
-@cython.locals(index=cython.Py_ssize_t, line=cython.Py_ssize_t)
+@cython.locals(slot=int, since=int)
+cdef bint _is_alarm(Entries entries, Py_ssize_t index, Values values) noexcept
+
+@cython.locals(base=int)
+cpdef bint is_critical_entry(Entries entries, Py_ssize_t index, Values values) noexcept
+
+@cython.locals(index=cython.Py_ssize_t)
 cpdef bint has_alarm(Entries entries, Values values) except -1
 
-@cython.locals(index=cython.Py_ssize_t, base=int, version=int)
+@cython.locals(index=cython.Py_ssize_t)
 cpdef bint has_critical_update(Entries entries, Values values) except -1

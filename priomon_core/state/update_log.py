@@ -18,7 +18,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from types import SimpleNamespace
 
-from priomon_core.config import NEVER
 from priomon_core.metrics import Priority
 from priomon_core.state.codes import SKIPPED
 from priomon_core.state.identity import KEY_BYTES
@@ -46,7 +45,6 @@ DENSE_HEADER_BITS = 8 + 3  # before dense entries: the newest one's age, and the
 # update_log.pxd declares the following names as C integers.
 _INTRODUCED = INTRODUCED
 _DENSE_HEADER_BITS = DENSE_HEADER_BITS
-_NEVER = NEVER
 _PRIORITY_CLASSES = len(Priority)
 _STALE = -1  # in `Entries.before`: the receiver already had this version
 _GAP = -2  # in `Entries.before`: the receiver lacks the entry's base
@@ -664,24 +662,38 @@ def gap_slots(entries: Entries, gaps: int) -> Row:
     return slots
 
 
+def _is_alarm(entries: Entries, index: int, values: Values) -> bool:
+    slot, since = entries.slots[index], max(entries.bases[index], 0)
+    if values.newest_crossed.cells[slot] <= since:  # as for nearly all entries
+        return False
+    return values.is_alarm(slot, since, entries.versions[index])
+
+
 def has_alarm(entries: Entries, values: Values) -> bool:
     """Return whether any entry carries a crossing of an alarm threshold, or its follow-up."""
     if not values.has_crossed:
         return False
-    for index in range(entries.count):
-        line = entries.slots[index] * values.depth + entries.versions[index] * values.step
-        if values.crossed.cells[line] > max(entries.bases[index], 0):
+    for index in range(entries.count):  # noqa: SIM110 (a generator is slow when compiled)
+        if _is_alarm(entries, index, values):
             return True
     return False
 
 
 def has_critical_update(entries: Entries, values: Values) -> bool:
     """Return whether any entry of a known origin is critical by itself, and not through ageing."""
-    if not (values.has_critical or has_alarm(entries, values)):  # much cheaper than weighing
+    if not (values.has_critical or values.has_crossed):
         return False
-    for index in range(entries.count):
-        base = entries.bases[index]
-        version = entries.versions[index]
-        if base > 0 and values.weigh(entries.slots[index], base, version, 0, _NEVER)[0] == 0:
+    for index in range(entries.count):  # noqa: SIM110
+        if is_critical_entry(entries, index, values):
             return True
     return False
+
+
+def is_critical_entry(entries: Entries, index: int, values: Values) -> bool:
+    """Return whether the entry at `index` is one that `has_critical_update` looks for."""
+    base = entries.bases[index]
+    if base <= 0:
+        return False
+    if not values.has_critical:
+        return _is_alarm(entries, index, values)
+    return values.classify(entries.slots[index], base, entries.versions[index]) == 0

@@ -50,8 +50,8 @@ def large_heaps(memory_map: bytes) -> Iterator[range]:
     """Yield the addresses of the writable areas without a file that could hold a huge page."""
     for line in memory_map.splitlines():
         fields = line.split()
-        first, _, end = fields[0].partition(b"-")
-        area = range(int(first, 16), int(end, 16))
-        is_heap = fields[1] == b"rw-p" and fields[5:] in ([], [b"[heap]"])
-        if is_heap and len(area) >= HUGE_PAGE_BYTES:
-            yield area
+        if fields[1] == b"rw-p" and fields[5:] in ([], [b"[heap]"]):
+            first, _, end = fields[0].partition(b"-")
+            area = range(int(first, 16), int(end, 16))
+            if len(area) >= HUGE_PAGE_BYTES:
+                yield area

@@ -10,12 +10,21 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from heapq import heappush
+from types import SimpleNamespace
 from typing import Any
 
 import simpy
 from simpy.events import NORMAL
 
 from priomon_core.state.table import LongRow
+
+try:
+    import cython
+except ImportError:
+    cython = SimpleNamespace(compiled=False)
+
+if not cython.compiled:
+    from priomon_core.arrays import prefetch_item
 
 AFTER_ALL_EVENTS = 1 << 62  # larger than any time or sequence number
 
@@ -182,6 +191,7 @@ class EventQueue:
             i = least
             child = 4 * i + 1
         heap[3 * i], heap[3 * i + 1], heap[3 * i + 2] = at, number, last_index
+        prefetch_item(self._events, heap[2])  # the next event loads while this one fires
         return first
 
     def run(self, until: int, before: int) -> None:

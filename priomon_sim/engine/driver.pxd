@@ -9,6 +9,7 @@ from priomon_core.state.table cimport LongRow, Row
 from priomon_sim.engine.clock cimport Scheduled
 from priomon_sim.engine.lifecycle cimport EventDriver, Node
 from priomon_sim.engine.publications cimport PublicationLog
+from priomon_sim.engine.row_starts cimport RowStarts
 from priomon_sim.engine.traffic cimport DeliveryLog, Traffic
 from priomon_sim.engine.transport cimport Packet
 
@@ -73,11 +74,13 @@ cdef class Driver(EventDriver):
     cdef object _metrics, _strategy, _reads, _peers, _find_strangers, _guest_keys, _seed, _past_sample_counts
     cdef list indexes, _latest_samples, _membership_events
     cdef Row marks
-    cdef dict _spikes
+    cdef dict _spikes, _row_starts
     cdef LongRow _calm_until
     cdef long long _past_deliveries
     @cython.locals(node=GossipNode)
     cdef sample(self, int index, long long now)
+    @cython.locals(starts=RowStarts, member=ReplicaNode, due=cython.longlong)
+    cdef expect_sample(self, int index)
     @cython.locals(node=GossipNode, readings=dict, published=dict)
     cdef check(self, int index, long long now)
     @cython.locals(gate=MetricGate, has_spikes=bint)

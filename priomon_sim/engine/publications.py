@@ -90,6 +90,7 @@ class PublicationLog(Values):
         self._metrics_with_alarm = [None if metric.alarm is None else metric for metric in metrics]
         self._widths: Any = np.zeros((count, 0, self.metrics), np.int32)
         self.recent = Row(16 * count)
+        self.newest_crossed = Row(count)
         self._grow(INITIAL_VERSIONS)
 
     def find(self, key: int) -> int | None:
@@ -139,12 +140,12 @@ class PublicationLog(Values):
             self._follow_ups.note_crossing(key, metric, new, at)
             self._last_alarm[row] = version
             self._alarms_by_metric.setdefault((slot, metric.name), [0]).append(version)
-            self.crossed[row] = version
+            self.crossed[row] = self.newest_crossed[slot] = version
             self.has_crossed = True
             if self.on_alarm is not None:
                 self.on_alarm(slot, version)
         elif self._follow_ups.admit(key, metric, new, at):
-            self.crossed[row] = version
+            self.crossed[row] = self.newest_crossed[slot] = version
 
     def last_crossing(self, slot: int, version: int) -> int:
         """See `Values.last_crossing`."""

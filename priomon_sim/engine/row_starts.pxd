@@ -21,5 +21,7 @@ cdef class RowStarts:
     cdef _begin_by(self, long long time)
     @cython.locals(begin=cython.longlong, since=cython.longlong)
     cdef _draw_gap(self, long long end)
+    @cython.locals(laps=cython.longlong, row=cython.longlong)
+    cdef long long _count_crossings(self, long long until) except -1
     @cython.locals(before=cython.longlong, last=cython.longlong, row=cython.longlong, share=double, spacing=double)
     cdef _draw_rows(self, long long begin, long long end)

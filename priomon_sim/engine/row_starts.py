@@ -93,7 +93,8 @@ class RowStarts:
     def expect_sample(self, now: int, due: int) -> None:
         """Record when the next sample is due. That counts only at the time of the last one."""
         if now == self._sampled_at:
-            self._draw_gap(due)
+            if not (self._is_end_guessed and due == now + self._sample_every):
+                self._draw_gap(due)
             self._is_end_guessed = False
 
     def note_check(self, now: int) -> None:

@@ -47,6 +47,7 @@ class TrueValues:
         phases: By node: see `draw_phases`. By default, rows change halfway between the multiples
             of their length, so that a node that samples at that interval reads each row in turn.
         spikes: By node, for the nodes that have any.
+        row_starts: By node, unless its rows begin on their grid.
         is_sampled: Whether the rows are real agents' samples, between which nothing is known.
 
     With `averaging`, nodes read some metrics as means of several rows. That argument and `step`
@@ -75,7 +76,7 @@ class TrueValues:
             for rows, each in zip(self.series, averagings, strict=True)
         ]
         self._averaged = [each.metrics if each else () for each in averagings]
-        self._starts = {
+        self.row_starts = {
             node: RowStarts(rows, self.row_lengths[node], self.phases[node], readings)
             for node, rows in enumerate(self.series)
             if readings
@@ -86,7 +87,7 @@ class TrueValues:
 
     def keep_rows_on_grid(self) -> None:
         """Let the rows begin on their grid, as in the runs of releases before 0.12.0."""
-        self._starts.clear()
+        self.row_starts.clear()
 
     def spikes_of(self, node: int) -> Spikes:
         """Return the spikes of a node, in order to change them."""
@@ -102,7 +103,7 @@ class TrueValues:
         values: list[float] = rows[row % len(rows)].tolist()
         if means := self._means[node]:
             means.apply_to_sample(values, row)
-        if starts := self._starts.get(node):
+        if starts := self.row_starts.get(node):
             starts.note_sample(now)
         if node in self.spikes:
             self.spikes[node].apply(values, now)
@@ -132,19 +133,14 @@ class TrueValues:
 
     def note_sample(self, node: int, now: int) -> None:
         """Record that a real agent has taken a sample; see `Spikes` and `RowStarts`."""
-        if starts := self._starts.get(node):
+        if starts := self.row_starts.get(node):
             starts.note_sample(now)
         if node in self.spikes:
             self.spikes[node].note_sample(now)
 
-    def expect_sample(self, node: int, now: int, due: int) -> None:
-        """Record when a simulated node's next sample is due; see `RowStarts`."""
-        if starts := self._starts.get(node):
-            starts.expect_sample(now, due)
-
     def note_check(self, node: int, now: int) -> None:
         """Record that a node has published a check; see `RowStarts`."""
-        if starts := self._starts.get(node):
+        if starts := self.row_starts.get(node):
             starts.note_check(now)
 
     def note_restart(self, node: int, now: int) -> None:
@@ -173,7 +169,7 @@ class TrueValues:
         return times, values
 
     def _list_changes(self, node: int, start: int, end: int) -> tuple[int, NDArray[np.int64]]:
-        if starts := self._starts.get(node):
+        if starts := self.row_starts.get(node):
             return starts.list_starts(start, end)
         step = self.row_lengths[node]
         row, elapsed = divmod(start + self.phases[node], step)

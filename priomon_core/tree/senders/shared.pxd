@@ -10,7 +10,7 @@ from priomon_core.tree.senders.base cimport Sender
 from priomon_core.state.update_log cimport Entries, PeerGroup, has_alarm, has_critical_update
 from priomon_core.state.table cimport Values
 
-cdef int SUBTREE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS, SLACK_DIVISOR, _HIGH
+cdef int SUBTREE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS, SLACK_DIVISOR, _HIGH, _COPIES
 cdef int LARGE_SUBTREE_UPDATES, LARGE_SUBTREE_PERIODS
 cdef long long NEVER, NO_LIMIT
 
@@ -47,5 +47,5 @@ cdef class SharedSender(Sender):
     @cython.locals(copies=int)
     cdef int _repeat_if_high(self, Push push, Link link, bint is_resent, long long now) except -1
 
-@cython.locals(index=int, base=int, urgency=int)
+@cython.locals(index=int, base=int, version=int)
 cdef bint _has_high_update(Entries entries, Values values) except -1

@@ -238,7 +238,7 @@ def tables(
     """Return values with one line per origin if `depth` is 1, or else one per version."""
     values = Values(len(priority), depth, int(depth > 1))
     values.priority = row_of([*priority] * len(introduction))
-    values.crossed = row_of([0] * len(published))
+    values.crossed = values.newest_crossed = row_of([0] * len(published))
     values.introduction, values.published = row_of(introduction), long_row_of(published)
     values.changed, values.width = row_of(changed), row_of(width)
     return values

@@ -29,7 +29,7 @@ def tables(versions: list[int]) -> Values:
     values = Values(METRICS, 1, 0)
     values.priority = row_of(PRIORITY * len(versions))
     values.published = long_row_of(1000 * v for v in versions)
-    values.crossed = row_of([0] * len(versions))
+    values.crossed = values.newest_crossed = row_of([0] * len(versions))
     values.changed = row_of(max(v - m, 0) for v in versions for m in range(METRICS))
     values.width = row_of(WIDTHS * len(versions))
     values.introduction = row_of([EXCESS] * len(versions))

@@ -33,7 +33,7 @@ def take_samples(rows, row_ms, plan, seed, count):
     samples = random.randrange(plan.sample_every) + plan.sample_every * np.arange(count)
     for now in samples.tolist():
         workload.sample(0, now)
-        workload.expect_sample(0, now, now + plan.sample_every)
+        workload.row_starts[0].expect_sample(now, now + plan.sample_every)
     return workload, samples
 
 
@@ -75,7 +75,7 @@ def test_readings_at_any_time_keep_every_row_and_never_show_the_future(seed, is_
         if random.random() < 0.3:
             readings[now] = workload.sample(0, now)[0]
             if not is_live:
-                workload.expect_sample(0, now, now + random.randrange(2 * every))
+                workload.row_starts[0].expect_sample(now, now + random.randrange(2 * every))
         elif plan.thresholds and random.random() < 0.1:
             readings[now] = workload.check(0, [0], now)[0]
             workload.note_check(0, now)
