@@ -24,7 +24,7 @@ FAR_BEHIND_SECONDS = 1.0
 # The factor for a group is lower: a group that hears late also tells late, so the others lag too.
 LATE_GROUP_FACTOR = 1.5
 LAG_SENTENCES = {
-    "observer": "{node} is furthest behind: its mean lag is {seconds} (others: {others}).",
+    "observer": "{node} is furthest behind (mean lag {seconds}; others {others}).",
     "origin": "{node} is seen latest: the mean lag behind it is {seconds} (others: {others}).",
 }
 WORST_MACHINE = "Worst\nmachine"
