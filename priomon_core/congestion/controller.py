@@ -135,6 +135,7 @@ class Controller:
         self._late: list[int] = []  # the delays of the late echoes since the last decision
         # The send times of the echoes since the last decision that have not returned in time.
         self._unconfirmed: list[int] = []
+        self._overflow = 0  # earlier such echoes, for which that list had no room
         self._decided_at = 0  # echoes sent before this time are ignored
         self._stalled_at = 0
         self._clear_at = -NEVER  # when an echo last returned in time
@@ -183,7 +184,7 @@ class Controller:
     @property
     def unanswered(self) -> int:
         """The number of consecutive round-trip probes that are late, lost or still in flight."""
-        return len(self._unconfirmed)
+        return self._overflow + len(self._unconfirmed)
 
     def needs_counting(self) -> bool:
         """Return whether the node must count the bytes that it sends and receives.
@@ -204,6 +205,7 @@ class Controller:
 
     def note_echo(self, now: int) -> None:
         """Record that an echo was sent to measure the round-trip time."""
+        self._overflow += len(self._unconfirmed) > MAX_UNCONFIRMED
         self._unconfirmed = [*self._unconfirmed[-MAX_UNCONFIRMED:], now]
         if self.state is State.CHECKING and len(self._unconfirmed) == 2:  # see `needs_counting`
             self._reset_meters(now)
@@ -408,6 +410,7 @@ class Controller:
 
     def _forget_echoes(self, until: int) -> None:
         self._late.clear()
+        self._overflow = 0
         self._unconfirmed = [sent_at for sent_at in self._unconfirmed if sent_at > until]
 
     def _open(self, now: int) -> None:

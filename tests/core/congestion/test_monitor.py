@@ -4,7 +4,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.congestion.budget import Kind
-from priomon_core.congestion.controller import State
+from priomon_core.congestion.controller import MAX_UNCONFIRMED, State
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
 from priomon_core.state.description import Release
 from priomon_core.state.messages import decode_age, encode_age
@@ -52,6 +52,16 @@ def test_unanswered_echo_is_followed_by_several_to_random_peers_and_the_nearest(
     node.congestion.note_trouble(node.now)
     rounds = [recipients(node, node.round(after=1)) for _ in range(3)]
     assert rounds == [[0], [7, 7, 0], [7]]
+
+
+@pytest.mark.parametrize("rate", [0, 700])
+def test_nearest_and_random_peers_take_turns_however_many_echoes_are_unanswered(node, rate):
+    """Otherwise the death of the nearest peer would keep the node jammed for good."""
+    node.congestion.note_trouble(node.now)
+    node.sharing.rate = rate
+    for _ in range(2 * MAX_UNCONFIRMED):
+        node.congestion.note_echo(node.now)
+    assert {i for _ in range(6) for i in recipients(node, node.round(after=1))} == {0, 7}
 
 
 def test_late_answer_is_confirmed_at_once_and_then_the_neighbours_learn_the_limit(node):
