@@ -137,7 +137,8 @@ def test_lag_of_the_node_that_a_summary_names_is_in_its_sweep_and_can_be_a_goal(
     goals = available_measures(sim.load(**settings))
     for role, sentence in describe_worst_lags(summary).items():
         measure = find_measure(f"lag_as_{role}_max", goals)
-        assert f" is {format_value(swept[measure.name], 's')} (" in sentence
+        about_the_node, _ = sentence.split("others")
+        assert f" {format_value(swept[measure.name], 's')}" in about_the_node
 
 
 @pytest.mark.parametrize(
