@@ -1,5 +1,0 @@
-version: 0.5.0
-commit: 069c1afbba33a8329564abecf40890e2a855d8e4
-source: 8fedcba3cbc7708a15d025c21de1c839b5a520b86f4044fad18ebb8e8aa4ecfa
-made: 1798504117
-committed: 1798482547

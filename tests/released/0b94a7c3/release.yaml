@@ -1,5 +1,0 @@
-version: 0.4.0
-commit: 0b94a7c38b86f25bd915bfca6c3366d9f1a61e49
-source: bf30d8aca0f84f5f71eef25d04a2d86a33bc86f7c932c56765fdb6135e751ae5
-made: 1798373027
-committed: 1798361342

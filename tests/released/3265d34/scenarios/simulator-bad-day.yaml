@@ -1,9 +1,0 @@
-# bad-day.yaml
-nodes: 40
-duration: 60 s
-start: known
-detection: {detector: swim}
-faults:
-  - {kind: crash, at: 10 s, nodes: 3, back_after: 30 s}
-  - {kind: partition, at: 15 s, lasts: 10 s, nodes: 20 %}
-workload: {kind: synthetic}

@@ -1,5 +1,0 @@
-version: 0.7.0
-commit: 8446fdcc83152c784479c65d909745a6e47fc66f
-source: b6b883becfd5c0f6665c62a16fdcfc097e2f200eee7f7268e5ffe0abbd89f794
-made: 1798705145
-committed: 1798686499

@@ -1,5 +1,0 @@
-version: 0.1.0
-commit: c2fceb0052bcf5c5aced764016d2e446667d6e38
-source: 090b3db6999cf0d4b858da05b74a5b6369ec0cfe820efee57a900e08dc30dd9f
-made: 1798103966
-committed: 1798086281
