@@ -8,6 +8,7 @@ import pytest
 from benchmarks.alerts import open_alerts
 from benchmarks.figures import __main__ as figures
 from benchmarks.figures import live_scale, pages
+from priomon_core import __version__
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.render import save_chart
 
@@ -38,6 +39,7 @@ def test_text_replaces_only_its_own_place(page: Path) -> None:
     assert text.startswith("Before\n<!-- figures: demo -->\n\nnew\n")
     assert text.endswith(f"<!-- end -->\n{SECOND}")
     assert "old" not in text
+    assert f"Measured on PrioMon {__version__} with" in text
 
 
 def test_place_without_an_end_is_refused(page: Path) -> None:

@@ -8,12 +8,13 @@ from __future__ import annotations
 import re
 import shutil
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from hashlib import sha256
 from pathlib import Path
 
 from PIL import Image
 from PIL.PngImagePlugin import PngInfo
+
+from priomon_core import __version__
 
 ROOT = Path(__file__).parents[2]
 PLACE = re.compile(r"<!-- figures: (?P<part>\S+) -->\n(?P<text>(?:(?!<!--).)*)<!-- end -->", re.S)
@@ -29,12 +30,12 @@ def find_places() -> Iterator[tuple[Path, re.Match[str]]]:
 
 
 def publish_text(part: str, text: str) -> None:
-    """Put `text` in the place of `part`, with its date and command. Raises `ValueError`."""
+    """Put `text` in the place of `part`, with the release and the command. Raises `ValueError`."""
     places = [(page, place) for page, place in find_places() if place["part"] == part]
     if len(places) != 1:
         raise ValueError(f"expected one place for {part} in the pages, found {len(places)}")
     page, place = places[0]
-    source = f"*Measured on {datetime.now(UTC):%Y-%m-%d} with `make figures PARTS={part}`.*"
+    source = f"*Measured on PrioMon {__version__} with `make figures PARTS={part}`.*"
     before, after = place.string[: place.start("text")], place.string[place.end("text") :]
     page.write_text(f"{before}\n{text.strip()}\n\n{source}\n\n{after}", "utf-8")
 

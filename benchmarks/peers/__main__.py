@@ -16,6 +16,7 @@ from pathlib import Path
 from benchmarks.peers.experiment import Experiment
 from benchmarks.peers.monitors import MONITORS, PrioMon
 from benchmarks.peers.testbed import Testbed, isolate
+from priomon_core import __version__
 
 ROOT = Path(__file__).parents[2]
 NODES, SECONDS = 20, 60
@@ -73,7 +74,7 @@ def main() -> None:
     table = format_table(columns, columns[monitors[0].name])
     print(table, end="")
     if options.write:
-        caption = f"Measured on {time.strftime('%F')}, on a host with {os.cpu_count()} cores."
+        caption = f"Measured on PrioMon {__version__}, on a host with {os.cpu_count()} cores."
         publish(ROOT / "results/peers.md", f"{table}\n{caption}\n")
 
 
