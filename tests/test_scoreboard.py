@@ -1,6 +1,7 @@
 """`make scoreboard` finds what got worse, ignores noise, and says what it could not compare."""
 
 import json
+import shutil
 from random import Random
 
 import pytest
@@ -12,6 +13,7 @@ from benchmarks.scoreboard.builds import Build, Runs
 from benchmarks.scoreboard.verdict import CRITERIA, FRESH_SEEDS, SCREENING_SEEDS, decide
 from priomon_results.comparison import corrections
 from priomon_results.comparison.trade import Side
+from priomon_results.measure.purposes import PURPOSES_KEY
 from priomon_results.store import Store
 from priomon_results.sweep.store import Sweep
 from priomon_sim.sweeps.plan import load_plan
@@ -19,6 +21,14 @@ from priomon_sim.sweeps.plan import load_plan
 CASES = {name: {} for name in "abcdefgh"}
 TINY = {"description": "tiny", "nodes": 3, "duration": "8 s", "measure.after": "2 s"}
 TRAFFIC = "bytes_per_node_per_second"
+LAZY_FILTER = """
+def skip_more(worth):
+    return lambda self, position, held, now: (
+        worth(self, position, held, now) and abs(position - held) >= 2
+    )
+
+Bounded.worth, Weighted.worth = skip_more(Bounded.worth), skip_more(Weighted.worth)
+"""
 
 
 def fake_build(version, change=lambda case, seed: {}, problems=()):
@@ -52,6 +62,19 @@ def test_loss_is_named_beside_gains():
     )
     assert is_worse
     assert sentences[-2:] == ["Better: traffic (a, b, d, e, f, g, h).", "Worse: traffic (c)."]
+
+
+def test_change_in_traffic_is_split_by_purpose_with_the_seeds_that_decided():
+    def sending(acks):
+        def change(case, seed):
+            sent = acks * (1 if seed in FRESH_SEEDS else 2) if case == "c" else 10
+            split = {"updates": {"bytes_per_second": 90}, "acks": {"bytes_per_second": sent}}
+            return {TRAFFIC: 90 + sent, PURPOSES_KEY: split}
+
+        return change
+
+    _, sentences = judge(fake_build("0.2.0", sending(30)), fake_build("0.1.0", sending(10)))
+    assert sentences[:2] == ["c: Mean traffic changed by +20 B/s: acks +20.", "Compared 8 cases."]
 
 
 @pytest.mark.parametrize(
@@ -150,3 +173,18 @@ def test_build_runs_its_own_sources_and_shares_runs_only_with_equal_ones(tmp_pat
         file.write('__version__ = "99.0.0"\n')
     assert run("edited").source.code_version.startswith("99.0.0+")
     assert len([*tmp_path.glob("cache/priomon/scoreboard/*.db")]) == 2
+
+
+@pytest.mark.verify
+def test_filter_that_skips_too_much_is_worse(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    old = Build(None, tmp_path / "old", scoreboard.BOARD, 1)
+    shutil.copytree(tmp_path / "old", tmp_path / "source")
+    with (tmp_path / "source/priomon_core/filter.py").open("a") as file:
+        file.write(LAZY_FILTER)
+    monkeypatch.setattr(builds, "ROOT", tmp_path / "source")
+    new = Build(None, tmp_path / "new", scoreboard.BOARD, 1)
+    cases = {"tiny": TINY | {"duration": "60 s"}}
+    verdict = decide(cases, lambda cases, seeds: (old.run(cases, seeds), new.run(cases, seeds)))
+    assert "accuracy (tiny)" in verdict.findings().sentences[-1]
+    assert verdict.is_worse

@@ -17,7 +17,9 @@ from priomon_results.comparison.points import (
     PointRow,
     judge_points,
     pair_measures,
+    split_by_point,
 )
+from priomon_results.comparison.purposes import PurposeChange
 from priomon_results.comparison.trade import DIRECTIONS, Effect, state_verdict
 from priomon_results.formatting import Findings, Section, format_count
 from priomon_results.measure.catalog import find_built_in
@@ -45,8 +47,12 @@ def _derive_measure(name: str, source: str, part: str) -> Measure:
     return Measure(name, known.unit, lambda run: look_up(entry.value(run), part), entry=entry)
 
 
+TRAFFIC = Criterion(_find_measure("bytes per node"), 1.05)
 CRITERIA = (
-    Criterion(_find_measure("bytes per node"), 1.05),
+    TRAFFIC,
+    # These two start from the true values. By the others, a filter that skips too much only gains.
+    Criterion(_find_measure("accuracy"), 1.03),
+    Criterion(_find_measure("reaction time p50"), 1.05, floor=0.1),
     Criterion(_find_measure("lag p99"), 1.15, floor=0.1),
     Criterion(_find_measure("critical latency p99"), 1.15, floor=0.1),
     Criterion(_derive_measure("mean crash", "all hold it dead", "mean"), 1.1),
@@ -61,7 +67,8 @@ class Verdict(NamedTuple):
     """The result of a scoreboard.
 
     `suspects` are as the fresh seeds judged them. `broken` has the cases that only the baseline can
-    run, and `left_out` those that it cannot, each with the reason.
+    run, and `left_out` those that it cannot, each with the reason. `purposes` splits the change in
+    each case's traffic.
     """
 
     compared: int
@@ -69,6 +76,7 @@ class Verdict(NamedTuple):
     incomparable: Sequence[PointRow]
     broken: Mapping[str, str]
     left_out: Mapping[str, str]
+    purposes: Mapping[str, PurposeChange]
 
     @property
     def is_worse(self) -> bool:
@@ -89,6 +97,11 @@ class Verdict(NamedTuple):
             rows = [row for row in self.incomparable if row.remark == why]
             sentences.append(f"Not compared: {', '.join(_name_rows(rows))}. {why}")
         sentences += [f"Broken: {case}: {why}" for case, why in self.broken.items()]
+        sentences += [
+            f"{row.point}: {self.purposes[row.point].explain()}"
+            for row in self.suspects
+            if row.criterion == TRAFFIC and row.effect in DIRECTIONS
+        ]
         sentences.append(f"Compared {format_count(self.compared, 'case')}.")
         for effect in DIRECTIONS:
             labels = _name_rows(row for row in self.suspects if row.effect == effect)
@@ -102,6 +115,7 @@ def decide(cases: Cases, run_both: RunBoth) -> Verdict:
     """Screen all cases, and judge the suspects with fresh seeds."""
     broken: dict[str, str] = {}
     left_out: dict[str, str] = {}
+    purposes: dict[str, PurposeChange] = {}
 
     def measure(chosen: Cases, seeds: range) -> list[PointRow]:
         before, after = run_both(chosen, seeds)
@@ -109,6 +123,8 @@ def decide(cases: Cases, run_both: RunBoth) -> Verdict:
         broken.update({case: why for case, why in after.problems.items() if case not in left_out})
         if not (before.side and after.side):
             return []
+        for case, old, new in split_by_point(before.side, after.side):
+            purposes[case] = PurposeChange(old.summaries, new.summaries)  # fresh seeds come last
         rows = pair_measures(before.side, after.side, CRITERIA)
         return [row for row in rows if row.point not in left_out | broken]
 
@@ -123,7 +139,7 @@ def decide(cases: Cases, run_both: RunBoth) -> Verdict:
     fresh = measure(repeated, FRESH_SEEDS) if repeated else []
     judged = judge_points(row for row in fresh if (row.point, row.criterion) in suspects)
     incomparable = [row for row in screened if row.effect == "not comparable"]
-    return Verdict(len(cases) - len(left_out), judged, incomparable, broken, left_out)
+    return Verdict(len(cases) - len(left_out), judged, incomparable, broken, left_out, purposes)
 
 
 def _name_rows(rows: Iterable[PointRow]) -> list[str]:

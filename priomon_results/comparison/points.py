@@ -100,7 +100,7 @@ class PointRow(NamedTuple):
 
 def pair_headlines(before: Side, after: Side) -> Iterator[PointRow]:
     """Yield a row for each headline that differs at a point, and can be compared there."""
-    for point, first, second in _split_by_point(before, after):
+    for point, first, second in split_by_point(before, after):
         for headline, a, b, effect, pairs in judge_difference(first, second).rows:
             if not a or not b or effect in ("same", "not comparable"):
                 continue
@@ -118,7 +118,7 @@ def pair_measures(before: Side, after: Side, criteria: Sequence[Criterion]) -> I
 
     A measure is not comparable if only one side has it, or if a release has corrected it.
     """
-    for point, first, second in _split_by_point(before, after):
+    for point, first, second in split_by_point(before, after):
         corrections = find_corrections(
             *((side.source.code_version, side.summaries) for side in (first, second))
         )
@@ -178,7 +178,7 @@ def format_p_value(p_value: float | None) -> str:
     return "< 0.01%" if p_value < 1e-4 else f"{float(f'{p_value * 100:.2g}'):g}%"
 
 
-def _split_by_point(before: Side, after: Side) -> Iterator[tuple[str, Side, Side]]:
+def split_by_point(before: Side, after: Side) -> Iterator[tuple[str, Side, Side]]:
     """Yield each point with the runs that both sides have there, in the same order."""
     old, new = (dict(zip(side.keys, side.summaries, strict=True)) for side in (before, after))
     points: dict[str, list[RunKey]] = defaultdict(list)
