@@ -11,6 +11,7 @@
 # make test-containers   test Compose, Swarm and container alerts; needs a Docker engine and port 4000
 # make release-check  verify, test other compilers, Pythons and systems, and compare with the last release; see docs/development/releases.md
 # make docs           build the documentation as a searchable site in build/site
+# make outputs        update the outputs of the examples in the docs, or only in PAGES=...
 # make figures        regenerate the published tables and pictures, or only PARTS=...; PARTS=--help lists them
 # make packages       build a plain and a compiled wheel, a source distribution and Debian packages in dist/
 # make test-packages   test that the packages install and run
@@ -41,7 +42,7 @@ export UV_SYSTEM_CERTS = true
 unexport PYTHONDONTWRITEBYTECODE
 
 .DELETE_ON_ERROR:
-.PHONY: help demo test test-quick check verify verify-computing verify-waiting scoreboard mutants docs figures packages lint lint-macos lint-page node-tools compile compiler clean
+.PHONY: help demo test test-quick check verify verify-computing verify-waiting scoreboard mutants docs outputs figures packages lint lint-macos lint-page node-tools compile compiler clean
 .PHONY: test-node test-plain test-journeys test-browser test-containers test-packages test-lowest release-check $(RELEASE_CHECKS)
 
 help:
@@ -153,6 +154,9 @@ test-windows test-arm: test-%: compile
 docs: .venv/site.stamp
 	$(BIN)/mkdocs build
 	@echo "To read and search it at http://localhost:8000, run: $(BIN)/mkdocs serve"
+
+outputs: compile
+	$(BIN)/python -m tools.update_outputs $(PAGES)
 
 figures: compile
 	$(BIN)/python -m benchmarks.figures $(PARTS)

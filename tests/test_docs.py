@@ -1,25 +1,21 @@
 """The docs match the product: generated pages are current, links resolve, and examples work.
 
-Every `$ command` in a ```console block must parse. The commands in a ```console run block are also
-run, in a folder that holds the scenarios and the page's ```yaml run and ```python run blocks that
-name a file in their first line. All ```python run blocks are run in the same way.
+Every `$ command` in a ```console block must parse. `tools/update_outputs.py` says which blocks are
+also run, and which outputs are compared with the real ones.
 """
 
 import importlib
 import re
 import shlex
-import sys
 from collections.abc import Iterator
 from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 import click
 import pytest
 from click.testing import CliRunner
 
-from priomon.command import main
-from priomon_core import __version__
+from priomon_core import ROOT, __version__
 from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
 from priomon_node.settings import metrics as metric_settings
@@ -28,29 +24,11 @@ from priomon_node.settings.values import SettingsError, collect_warnings
 from priomon_sim.cli.main import main as sim_cli
 from priomon_sim.scenario.document import schema
 from priomon_sim.scenario.error_messages import TAG_KEYS
-from tests.support.doc_examples import command_lines, examples, write_example_files
+from tests.support.doc_examples import CLIS, PAGES, command_lines, examples, find_programs
 from tests.support.fake_agent import FakeAgent, fake_app, fake_program
 from tools import generate_reference as generator
+from tools import update_outputs as outputs
 
-pytestmark = pytest.mark.usefixtures("empty_pictures")
-
-ROOT = Path(__file__).parent.parent
-FOLDERS = (
-    ".",
-    "docs/**",
-    "results",
-    "results/reference",
-    "scenarios/traces",
-    "benchmarks",
-    "tests",
-)
-PAGES = sorted(page for folder in FOLDERS for page in ROOT.glob(f"{folder}/*.md"))
-CLIS: dict[str, click.Group] = {
-    "priomon": main,
-    "priomon_sim": sim_cli,
-    "priomon_node": node_cli,
-    "priomon_lab": lab_cli,
-}
 REFERENCE = {"priomon": node_cli, "priomon sim": sim_cli, "priomon lab": lab_cli}
 LINK = re.compile(r"!?\[[^\]]*\]\(([^)\s]+)\)")
 SOURCE = re.compile(
@@ -208,7 +186,7 @@ def test_every_command_in_the_docs_parses(page: Path) -> None:
     for words in parse_commands(examples(page, "console")):
         for path in re.findall(r"\bscenarios/[\w./-]+", " ".join(words)):
             assert (ROOT / path).exists(), path
-        for start in programs(words):
+        for start in find_programs(words):
             cli, arguments = CLIS[words[start]], words[start + 1 :]
             if arguments and not arguments[0].startswith("-"):
                 assert arguments[0] in cli.commands or arguments[0].endswith(".yaml"), words
@@ -218,50 +196,52 @@ def test_every_command_in_the_docs_parses(page: Path) -> None:
             assert shown.exit_code == 0, (words, shown.output)
 
 
-def programs(words: list[str]) -> list[int]:
-    """Return the positions at which a command line runs PrioMon, as opposed to naming an image."""
-    return [
-        i
-        for i, word in enumerate(words)
-        if word in CLIS and (i == 0 or words[i - 1] in ("-m", "sudo"))
-    ]
-
-
-def prepare_folder(page: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Fill `folder` with the files that the page's examples need, and change into it."""
-    (folder / "scenarios").symlink_to(ROOT / "scenarios")
-    write_example_files(page, folder)
-    monkeypatch.syspath_prepend(folder)  # as `python -m` does
-    monkeypatch.chdir(folder)
+def list_pages_with_examples() -> Iterator[Any]:
+    """Yield the pages that have something to run. CI runs all those that show an output."""
+    for page in PAGES:
+        if blocks := list(outputs.find_runnable_blocks(page.read_text("utf-8"))):
+            marks = [pytest.mark.essential] if any(map(outputs.shows_output, blocks)) else []
+            yield pytest.param(page, id=str(page.relative_to(ROOT)), marks=marks)
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize(
-    "page",
-    [page for page in PAGES if examples(page, "console", only_run=True)],
-    ids=lambda page: page.name,
-)
-def test_runnable_commands_succeed(
-    page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    prepare_folder(page, tmp_path, monkeypatch)
-    for words in parse_commands(examples(page, "console", only_run=True)):
-        (program,) = programs(words)
-        monkeypatch.setattr(sys, "argv", words[program:])  # the report quotes the command line
-        done = CliRunner().invoke(CLIS[words[program]], words[program + 1 :])
-        assert done.exit_code == 0, (words, done.output)
+@pytest.mark.parametrize("page", list(list_pages_with_examples()))
+def test_examples_run_and_print_what_the_page_shows(page: Path) -> None:
+    assert outputs.run_page(page) == page.read_text("utf-8"), "run `make outputs`"
 
 
-@pytest.mark.verify
+def test_stale_outputs_are_replaced_except_in_measured_blocks(tmp_path: Path) -> None:
+    python = "```python run\nprint(6 * 7)\n```\nIt prints:\n```text output\n{}\n```\n"
+    console = "```console\n$ priomon sim validate scenarios/quick.yaml\n{}\n```\n"
+    measured = f"<!-- figures: slow -->\n{console.format('old')}<!-- end -->\n"
+    page = tmp_path / "page.md"
+    page.write_text(python.format(41) + measured + console.format("stale"), "utf-8")
+    fresh = outputs.run_page(page)
+    assert fresh.startswith(python.format(42) + measured)
+    assert "stale" not in fresh and "quick.yaml: ok" in fresh
+
+
+def test_failing_example_is_an_error(tmp_path: Path) -> None:
+    page = tmp_path / "page.md"
+    page.write_text("```console\n$ priomon sim validate missing.yaml\nok\n```\n", "utf-8")
+    with pytest.raises(outputs.ExampleError, match="exited with 2"):
+        outputs.run_page(page)
+
+
 @pytest.mark.parametrize(
-    "page",
-    [page for page in PAGES if examples(page, "python", only_run=True)],
-    ids=lambda page: page.name,
+    ("shown", "fresh"),
+    [
+        ("anything", "5 nodes||cpu 10%|disk 1%|memory 20%||report: a"),
+        ("4 nodes|...", "5 nodes|..."),
+        ("4 nodes||...|report: b", "5 nodes||...|report: a"),
+        ("...|cpu 20%|memory 10%|...", "...|cpu 10%|disk 1%|memory 20%|..."),
+        ("...|cpu 1%|...|memory 1%|...", "...|cpu 10%|...|memory 20%|..."),
+    ],
 )
-def test_runnable_python_examples_succeed(
-    page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    prepare_folder(page, tmp_path, monkeypatch)
-    for text in examples(page, "python", only_run=True):
-        monkeypatch.setitem(sys.modules, "example", module := ModuleType("example"))
-        exec(compile(text, str(page), "exec"), vars(module))
+def test_excerpt_keeps_its_gaps(shown: str, fresh: str) -> None:
+    def split(lines: str) -> str:
+        return lines.replace("|", "\n") + "\n"
+
+    printed = split("5 nodes||cpu 10%|disk 1%|memory 20%||report: a")
+    assert outputs.renew_excerpt(split(shown), printed) == split(fresh)
+    assert outputs.renew_excerpt(split(fresh), printed) == split(fresh)

@@ -53,7 +53,7 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
     def unescape_pipes(row: re.Match[str]) -> str:
         return CODE_SPAN.sub(lambda span: span[0].replace("\\|", "|"), row[0])
 
-    markdown = re.sub(r"^(```\w+) run$", r"\1", markdown, flags=re.MULTILINE)
+    markdown = re.sub(r"^(```\w+) (?:run|output)$", r"\1", markdown, flags=re.MULTILINE)
     return LINK_PATH.sub(convert_link, TABLE_ROW.sub(unescape_pipes, markdown))
 
 
