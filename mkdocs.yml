@@ -57,6 +57,8 @@ nav:
           - guides/backup.md
           - guides/deploy.md
           - guides/networks.md
+          - guides/sizing.md
+          - guides/data-budgets.md
           - guides/security.md
           - guides/upgrading.md
           - guides/troubleshooting.md

@@ -70,6 +70,7 @@ GROUPS: dict[str, dict[str, Part]] = {
     "gossip": {
         "demo": simulations.demo,
         "accuracy": table_from("gossip.accuracy"),
+        "cluster-size": table_from("gossip.cluster_size"),
         "busy-fleet": table_from("gossip.busy_fleet"),
         "ideal-tree": table_from("gossip.ideal_tree"),
         "filter-saving": simulations.filter_saving,
