@@ -1,16 +1,13 @@
 # yaml-language-server: $schema=schema.json
 # The first run of `make demo`. It takes a few seconds even if the simulator is not compiled.
 description: Twenty nodes with 20% packet loss, alarms and a crash.
+defaults: agent        # encrypt, detect failures and sample as installed agents do
 seed: 1
 nodes: 20
 duration: 60 s
 
 gossip:
   period: 1 s
-  sealed: true         # count the bytes that encryption adds, as agents have it
-
-detection:
-  detector: swim
 
 network:
   latency: {kind: uniform, low: 5 ms, high: 50 ms}
@@ -18,12 +15,9 @@ network:
 
 metrics:
   memory: {alarm: 80}  # a crossing of this threshold waits neither for a sample nor for a round
-  cpu: {average: true}   # as in agents, a sample is the mean since the previous one
-  network: {average: true}
 
 workload:
   kind: synthetic
-  every: 1 s
   cpu: {model: ornstein-uhlenbeck, mean: 70, deviation: 6, relaxation: 15 s}
   memory: {model: ornstein-uhlenbeck, mean: 76, deviation: 2.4, relaxation: 15 s}
 

@@ -1,42 +1,36 @@
 # yaml-language-server: $schema=schema.json
-# The scenario of `docker compose up`. Alarms arrive first, redundant samples are skipped, and a crash is detected.
-#   python -m priomon_lab cluster scenarios/live-alarms.yaml
-description: Ten real agents with 20% packet loss, alarms and a crash.
+# The scenario of `docker compose up`: ten machines on lossy radio links, with the defaults of installed agents.
+# A change reaches the other machines in one of three ways:
+#   at once              a CPU alarm, which is critical
+#   with the next round  other changes of CPU (high), memory and network (medium)
+#   within a minute      a moderate change of temperature, which has low priority and is therefore less accurate
+#
+#   python -m priomon_lab cluster scenarios/live-alarms.yaml --strict
+description: Ten real agents with 30% packet loss, four priorities and a crash.
+defaults: agent
 seed: 1
 nodes: 10
-duration: 40 s
-
-gossip:
-  period: 500 ms          # also the time between two samples
-  sealed: true            # agents with a key encrypt, which adds 33 B to every datagram
-
-detection:
-  detector: swim
+duration: 60 s
 
 network:
-  latency: {kind: uniform, low: 5 ms, high: 50 ms}
-  loss: 20%
+  latency: {kind: uniform, low: 20 ms, high: 60 ms}
+  loss: 30%
 
-# A change is sent once it exceeds the metric's bound. An update that crosses an alarm threshold is critical.
+# CPU, memory, network and storage are built in. Storage has low priority too, but an alert rule watches it, so agents never delay it.
 metrics:
-  cpu: {priority: high, bound: 5, alarm: 80, average: true}
-  memory: {priority: medium, bound: 2}
-  network: {priority: medium, bound: 2, average: true}    # a factor, because its scale is logarithmic
-  storage: {priority: low, bound: 1}
+  cpu: {alarm: 80}
+  temperature: {unit: °C, bound: 5, priority: low}
 
-# Busy machines, whose values mostly stay within their bounds from one sample to the next.
+# Busy machines that warm up. Network and storage have the default workload, in which storage hardly changes.
 workload:
   kind: synthetic
-  every: 500 ms           # how often the values change, whatever the gossip period
-  cpu: {model: ornstein-uhlenbeck, mean: 74, deviation: 6, relaxation: 8 s}
-  memory: {model: random-walk, deviation: 0.5, low: 20, high: 90}
-  network: {model: bursts, base: 20000, peak: 5000000, spread: 0.1}
-  storage: {model: random-walk, deviation: 0.7, low: 30, high: 80}
+  cpu: {model: ornstein-uhlenbeck, mean: 75, deviation: 5, relaxation: 10 s}
+  memory: {model: random-walk, deviation: 1.2, low: 20, high: 90}
+  temperature: {model: diurnal, mean: 45, amplitude: 40, period: 4 min, noise: 0.3}
 
 faults:
   - {kind: crash, at: 20 s, nodes: 1}
 fault_seed: 1             # the same node crashes with every seed
 
 measure:
-  every: 1.9 s
-  after: 5 s
+  after: 8 s

@@ -33,9 +33,9 @@ CHANGED_MEASURES = ("critical latency p50", "traffic", "lag p99")
 FIRST_SEED = 801  # do not tune the protocol or the tolerances on these
 MODELS = {
     "the same scenario": {},
-    "half the loss": {"network.loss": "10%"},
-    "1.5 times the loss": {"network.loss": "30%"},
-    "twice the latency": {"network.latency.low": "10 ms", "network.latency.high": "100 ms"},
+    "20% loss": {"network.loss": "20%"},
+    "40% loss": {"network.loss": "40%"},
+    "twice the latency": {"network.latency.low": "40 ms", "network.latency.high": "120 ms"},
 }
 
 

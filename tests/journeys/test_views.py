@@ -32,7 +32,7 @@ def read_summary(text):
 
 
 def test_every_view_has_the_same_figures(empty_folder):
-    run("priomon sim scenarios/live-alarms.yaml -o .")
+    run("priomon sim scenarios/live-alarms.yaml -o . --set gossip.period=500ms")
     options = " ".join(f"--set '{path}={value}'" for path, value in CHANGES.items())
     summary = run(f"priomon sim scenarios/live-alarms.yaml -o . {options}")
     with closing(sqlite3.connect("live-alarms.db")) as database:

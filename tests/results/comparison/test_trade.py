@@ -23,7 +23,11 @@ DETECTION = "detection.seconds.t99.p50"
 
 @pytest.fixture(scope="module")
 def result():
-    return sim.run("scenarios/live-alarms.yaml", quiet=True)
+    """Simulate Compose's scenario with a delayed storage, whose changes are mostly missed."""
+    scenario = sim.load("scenarios/live-alarms.yaml").dump()
+    scenario["metrics"]["storage"] |= {"filter": "weighted", "bound": 1}
+    scenario["workload"]["storage"] = {"model": "random-walk", "deviation": 0.7}
+    return sim.run(**scenario, quiet=True)
 
 
 @pytest.fixture

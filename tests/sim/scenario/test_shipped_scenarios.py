@@ -58,6 +58,11 @@ def test_deployments_have_the_detector_and_encryption_of_agents(name: str) -> No
     assert scenario.detection.detector == "swim" and scenario.gossip.sealed
 
 
+@pytest.mark.parametrize("name", ["quick", "demo", "live-alarms"])
+def test_first_scenarios_have_the_defaults_of_agents(name: str) -> None:
+    assert load(SHIPPED / f"{name}.yaml").defaults == "agent"
+
+
 def test_baseline_differs_from_loss20_only_in_the_protocol() -> None:
     loss20, baseline = load(SHIPPED / "loss20.yaml"), load(SHIPPED / "baseline-demon.yaml")
     for name in (
