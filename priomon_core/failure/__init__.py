@@ -7,10 +7,12 @@ Each line below imports only from the lines under it:
     detection            `FailureDetection`: connects a node's messages with the parts below
     roll_call            finds out quickly which nodes are left after a mass failure
     watch                probes beyond the neighbours in a sparse overlay
-    budgets              the rules for nodes with a data budget
+    gateways             finds the nodes that must relay although they have a data budget
     partners             chooses the peers to probe, and the helpers
     reconnect            keeps looking for departed nodes
     scout                tests which peers are behind a firewall, and watches those
+    orphans              probes the nodes that may have lost their watcher
+    budgets              the rules for nodes with a data budget
     reach                the peers behind a firewall, and the relays to them
     swim                 the default failure detector
     dropouts             lets a node with a data budget wait out a short loss of its line

@@ -109,6 +109,8 @@ class Reach(Activity):
     def note_relayed(self, peer: Peer, relay: Peer, now: int) -> None:
         """Record a datagram that came through a relay, so that the reply takes the same way."""
         self.caller = None
+        if self._is_metered(relay) and self._has_unmetered_route(peer):
+            return  # the peer has yet to find that route
         is_expected = self._directory.home(self._replica.key) is not None  # behind NAT
         if self._is_unheard(peer) or not is_expected:
             self.note_indirect(peer, relay, now)
@@ -192,9 +194,18 @@ class Reach(Activity):
         return sum(doubt.proofs > 0 for doubt in self.doubts.values())
 
     def list_relays(self) -> list[Peer]:
-        """Return the relays that have worked, latest first. Suspects are the last resort."""
+        """Return the relays that have worked, latest first. Metered or suspect ones are avoided."""
         present = list(filter(self.is_present, reversed(self._relays)))
-        return list(filter(self.is_alive, present)) or present
+        alive = list(filter(self.is_alive, present))
+        return [relay for relay in alive if not self._is_metered(relay)] or alive or present
+
+    def list_behind_gateways(self) -> list[Peer]:
+        """Return the closed peers whose route is a node with a data budget; see gateways.py."""
+        metered = [relay for relay in self._relays if self._is_metered(relay)]
+        if not (metered := list(filter(self.is_present, metered))):
+            return []
+        peers = [peer for peer, relay in self.routes.items() if relay in metered]
+        return [peer for peer in peers if peer in self.closed and self.is_present(peer)]
 
     def choose_relay(self, peer: Peer) -> Peer | None:
         """Return the relay for a datagram to a peer, or None to send it directly."""
@@ -243,9 +254,15 @@ class Reach(Activity):
     def _is_usable(self, relay: Peer) -> bool:
         return relay not in self.closed and self.is_alive(relay)
 
-    def can_relay(self, peer: Peer) -> bool:
-        """Return whether a node has no data budget, and is new enough to relay."""
+    def _has_unmetered_route(self, peer: Peer) -> bool:
+        route = self.routes.get(peer)
+        return route is not None and self._is_usable(route) and not self._is_metered(route)
+
+    def _is_metered(self, peer: Peer) -> bool:
         key = self._directory.key_at(peer)
-        if key is None or self._replica.has_budget(key):
-            return False
-        return self._replica.format_with(key) >= RELAY_FORMAT
+        return key is not None and self._replica.has_budget(key)
+
+    def can_relay(self, peer: Peer) -> bool:
+        """Return whether a node is new enough to relay."""
+        key = self._directory.key_at(peer)
+        return key is not None and self._replica.format_with(key) >= RELAY_FORMAT

@@ -10,13 +10,14 @@ the way to the peer, and tells the relay that it is a hub.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from itertools import islice
 from random import Random
 
 from priomon_core.config import NEVER, SECOND
 from priomon_core.congestion import Congestion
 from priomon_core.failure.liveness import Membership
+from priomon_core.failure.orphans import Orphans
 from priomon_core.failure.reach import Reach
 from priomon_core.failure.suspicion import Suspicion
 from priomon_core.relays import RELAYS_PER_NODE
@@ -43,12 +44,13 @@ MAX_UNJUDGED_NS = 600 * SECOND  # see `may_accuse`
 class Scout:
     """Tests one node's paths. Times are in ns.
 
-    `probe(key, now)` starts a probe, and `count_heard()` counts the peers that the node has heard.
+    `probe(key, now)` starts a probe, and `list_heard()` returns the keys of the recent senders.
     """
 
     def __init__(
         self,
         reach: Reach,
+        orphans: Orphans,
         membership: Membership,
         directory: Directory,
         congestion: Congestion,
@@ -56,9 +58,10 @@ class Scout:
         period: int,
         outbox: Outbox,
         probe: Callable[[int, int], None],
-        count_heard: Callable[[], int],
+        list_heard: Callable[[], Collection[int]],
     ) -> None:
         self._reach = reach
+        self._orphans = orphans
         self._membership = membership
         self._replica = membership.replica
         self._directory = directory
@@ -67,7 +70,7 @@ class Scout:
         self._period = period
         self._outbox = outbox
         self._probe = probe
-        self._count_heard = count_heard
+        self._list_heard = list_heard
         self._misses: dict[Peer, int] = {}  # of the untested peers, in the order of their turns
         self._surveyed: object = None  # see `_describe_peers`
         self._reported: dict[int, int] = {}  # until when each report of a death counts
@@ -98,6 +101,7 @@ class Scout:
             reach.forget_unknown()
             reach.owed_retests += 1
             self._owed_probes += 1
+            self._seek_unmetered_routes(now)
         if reach.closed:
             self._survey(now)
             self._retest(now)
@@ -128,7 +132,7 @@ class Scout:
         """
         if self._reach.routes:
             return 0
-        pause = min(STEP_NS * (self._count_heard() - 1), MAX_PROOF_PAUSE_NS)
+        pause = min(STEP_NS * (len(self._list_heard()) - 1), MAX_PROOF_PAUSE_NS)
         return pause // max(self._reach.count_proven_doubts(), 1)
 
     def may_hide_return(self, key: int, now: int) -> bool:
@@ -181,12 +185,25 @@ class Scout:
 
     def _seek_second_relay(self, now: int) -> None:
         """Test a random open peer, unless the node could do without one of its relays."""
+        relays = self._reach.list_relays()
+        if len(relays) >= RELAYS_PER_NODE:
+            return
+        if others := [peer for peer in self._list_possible_relays() if peer not in relays]:
+            self._test(self._random.choice(others), self._choose_closed(), now)
+
+    def _seek_unmetered_routes(self, now: int) -> None:
+        """Test whether a node without a budget can relieve a gateway; see gateways.py."""
+        peers = self._reach.list_behind_gateways()
+        if peers and (others := self._list_possible_relays()):
+            self._test(self._random.choice(others), self._random.choice(peers), now)
+            if relays := [relay for relay in self._reach.list_relays() if relay in others]:
+                for peer in self._random.sample(peers, min(len(peers), TESTS_PER_STEP)):
+                    self._test(self._random.choice(relays), peer, now)
+
+    def _list_possible_relays(self) -> list[Peer]:
         reach = self._reach
-        relays = reach.list_relays()
-        if len(relays) < RELAYS_PER_NODE:
-            others = [peer for peer in reach.open if peer not in relays and reach.can_relay(peer)]
-            if others := list(filter(reach.is_alive, others)):
-                self._test(self._random.choice(others), self._choose_closed(), now)
+        peers = [peer for peer in reach.open if reach.can_relay(peer) and reach.is_alive(peer)]
+        return [peer for peer in peers if not self._pace_of(peer)]
 
     def _choose_closed(self) -> Peer:
         """Return a target for a test. An unmetered relay stands in for metered peers."""
@@ -296,13 +313,17 @@ class Scout:
         """Tell an open peer of a distant node's suspicion that this node does not trust.
 
         Others may trust it, and this node may be the only way by which the peer can hear of it.
+        A hub is often the last to learn of a firewall, so this must not wait for that.
         """
         reach, membership, key = self._reach, self._membership, claim.key
         peer, state = self._directory.peer_of(key), membership.peer_state(key)
-        if peer not in reach.open or not reach.is_alive(peer) or membership.is_credible(claim, now):
+        heard = self._list_heard()
+        is_near = peer in reach.open or (key in heard and not reach.needs_relay(peer))
+        if peer is None or not is_near or not reach.is_alive(peer):
             return
         is_refuted = state is not None and state.incarnation > claim.incarnation
-        is_distant = reach.needs_relay(self._directory.peer_of(claim.accuser))
+        accuser = self._directory.peer_of(claim.accuser)
+        is_distant = claim.accuser not in heard or reach.is_in_doubt(accuser)
         if is_distant and not is_refuted and self._may_probe(key, now):
             self._outbox.append((peer, Call(self._replica.key, Ask.PING, claims=(claim,))))
 
@@ -325,7 +346,7 @@ class Scout:
         if key in states:
             alive_at = max(alive_at, states[key].refuted_at)
         died_at = max((states[other].since for other in membership.departed), default=-NEVER)
-        return alive_at < max(died_at, now - MAX_UNJUDGED_NS)
+        return alive_at < max(died_at, self._orphans.restarted_at, now - MAX_UNJUDGED_NS)
 
     def delay_verdicts(self, now: int) -> None:
         """Give the suspects more time that this node's accusations may not have reached.
@@ -338,6 +359,19 @@ class Scout:
             if suspicion.deadline > now or suspicion.wait >= MAX_DELAY_PERIODS * period:
                 continue
             peer = self._directory.peer_of(key)
-            if peer not in reach.routes and (reach.doubts or reach.needs_relay(peer)):
+            is_distant = peer not in reach.routes and (reach.doubts or reach.needs_relay(peer))
+            if is_distant or self._runs_unheard(key, suspicion.began, now):
                 suspicion.wait_for(suspicion.wait + period)
                 suspicion.deadline = max(suspicion.deadline, now + period)
+
+    def _runs_unheard(self, key: int, since: int, now: int) -> bool:
+        """Return whether a node has published after `since`, but has never sent to this one.
+
+        A firewall that this node has not found yet may lie between them. If the node is deaf
+        instead, its neighbours hear it, and their verdict does not wait.
+        """
+        replica = self._replica
+        slot = replica.known(key)
+        if slot is None or not replica.versions[slot] or key in self._list_heard():
+            return False
+        return now - replica.values.age(slot, replica.versions[slot], now) > since

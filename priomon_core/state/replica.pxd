@@ -16,6 +16,7 @@ cdef class Replica:
     cdef readonly long long roster_checksum
     cdef readonly int metered
     cdef public bint has_events
+    cdef public frozenset gateways
     cdef public list companions, peer_groups
     cdef public object superseded, arrived, displaced
     cdef long long _checksum

@@ -54,6 +54,7 @@ class Replica:
         roster_size, roster_checksum: The *roster* is the set of *present* origins, which are known
             and have not *departed* (died or left).
         metered: The number of present origins that have a data budget.
+        gateways: The keys of the metered nodes that are not spared; see failure/gateways.py.
         passed_over: The node's next publication gets a version above this one.
         delivered, useful: The number of updates received, and how many of them were new.
         companions: Other rows with one cell per slot, which are kept in step with `versions`.
@@ -79,6 +80,7 @@ class Replica:
         self.roster_size = 0
         self.roster_checksum = 0
         self.metered = 0
+        self.gateways: frozenset[int] = frozenset()
         self.passed_over = 0
         self.delivered = 0
         self.useful = 0
@@ -173,7 +175,7 @@ class Replica:
 
     def is_spared(self, key: int) -> bool:
         """Return whether to avoid contacting a node in order to save its monthly data budget."""
-        if not self.metered:
+        if not self.metered or key in self.gateways:
             return False
         if self.metered < self.roster_size:  # nodes without a budget can do the work
             return self.values.budget_rank(key) > 0

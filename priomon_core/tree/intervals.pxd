@@ -8,6 +8,8 @@ cdef class LinkIntervals:
     cdef readonly long long own
     cdef readonly bint is_tight, is_leaf
     cdef Replica _replica
+    cdef readonly frozenset released
+    cdef frozenset _gateways
     cdef long long _period, _roster_checksum
     cdef Backoff _search_backoff
     cdef object _urgent_times

@@ -19,26 +19,32 @@ class LinkIntervals:
             A node with a larger budget (`Replica.has_budget`) uses its links as if it had none.
         own: The node's own send interval in ns if its budget is tight, and otherwise 0.
         is_leaf: Whether the node must be a leaf, because its budget is tight and others have none.
+        released: The keys of the gateways that the latest `refresh` found to be no longer needed.
     """
 
     def __init__(self, replica: Replica, period: int) -> None:
         self.is_tight = False
         self.own = 0
         self.is_leaf = False
+        self.released: frozenset[int] = frozenset()
         self._replica = replica
         self._period = period
         self._roster_checksum = -1  # the roster's checksum when the intervals were computed
+        self._gateways = replica.gateways  # likewise
         self._search_backoff = Backoff(period)
         self._urgent_times: deque[int] = deque(maxlen=LINK_ALARM_BURST)
 
     def refresh(self, links: dict[Peer, Link]) -> bool:
-        """Recompute the intervals if nodes have joined or left, and return whether any have."""
-        if self._roster_checksum == self._replica.roster_checksum:
+        """Recompute the intervals if the nodes or the gateways have changed, and return whether."""
+        replica = self._replica
+        if self._roster_checksum == replica.roster_checksum and self._gateways is replica.gateways:
             return False
-        self._roster_checksum = self._replica.roster_checksum
-        self.own = self._interval_of(self._replica.key)
+        self.released = self._gateways - replica.gateways
+        self._gateways = replica.gateways
+        self._roster_checksum = replica.roster_checksum
+        self.own = self._interval_of(replica.key)
         self.is_tight = self.own > 0
-        self.is_leaf = self.is_tight and self._replica.metered < self._replica.roster_size
+        self.is_leaf = self.is_tight and replica.is_spared(replica.key)
         if self.is_leaf:  # a possible parent may have returned
             self._search_backoff = Backoff(self._period)
         for link in links.values():

@@ -158,7 +158,7 @@ class EchoSender:
         if (
             key is None
             or self._replica.format_with(key) < ECHO_FORMAT
-            or self._replica.has_budget(key)
+            or (self._replica.has_budget(key) and key not in self._replica.gateways)
         ):
             return None
         return key

@@ -1,0 +1,124 @@
+"""Finds the nodes with a data budget that are the only way across a firewall.
+
+A metered node is *spared*: it is no partner, helper, relay or parent, because the others can do
+that work. Behind a firewall, they may be unable to. Sparing such a *gateway* would split the
+cluster, and the false verdicts would cost it more than the work. So:
+
+1. A probe that the other helpers do not settle also asks one metered node, as the *last resort*.
+2. If only that node gets an answer, it becomes the route to the target (reach.py). While it is the
+   route to any peer, this node does not spare it.
+3. The gateway learns of its role when it relays a datagram, and keeps it while it has children.
+4. scout.py keeps looking for a route without a budget. Once all routes have one, or the firewall
+   has opened, the gateway is spared again, and its children leave it.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from random import Random
+
+from priomon_core.failure.liveness import Membership
+from priomon_core.failure.reach import Reach
+from priomon_core.state.messages import State
+from priomon_core.state.peers import Directory
+from priomon_core.strategy import Strategy
+
+HUB_PERIODS = 90  # a node counts as a hub for this long after it has relayed around a firewall
+AMPLE_PERIODS = 2  # a node that may send this often can afford to help with any probe
+
+
+class Gateways:
+    """Keeps `Replica.gateways` up to date. Nodes are given by key, and times in ns.
+
+    `heard()` returns the time of each sender's last message, and `peers()` the node's peers.
+    """
+
+    def __init__(
+        self,
+        membership: Membership,
+        reach: Reach,
+        strategy: Strategy,
+        directory: Directory,
+        random: Random,
+        heard: Callable[[], Mapping[int, int]],
+        peers: Callable[[], Iterable[int | None]],
+    ) -> None:
+        self._membership = membership
+        self._replica = membership.replica
+        self._reach = reach
+        self._strategy = strategy
+        self._directory = directory
+        self._random = random
+        self._heard = heard
+        self._peers = peers
+        self._hold = HUB_PERIODS * strategy.settings.period
+        self._ample_pace = AMPLE_PERIODS * strategy.settings.period
+        self._needed_until: dict[int, int] = {}
+        self._told_at: dict[int, int] = {}  # when this node last sent a probe through each gateway
+        self._asked: Counter[int] = Counter()  # how often each node was the last resort
+
+    def choose_last_resort(self, target: int) -> list[int]:
+        """Return a metered node that may be the only way to `target`, or nobody."""
+        replica, heard = self._replica, self._heard()
+        keys = [key for key in self._peers() if key is not None and self._can_help(key, target)]
+        if known := [key for key in keys if key in replica.gateways]:
+            return [self._random.choice(known)]
+        peer = self._membership.peer_state(target)
+        if target in heard and (peer is None or peer.refuted_at <= heard[target]):
+            keys = [key for key in keys if replica.pace(key) <= self._ample_pace]  # a likely crash
+        if not keys:
+            return []
+        if self._asked.total() % 2 == 0:  # a firewall may hide most of the others
+            keys = [key for key in keys if key in heard] or keys
+        self._random.shuffle(keys)
+        helper = min(keys, key=lambda key: (self._asked[key], replica.values.budget_rank(key)))
+        self._asked = Counter({key: n for key, n in self._asked.items() if self._is_alive(key)})
+        self._asked[helper] += 1
+        return [helper]
+
+    def _can_help(self, key: int, target: int) -> bool:
+        replica = self._replica
+        if key == target or not (replica.is_spared(key) or key in replica.gateways):
+            return False
+        is_closed = self._directory.peer_of(key) in self._reach.closed
+        return self._is_alive(key) and not is_closed and self._directory.home(key) is None
+
+    def _is_alive(self, key: int) -> bool:
+        return self._replica.known(key) is not None and self._membership.state(key) == State.ALIVE
+
+    def update(self, is_relaying: bool, now: int) -> list[int]:
+        """Decide which gateways are needed, and return the peers to probe through them.
+
+        Call this once per round. Only a metered node has such probes, because those of scout.py
+        already tell a gateway of its role.
+        """
+        replica, own = self._replica, self._replica.key
+        if not (is_relaying or self._needed_until or self._reach.is_active):
+            return []
+        routes = self._find_metered_routes()
+        needed = {key: end for key, end in self._needed_until.items() if now < end}
+        needed |= dict.fromkeys(routes, now + self._hold)
+        neighbours = set(self._strategy._core_list_neighbours())
+        has_children = own in replica.gateways and len(neighbours) > 1
+        if replica.has_budget(own) and (is_relaying or has_children):
+            needed[own] = now  # until the next round
+        self._needed_until = needed
+        if replica.gateways != needed.keys():  # the tree compares them by identity
+            replica.gateways = frozenset(needed)
+        if not replica.has_budget(own) or not all(map(replica.is_spared, neighbours)):
+            return []
+        pause = max(self._hold // 2, replica.pace(own))
+        self._told_at = {key: at for key, at in self._told_at.items() if now - at < pause}
+        due = [key for key in routes if key not in self._told_at]
+        self._told_at |= dict.fromkeys(due, now)
+        return [routes[key] for key in due]
+
+    def _find_metered_routes(self) -> dict[int, int]:
+        """Return the metered relays that this node needs, each with a peer beyond it."""
+        key_at, routes = self._directory.key_at, {}
+        for peer in self._reach.list_behind_gateways():
+            gateway, target = key_at(self._reach.routes[peer]), key_at(peer)
+            if gateway is not None and target is not None:
+                routes[gateway] = target
+        return routes

@@ -1,0 +1,59 @@
+"""A node with a data budget does a gateway's work while it is the only path, and only then."""
+
+import pytest
+
+from tests.support.watched_fleet import WatchedFleet, group, shops, site
+
+
+def list_gateways(fleet):
+    """Return the nodes that any running node does not spare although they have a budget."""
+    keys = {key for i in fleet.awake() for key in fleet.driver.nodes[i].replica.gateways}
+    return [node for node in fleet.awake() if fleet.key(node) in keys]
+
+
+def count_roots(fleet):
+    return sum(fleet.parent(node) is None for node in fleet.awake())
+
+
+@pytest.mark.parametrize("leaf_data", [None, "2 GB", "50 MB"])
+@pytest.mark.parametrize("data", ["2 GB", "200 MB"])
+def test_only_path_joins_the_fleet_although_it_has_a_budget(data, leaf_data):
+    fleet = WatchedFleet(site(data, leaf_data), seconds=300)
+    assert fleet.take_deaths() == set()
+    assert count_roots(fleet) == 1
+    (gateway,) = fleet.members("gateway")
+    assert list_gateways(fleet) == [gateway]
+    assert fleet.key(gateway) in fleet.driver.nodes[gateway].replica.gateways
+
+
+def test_gateway_is_found_among_shops_with_larger_budgets():
+    fleet = WatchedFleet(site("200 MB") | {"shop": group(6, "2 GB", reaches="office")})
+    assert fleet.take_deaths() == set()
+    assert list_gateways(fleet) == fleet.members("gateway")
+
+
+@pytest.mark.parametrize("leaf_data", [None, "200 MB"])
+def test_gateway_is_spared_again_while_another_path_works(leaf_data):
+    groups = site("200 MB", leaf_data) | {"wired": group(1)}
+    groups["leaf"]["reaches"].append("wired")
+    fleet = WatchedFleet(groups)
+    (gateway,), (wired,) = fleet.members("gateway"), fleet.members("wired")
+    assert fleet.seconds_until(lambda: not list_gateways(fleet), 400) < 400
+
+    fleet.driver.stop(wired)
+    fleet.run(200)
+    assert (list_gateways(fleet), count_roots(fleet)) == ([gateway], 1)
+
+    fleet.driver.start(wired, 2)
+    assert fleet.seconds_until(lambda: not list_gateways(fleet), 900) < 900
+    fleet.run(60)
+    assert fleet.measure_spending([gateway], 300) <= 1
+    assert count_roots(fleet) == 1
+    assert fleet.take_deaths() == {wired}
+
+
+def test_shops_behind_a_firewall_are_no_gateways():
+    fleet = WatchedFleet(shops("200 MB", reaches="office"))
+    fleet.driver.stop(fleet.members("office")[0])
+    fleet.run(60)
+    assert list_gateways(fleet) == []

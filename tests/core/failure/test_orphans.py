@@ -1,0 +1,44 @@
+"""Somebody watches a leaf, whatever happens to its parent."""
+
+import pytest
+
+from tests.support.watched_fleet import WatchedFleet, shops, site
+
+FLEETS = {
+    "budget": shops("2 GB", reaches="office"),
+    "small budget": shops("50 MB", reaches="office"),
+    "nat": shops(nat="each"),
+    "only budgets": shops("200 MB", server_data="2 GB", reaches="office"),
+    "metered site": site("2 GB", "200 MB", gateways=2),
+}
+
+
+def stall(fleet, node):
+    fleet.driver.pause(node)
+    fleet.run(12)
+    fleet.driver.resume(node)
+
+
+FAULTS = {
+    "crash": lambda fleet, node: fleet.driver.stop(node),
+    "leave": lambda fleet, node: fleet.driver.stop(node, True),
+    "restart": lambda fleet, node: fleet.restart([node]),
+    "stall": stall,
+}
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("name", FLEETS)
+def test_crash_of_a_leaf_is_detected_although_its_parent_fails(name, fault):
+    fleet = WatchedFleet(FLEETS[name])
+    leaf = next(i for i in fleet.members("leaf") if fleet.parent(i) is not None)
+    parent = fleet.parent(leaf)
+    fleet.driver.stop(leaf)
+    FAULTS[fault](fleet, parent)
+    assert fleet.time_verdict(leaf) <= 120
+    assert fleet.take_deaths() <= {leaf, parent}
+
+
+def test_calm_fleet_owes_no_probes():
+    fleet = WatchedFleet(FLEETS["small budget"])
+    assert fleet.measure_spending(fleet.members("leaf"), 300) < 0.75

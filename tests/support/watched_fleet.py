@@ -1,0 +1,91 @@
+"""A simulated fleet of groups with the agents' defaults, in which a test fails nodes by role."""
+
+import priomon_sim as sim
+from priomon_core.config import SECOND
+from priomon_core.data_budget import MONTH
+from priomon_core.events import Died
+from priomon_core.failure.dropouts import NO_ANSWER
+from priomon_sim.runner.build import build_simulation
+
+FAR = {"latency": "80 ms", "loss": "3%"}
+
+
+def group(count, data=None, **keys):
+    return {"count": count, **keys} | ({"data": f"{data}/month"} if data else {})
+
+
+def shops(data=None, servers=3, server_data=None, **keys):
+    """Return servers, and five leaves on lossy lines."""
+    return {"office": group(servers, server_data), "leaf": group(5, data, **FAR, **keys)}
+
+
+def site(gateway_data, leaf_data=None, gateways=1):
+    """Return servers, and three leaves that reach them only through gateways."""
+    leaves = group(3, leaf_data, **FAR, reaches=["gateway", "leaf"])
+    return {"office": group(3), "gateway": group(gateways, gateway_data), "leaf": leaves}
+
+
+class WatchedFleet:
+    """Nodes are given by their index, and times in seconds."""
+
+    def __init__(self, groups, seed=1, seconds=100, **settings):
+        spare = {"kind": "crash", "at": "9 h", "nodes": "all", "back_after": 1}  # for `restart`
+        settings["faults"] = [*settings.get("faults", []), spare]
+        scenario = sim.load(groups=groups, defaults="agent", seed=seed, duration="10 h", **settings)
+        self.driver = build_simulation(scenario, None, 1).driver
+        self.run(seconds)
+
+    def run(self, seconds):
+        self.driver.clock.run_to(self.driver.now + round(seconds * SECOND))
+
+    def seconds_until(self, condition, most):
+        """Run until a condition holds, and return how long that took, or else `most`."""
+        for second in range(most):
+            if condition():
+                return second
+            self.run(1)
+        return most
+
+    def members(self, name):
+        return [i for i, each in enumerate(self.driver.generations.labels) if each.startswith(name)]
+
+    def awake(self):
+        return self.driver.awake_mask().nonzero()[0].tolist()
+
+    def key(self, node):
+        return self.driver.nodes[node].replica.key
+
+    def parent(self, node):
+        return self.driver.nodes[node].strategy._core_parent()
+
+    def restart(self, nodes):
+        for node in nodes:
+            self.driver.stop(node, True)
+        self.run(5)
+        for node in nodes:
+            self.driver.start(node, 2)
+
+    def time_verdict(self, node, most=300):
+        """Return the time until no running node considers a node alive."""
+        key = self.key(node)
+
+        def knows(observer):
+            core = self.driver.nodes[observer]
+            return core.replica.known(key) is None or key in core.detection.membership.departed
+
+        return self.seconds_until(lambda: all(map(knows, self.awake())), most)
+
+    def take_deaths(self):
+        """Return the nodes that were declared dead, and not just presumed, since the last call."""
+        events = [event for _, _, event in self.driver.take_membership_events()]
+        names = [each.name for each in events if isinstance(each, Died) and each.rule != NO_ANSWER]
+        return set(map(self.driver.generations.identity_names.index, names))
+
+    def measure_spending(self, nodes, seconds):
+        """Run, and return the most that one of these nodes spends, relative to its budget."""
+        spent = self.driver.traffic.budget_spent
+        before = {node: spent(node) for node in nodes}
+        self.run(seconds)
+        replicas = {node: self.driver.nodes[node].replica for node in nodes}
+        budgets = {node: each.values.budget[each.own] for node, each in replicas.items()}
+        return max((spent(i) - before[i]) / budgets[i] for i in nodes) * MONTH / (seconds * SECOND)
