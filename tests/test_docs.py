@@ -13,6 +13,7 @@ from typing import Any
 
 import click
 import pytest
+import yaml
 from click.testing import CliRunner
 
 from priomon_core import ROOT, __version__
@@ -22,8 +23,10 @@ from priomon_node.settings import metrics as metric_settings
 from priomon_node.settings.agent import FILE_ONLY, READERS, deprecated, load
 from priomon_node.settings.values import SettingsError, collect_warnings
 from priomon_sim.cli.main import main as sim_cli
+from priomon_sim.scenario.document import load as load_scenario
 from priomon_sim.scenario.document import schema
 from priomon_sim.scenario.error_messages import TAG_KEYS
+from priomon_sim.scenario.faults import Partition
 from tests.support.doc_examples import CLIS, PAGES, command_lines, examples, find_programs
 from tests.support.fake_agent import FakeAgent, fake_app, fake_program
 from tools import generate_reference as generator
@@ -35,6 +38,13 @@ SOURCE = re.compile(
     r"`((?:tests|docs|tools|benchmarks|scenarios|results/reference|priomon_\w+)/[a-z0-9_./-]+)"
     r"(?:::(\w+))?`"
 )
+EXAMPLE_INPUTS = {  # the files that the examples of the scenario reference name
+    "edges.txt": "".join(f"{node} {node + 1}\n" for node in range(15)),
+    "pings.csv": "latency_ms\n10\n20\n",
+    "latencies.csv": "from,europe,asia\neurope,10,110\nasia,,20\n",
+    "recording.csv": "time_s,cpu,memory,network,storage\n0,1,2,3,4\n1,2,3,4,5\n",
+    "hosts.csv": "host,time_s,busy,mem,rx,tx,disk\na,0,1,2,3,4,5\na,1,0,3,4,5,6\n",
+}
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
 
 
@@ -113,7 +123,27 @@ def test_reference_lists_every_scenario_setting() -> None:
     assert {name for name in names - {*TAG_KEYS} if f"\n| `{name}` |" not in page} == set()
     for shape in described["$defs"].values():
         for tag in {*TAG_KEYS} & shape.get("properties", {}).keys():
-            assert f"({tag}: {shape['properties'][tag]['const']})\n" in page
+            assert f", {tag}: {shape['properties'][tag]['const']}\n" in page
+
+
+def test_fault_lists_all_its_keys() -> None:
+    section = (
+        reference("scenario-settings").split("### faults, kind: partition\n")[1].split("\n#")[0]
+    )
+    assert {*Partition.model_fields} - {*re.findall(r"`(\w+)`", section)} == {"kind"}
+
+
+def test_every_section_of_the_scenario_reference_has_an_example_that_loads(tmp_path: Path) -> None:
+    for name, text in EXAMPLE_INPUTS.items():
+        (tmp_path / name).write_text(text, "utf-8")
+    *sections, _metrics = re.split(r"\n##+ ", reference("scenario-settings"))[1:]
+    for section in sections:
+        (example,) = re.findall(r"```yaml\n(.*?)```", section, re.DOTALL)
+        settings = yaml.safe_load(example)
+        size = {} if "groups" in settings else {"nodes": 16}
+        path = tmp_path / "example.yaml"
+        path.write_text(yaml.safe_dump(size | {"duration": "60 s"} | settings), "utf-8")
+        load_scenario(path)
 
 
 def test_reference_lists_every_agent_setting() -> None:
