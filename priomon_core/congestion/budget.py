@@ -14,6 +14,9 @@ The budget applies only to the peers that may be behind the queue:
   can catch up through the few links that leave it. Behind a long queue, these links also slow
   their updates; see `drain_rate`.
 
+When a 32 kbit/s line with a deep queue returns between sites of 20 nodes, the probes can still fill
+it, and values stay old for about 40 s.
+
 All times are in ns.
 """
 

@@ -17,6 +17,9 @@ this. scout.py sends the tests.
 
 Firewalls filter addresses, so the tables hold addresses, and outlast a peer's restart. They have at
 most one entry for each known node, and are empty on an open network.
+
+A path that loses everything for over 12 s looks like a firewall until the peer answers again. Until
+a new firewall is known, running nodes behind it are suspected.
 """
 
 from __future__ import annotations

@@ -6,6 +6,9 @@ other, whereas a pause makes all other clocks leap at once, although none of the
 
 So a leap counts as a pause only if a steady peer shows it, and no peer contradicts that by still
 showing the old time, or by having been set to the new one. Offsets are explained in clock.py.
+
+A node with a data budget can miss the news that all other clocks were corrected. It then takes its
+own late correction for a pause, which leaves a gap in its history.
 """
 
 from __future__ import annotations

@@ -5,6 +5,8 @@ which parts of the last 24 hours were observed. Time is counted only if no inter
 whether this agent observed it or a peer did. Merging is therefore idempotent.
 
 A record also lists the latest outages. Merging forms the union of two such lists.
+
+Beyond those 24 hours, a day's counter comes from the agent that observed most of that day.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 The lists change all the time, so they are not gossiped. They are measured on request, and fetched
 from other machines over HTTP. Only during a CPU or memory alert does a machine publish its top
 three, so that they reach the notification even through NAT.
+
+The notification may lack them if the rule's `for` is below 15 s, or if the machine does not have
+the rule because it is in another machine's settings file.
 """
 
 from __future__ import annotations

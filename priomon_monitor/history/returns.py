@@ -3,6 +3,9 @@
 A machine records itself whether or not its peers can hear it, so it is the one source that never
 has the same gap. Every peer asks it for its own blocks, which are a few hundred bytes each, and the
 peers take turns. Agents with a data budget neither send nor receive these requests.
+
+A machine that keeps no history, or has lost it, closes its gap with nothing. One that restarts
+before it is declared dead has no gap, so its values last up to 30 s beyond its crash.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Runs a recorder in an agent for each request that includes its machine."""
+"""Runs a recorder in an agent for each request that includes its machine.
+
+If the command is killed, a recorder still stops on time, and counts towards the limit of recordings
+until it expires.
+"""
 
 from __future__ import annotations
 

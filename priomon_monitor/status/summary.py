@@ -1,4 +1,7 @@
-"""Derives the parts of the status page from a report: its headline, days, incidents and windows."""
+"""Derives the parts of the status page from a report: its headline, days, incidents and windows.
+
+An outage that no agent with a majority observed for over a minute is listed as two incidents.
+"""
 
 from __future__ import annotations
 

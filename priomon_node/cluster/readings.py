@@ -4,6 +4,9 @@ Every value comes with an interval that contains the latest sample. The filter g
 that a node that has received every update is within one error bound of the source machine's latest
 sample. For a minute after a low-priority metric has changed, the limit is wider; see filter.py. A
 node cannot know whether it has missed an update; the value's age indicates how likely that is.
+
+If the source machine samples less often than this agent, the wider limit can end one sample early.
+It also applies to a metric that no longer waits because a rule watches it.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 Congestion control gossips the state of every slow link, so each agent can show the slow links of
 the whole cluster.
+
+A line between sites is reported only by the two machines whose tree link crosses it.
 """
 
 from __future__ import annotations

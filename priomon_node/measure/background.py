@@ -2,6 +2,8 @@
 
 A sample never waits, and a value's age counts from its sample. So a reading starts as late as it
 can: the time that recent readings took, plus a margin, before the sample is due.
+
+If a source suddenly answers slowly, one sample repeats the previous value.
 """
 
 from __future__ import annotations

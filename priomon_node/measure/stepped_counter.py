@@ -4,6 +4,8 @@ Some network cards update their counters only every 1 or 2 s. Readings in betwee
 and the next one finds too much. Once a counter has paused twice in a row for the same time, its
 rate is measured between its advances, and holds until the next one is overdue. Any other advance
 counts at once, so the start and the end of a flood on an ordinary card do not wait.
+
+Real bursts that are 1 or 2 s apart look the same. When they end, an alarm can be one check late.
 """
 
 from __future__ import annotations

@@ -5,6 +5,8 @@ hints that it sees this node at an unexpected address, and after the node was su
 at which most peers reach the node is announced until the machine's own address changes again. If
 peers cannot reach the node at all, it announces a special address that marks it as outbound-only
 (see `nat_group_of` in the core), and retries periodically.
+
+An address that changes constantly is announced only about once a minute.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Tracks recent errors in sending and receiving datagrams, and explains their likely causes."""
+"""Tracks recent errors in sending and receiving datagrams, and explains their likely causes.
+
+Removed machines are recognized by address, so one at a new address is reported like a stranger, and
+a stranger at its old address is only logged.
+"""
 
 from __future__ import annotations
 

@@ -6,6 +6,9 @@ exhausted invitation gets a response with the reason.
 
 An invitation is valid only for the keys that the agent had when it was created. Otherwise a machine
 that was locked out by a change of key could use its old invitation to fetch the new key.
+
+If a use or a revocation cannot be saved on a full disk, the outdated file is deleted. The
+invitations keep working, but a restart then ends all of them.
 """
 
 from __future__ import annotations

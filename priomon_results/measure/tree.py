@@ -2,6 +2,8 @@
 
 A *root* is a running node without a running parent: the elected root, but also a node that is
 looking for a parent. Each root has one tree, so a healthy cluster has one root.
+
+A split of under 15 periods gives no warning, even if it lowers a short run's delivery rate.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Plots the way of one node's values, with a row for each metric and a column for each run."""
+"""Plots the way of one node's values, with a row for each metric and a column for each run.
+
+Where a long run has left values out, the lines are interrupted, and dots show the known ones.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,8 @@
 
 A long-lived process, such as a notebook, keeps running a module after its file has been edited. The
 source of an imported module is therefore remembered, until the module is imported again.
+
+If a module computes the name of an import, all modules in its folder count as its source.
 """
 
 from __future__ import annotations

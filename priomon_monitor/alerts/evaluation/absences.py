@@ -2,6 +2,9 @@
 
 A machine is *permanent* unless it is a guest or its `down` rule is off. Only permanent machines
 count towards the majority and report others as down. If there are none, all machines do.
+
+An alert can come about 10 s late if its sender crashes just before it is due, or if many machines
+return together, which slows the probes down.
 """
 
 from __future__ import annotations

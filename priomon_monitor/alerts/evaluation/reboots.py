@@ -2,6 +2,8 @@
 
 A machine records its own clean shutdown. After a power cut, the machines that are back first record
 the others. The record is an entry of the incident store, so the machine knows it after the reboot.
+
+A second shutdown within 5 min gives the dependants no further time.
 """
 
 from __future__ import annotations
