@@ -18,6 +18,7 @@ from inspect import cleandoc
 from itertools import groupby
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from textwrap import dedent
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_type_hints
 
@@ -103,7 +104,6 @@ COMMON = """\
 
 Each command above says which of these options it takes.
 """
-OPTION_COLUMNS = ("Option", "Value", "Meaning")
 MIN_COMMON_COMMANDS = 4  # an option that this many commands share is described once, at the end
 MIN_REPEATED_OPTIONS = 3  # a command links to an earlier one with which it shares this many others
 PROGRAMS = {
@@ -112,6 +112,8 @@ PROGRAMS = {
     "lab-commands": ("Live validation commands", "priomon lab", lab_cli),
 }
 LIMITS = {"ge": "≥", "gt": ">", "le": "≤", "lt": "<"}
+SECRET = " It may hold a secret."
+PLAIN_VALUES = ("TEXT", "PATH", "FILE")  # an argument's name says as much
 NO_DEFAULT = " No default."
 CORE_SETTINGS: dict[type, type] = {Gossip: GossipSettings, Detection: DetectionSettings}
 EXAMPLES = Path(__file__).with_name("scenario_examples.yaml")
@@ -143,7 +145,7 @@ def pages() -> dict[str, str]:
         sections[name] = [f"# {title}", COMMANDS, *_command_sections(program, group)]
     sections["agent-commands"] += [
         CONNECTION,
-        _table(OPTION_COLUMNS, _connection_rows()),
+        _options_table(_connection_rows()),
     ]
     return {
         name: "\n".join(part.strip() + "\n" for part in [NOTICE, *parts])
@@ -163,10 +165,10 @@ def _configuration_sections() -> Iterator[str]:
     for section in list_sections():
         yield f"## {section.key}\n\n{section.description}"
         rows = [
-            (_code(key), field.describe_default(), field.help, "yes" if field.is_secret else "")
+            (_code(key), field.describe_default(), field.help + SECRET * field.is_secret)
             for key, field in (section.fixed_names or section.fields).items()
         ]
-        yield _table(("Key", "Default", "Meaning", "May have secrets"), rows)
+        yield _table(("Key", "Default", "Meaning"), rows)
 
 
 def _limits_page() -> str:
@@ -522,12 +524,18 @@ def _command_sections(program: str, group: click.Group) -> Iterator[str]:
         if arguments := [each for each in command.params if isinstance(each, click.Argument)]:
             yield f"Arguments: {', '.join(map(_describe_argument, arguments))}."
         if rows:
-            yield _table(OPTION_COLUMNS, rows)
+            yield _options_table(rows)
         if links:
-            yield f"It {'also takes' if rows else 'takes'} {' and '.join(links)}."
+            yield f"{'Further options' if rows else 'Options'}: {', '.join(links)}."
     if common:
         yield COMMON
-        yield _table(OPTION_COLUMNS, common)
+        yield _options_table(common)
+
+
+def _options_table(rows: Iterable[Row]) -> str:
+    """Return a table in which each option is followed by its value, as on a command line."""
+    cells = [(f"{names} {value}", meaning) for names, value, meaning in rows]
+    return _table(("Option", "Meaning"), cells)
 
 
 def _describe_argument(argument: click.Argument) -> str:
@@ -535,7 +543,7 @@ def _describe_argument(argument: click.Argument) -> str:
     notes = [] if argument.required else ["optional"]
     if argument.nargs == -1:
         notes.append("one or more")
-    if (value := _describe_value(argument)) not in ("text", _code(argument.metavar)):
+    if (value := _describe_value(argument)) not in map(_code, (*PLAIN_VALUES, argument.metavar)):
         notes.append(value)
     if argument.envvar:
         notes.append(f"variable `{argument.envvar}`")
@@ -554,6 +562,7 @@ def _help(command: click.Command) -> str:
     texts = []
     for block in blocks:
         lines = block.replace("\b", "").strip("\n")
+        lines = dedent(re.sub(r"^Examples?:\n", "", lines))
         texts.append(f"```\n{lines}\n```" if "\b" in block else " ".join(lines.split()))
     return "\n\n".join(texts)
 
@@ -562,8 +571,8 @@ def _split_options(command: click.Command) -> tuple[list[Row], list[str]]:
     """Return a command's own options, and links to the whole groups of options that it takes."""
     rows, links = _option_rows(command.params), []
     for shared, link in (
-        (_connection_rows(), "the [connection options](agent-commands.md#connection-options)"),
-        (_setting_rows(), "`--config` and the flags of all [agent settings](agent-settings.md)"),
+        (_connection_rows(), "[connection options](agent-commands.md#connection-options)"),
+        (_setting_rows(), "`--config`, all [agent settings](agent-settings.md)"),
     ):
         if set(shared) <= set(rows):
             rows = [row for row in rows if row not in shared]
@@ -614,21 +623,12 @@ def _describe_value(parameter: click.Parameter) -> str:
     if getattr(parameter, "is_flag", False):
         return ""
     if isinstance(parameter.type, click.Choice):
-        return " or ".join(map(_code, parameter.type.choices))
+        return _code("|".join(parameter.type.choices))
     if isinstance(parameter.type, (click.IntRange, click.FloatRange)):
-        ends = [
-            f"{words} {end:g}"
-            for words, end in (("at least", parameter.type.min), ("at most", parameter.type.max))
-            if end is not None
-        ]
-        return ", ".join(
-            ["a whole number" if isinstance(parameter.type, click.IntRange) else "a number", *ends]
-        )
-    if parameter.metavar:
-        return _code(parameter.metavar)
-    return {"integer": "a whole number", "float": "a number", "path": "a path"}.get(
-        parameter.type.name, parameter.type.name
-    )
+        ends = (("≥", parameter.type.min), ("≤", parameter.type.max))
+        limits = ", ".join(f"{sign}{end:g}" for sign, end in ends if end is not None)
+        return f"`{'INTEGER' if isinstance(parameter.type, click.IntRange) else 'NUMBER'}` {limits}"
+    return _code(parameter.metavar or parameter.type.name.upper().replace("FLOAT", "NUMBER"))
 
 
 def main(arguments: Sequence[str]) -> int:
