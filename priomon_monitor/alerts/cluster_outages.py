@@ -4,6 +4,7 @@ An agent that starts publishes a `Gap`: the period in which it was not running. 
 machine has one, their intersection is an outage of the whole cluster. One agent records it as an
 episode that has already ended, so each channel gets one message. Agents then withdraw their gaps,
 and they also do so if some machine has none, because that machine has been running for longer.
+After an ordinary start, the gaps just expire, because every withdrawal is sent to every machine.
 
 A gap is shared as a duration and an entry's age, so the machines' clocks need not agree.
 """
@@ -35,7 +36,8 @@ GAP_PREFIX, OUTAGE_PREFIX = "gap:", "outage:"  # of keys in the incident store
 MIN_OUTAGE_NS = 60 * SECOND
 GAP_ARRIVAL_NS = 45 * SECOND  # by then, the gap of a machine that has just started has arrived
 SEARCH_NS = 600 * SECOND  # by then, NTP has shown a machine without a clock how long it was off
-GAP_LIFETIME_NS = 3600 * SECOND
+MAX_LINGER_NS = 120 * SECOND  # a gap that expires this soon is not withdrawn
+GAP_LIFETIME_NS = SEARCH_NS + MAX_LINGER_NS  # a longer search publishes the gap again
 OUTAGE_LIFETIME_NS = 90 * 24 * 3600 * SECOND  # as long as the status page looks back
 TOLERANCE_NS = 5 * SECOND  # ages are rounded to seconds
 
@@ -104,7 +106,7 @@ class OutageReporter:
             if self._evaluator.freshness.standing(now) is not Standing.CURRENT:
                 self._give_up_at = self._report_at = NEVER
             elif self._settle(now):
-                self._store.remove([key], now)
+                self._withdraw(key, now)
                 self._is_finished = True
         if self._agent.node.outbox:
             self._agent.flush()
@@ -122,6 +124,11 @@ class OutageReporter:
             text = f"{seconds if is_known else 'unknown'} {how}"
             uptime_seconds = (now - self._agent.started_ns) // SECOND
             self._store.put({key: text}, now, GAP_LIFETIME_NS, uptime_seconds)
+
+    def _withdraw(self, key: str, now: int) -> None:
+        entry = self._store.get(key, now)
+        if entry is not None and entry.life * SECOND > MAX_LINGER_NS:
+            self._store.remove([key], now)
 
     def _find_gap(self, name: str, generation: int, now: int) -> Gap | None:
         entry = self._store.get(GAP_PREFIX + name, now)
