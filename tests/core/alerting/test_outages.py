@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from priomon_core.alerting import confirmed_deaths
 from priomon_core.alerting.episodes import Episode
 from priomon_core.alerting.freshness import MAX_QUIET_PERIODS
 from priomon_core.alerting.incidents import CUT_OFF
@@ -14,9 +15,9 @@ from priomon_core.alerting.outages import MAX_AWAY_NS, Outages
 from priomon_core.cluster.live_nodes import live_keys
 from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS
 from priomon_core.config import SECOND
-from priomon_core.state.messages import State
+from priomon_core.state.messages import Ask, State
 from tests.support.core_cluster import CoreCluster
-from tests.support.lone_node import Prober
+from tests.support.lone_node import Prober, lone_stores
 from tests.support.member_cluster import MemberCluster
 from tests.support.notifying_cluster import Inbox, settled
 
@@ -118,6 +119,68 @@ def test_deaths_that_were_reported_do_not_count_towards_the_majority() -> None:
     inbox.cluster.crash("n2")
     inbox.run(60)
     assert inbox.changes[2:] == [("down n2", True)]
+
+
+def wait_with_episodes(inbox: Inbox) -> None:
+    """Let no node record an absence, as during the `for` of the rule `down`."""
+    inbox.rules = lambda name: dict.fromkeys(f"down {each}" for each in inbox.cluster.members)
+
+
+def count_death_records(inbox: Inbox, name: str) -> int:
+    incidents = inbox.cluster.members[name].node.stores.incidents
+    return len(incidents.find(confirmed_deaths.PREFIX, inbox.cluster.now))
+
+
+def test_nodes_that_die_one_by_one_leave_a_majority_before_they_are_reported() -> None:
+    inbox = settled(4)
+    wait_with_episodes(inbox)
+    for name in ("n1", "n2", "n3"):
+        inbox.cluster.crash(name)
+        inbox.run(45)
+    assert (inbox.changes, inbox.cut_off) == ([], [])
+    inbox.rules = lambda name: {}
+    inbox.run(10)
+    assert sorted(inbox.changes) == [(f"down n{number}", True) for number in (1, 2, 3)]
+
+
+def test_death_that_is_reported_in_time_needs_no_other_record() -> None:
+    inbox = settled(4)
+    inbox.cluster.crash("n3")
+    inbox.run(60)
+    assert count_death_records(inbox, "n0") == 0
+
+
+def test_node_that_gets_no_acks_does_not_shrink_the_cluster() -> None:
+    peers = Prober(peers=4)
+    node = SimpleNamespace(replica=peers.replica, detection=peers.detection, stores=lone_stores())
+    outages = Outages(node)
+    for key in peers.keys[:2]:
+        peers.detection.condemn(key, peers.now, "test")
+    for _ in range(300):  # the other two seem alive, but do not hear this node
+        peers.now += SECOND
+        outages.evaluate(peers.now)
+        for peer in (2, 3):
+            peers.receive(peer, Ask.PING)
+    assert not outages.lacks_majority
+    peers.detection.condemn(peers.keys[2], peers.now, "test")
+    outages.evaluate(peers.now)
+    assert outages.lacks_majority
+
+
+def test_record_of_a_death_does_not_apply_to_a_later_one() -> None:
+    inbox = settled(3)
+    wait_with_episodes(inbox)
+    for _ in range(2):
+        inbox.cluster.heal()
+        inbox.run(30)
+        inbox.cluster.split(["n0", "n1"], ["n2"])
+        inbox.run(45)
+    assert count_death_records(inbox, "n0") == 1
+    inbox.cluster.heal()
+    inbox.run(30)
+    inbox.cluster.split(["n0"], ["n1", "n2"])
+    inbox.run(60)
+    assert inbox.cut_off == ["n0"]
 
 
 class NotifyingMemberCluster(MemberCluster):
