@@ -122,6 +122,7 @@ class Recipients:
         self._lost_in_outage: set[str] = set()
         self._down_before_outage: set[str] = set()  # these may be reported until they return
         self._left_gracefully: set[str] = set()
+        self._returned: set[str] = set()  # since the last message about the end of an outage
         # By incident.
         self._firing: set[str] = set()  # of the rules other than `down`
         self._unrecorded: set[str] = set()  # the sender could not record whether it was sent
@@ -183,6 +184,7 @@ class Recipients:
         """Record that a node is reachable again, and check that its absence was reported."""
         since = self._unreachable_since.pop(name, now)  # an upgraded node was never lost
         self._returned_at[name] = now
+        self._returned.add(name)
         deadlines = self.deadlines
         deadline = deadlines.after_outage if name in self._lost_in_outage else deadlines.notify
         needs_report = name not in self._reported_down and name not in self._left_gracefully
@@ -221,12 +223,17 @@ class Recipients:
             if unrecorded:
                 self._unrecorded.add(incident)
 
-    def receive_summary(self, changes: Sequence[Change]) -> None:
-        """Record a message about outages that ended before they could be reported."""
+    def receive_summary(self, changes: Sequence[Change], now: int = 0) -> None:
+        """Check a message about outages that ended before they could be reported."""
         self.result.counts["messages"] += 1
         for incident, _ in changes:
             if rule_of(incident) == DOWN:
-                self._reported_down.discard(name := incident.partition(" ")[2])
+                name = incident.partition(" ")[2]
+                were_down = self._returned, self._unreachable_since, self._down_before_outage
+                if not any(name in each for each in (*were_down, self._reported_down)):
+                    self._add_flaw("false", name, now)
+                self._reported_down.discard(name)
+                self._returned.discard(name)
                 self._note_late_report(name)
 
     def send_failed(self, changes: Sequence[Change], unrecorded: bool) -> None:
@@ -265,6 +272,7 @@ class Recipients:
             self._down_reports[name] += 1
         else:
             self._reported_down.discard(name)
+            self._returned.discard(name)
 
     def _check_other_change(self, incident: str, firing: bool, now: int, is_cut_off: bool) -> None:
         """Check an alarm or a cut-off, of which only repeats are flaws."""

@@ -42,6 +42,11 @@ class AlertReport(NamedTuple):
         """The alerts and all-clears that the recipients had been sent already."""
         return [flaw for flaw in self.flaws if "twice" in flaw.kind]
 
+    @property
+    def false_alerts(self) -> list[Flaw]:
+        """The reports of machines as down, or as briefly down, although they were reachable."""
+        return [flaw for flaw in self.flaws if flaw.kind == "false"]
+
     def to_dict(self) -> dict[str, Any]:
         """Return the report for JSON, with its times in seconds."""
         return {
@@ -56,6 +61,7 @@ class AlertReport(NamedTuple):
                 }
                 for at, sender, changes, is_summary in self.messages
             ],
+            "false_alerts": len(self.false_alerts),
             "duplicates": len(self.duplicates),
             "flaws": [
                 {"at": at / SECOND, "subject": name, "kind": kind} for kind, name, at in self.flaws

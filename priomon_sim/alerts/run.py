@@ -227,7 +227,7 @@ class AlertingRun:
         self._log(f"recipients get {changes}")
         self.messages.append(Message(now, self._names[sender], changes, is_summary))
         if is_summary:
-            self.recipients.receive_summary(changes)
+            self.recipients.receive_summary(changes, now)
         else:
             self.recipients.receive(changes, now, unrecorded=self._is_cut_off(sender))
 

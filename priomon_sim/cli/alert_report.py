@@ -29,6 +29,7 @@ def print_report(name: str, report: AlertReport) -> None:
     """Print the messages of one run, what was wrong with them, and what they cost."""
     counts = [
         format_count(len(report.messages), "message"),
+        format_count(len(report.false_alerts), "false alert"),
         format_count(len(report.duplicates), "duplicate"),
         format_count(len(report.unreported), "unreported outage"),
     ]

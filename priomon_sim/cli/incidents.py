@@ -57,8 +57,8 @@ def incidents(
     """Measure how reliably notifications are sent during faults.
 
     With SCENARIO, its nodes run the agents' alerting during its own faults and alarms. The command
-    lists each message, the duplicates, the outages that nobody reported, and each group's bytes of
-    shared state. Nothing is stored.
+    lists each message, the false alerts and duplicates, the outages that nobody reported, and each
+    group's bytes of shared state. Nothing is stored.
 
     Without one, each run simulates a cluster in which nodes crash, are partitioned, restart for an
     upgrade, and die while sending a notification. It has about 30 incidents, and ends with a power

@@ -46,9 +46,17 @@ def test_command_lists_messages_outages_and_bytes(incidents):
     assert (run["duplicates"], run["flaws"], [*run["shared_state"]]) == (0, [], ["hub", "shop"])
 
     text = " ".join(incidents().stdout.split())
-    assert text.startswith("shops, seed 1: 2 messages, 0 duplicates, 1 unreported outage")
+    assert text.startswith("shops, seed 1: 2 messages, 0 false alerts, 0 duplicates, 1 unreported")
     assert f"{alert['at']:.1f} s │ {alert['sender']} │ down: shop-1" in text
     assert "no longer down: shop-1" in text and "it ended before an alert was due" in text
+
+
+def test_headline_counts_false_alerts(incidents):
+    # Each of two machines that lose each other reports the other.
+    pair = ["--set", "groups.shop.count=0", "--set", "duration=50"]
+    pair += ["--set", "faults=[{kind: partition, at: 20 s, nodes: hub-0, lasts: 25 s}]"]
+    assert ", 1 false alert, " in incidents(*pair).stdout
+    assert json.loads(incidents(*pair, "--json").stdout)["runs"][0]["false_alerts"] == 1
 
 
 def test_each_seed_is_a_run(incidents):

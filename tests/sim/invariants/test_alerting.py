@@ -108,6 +108,9 @@ def test_duplicate_of_a_notification_that_its_sender_did_not_record_is_counted_s
         ("lose 0, down 5, return 10, finish 100", []),
         ("lose 0, down 5, return 10, finish 101", ["10.0 s, a: end lost"]),
         ("lose 0, down 5, return 10, summary 20, finish 999", []),
+        ("summary 20", ["20.0 s, a: false"]),
+        ("lose 0, return 5, summary 99", []),
+        ("lose 0, down 5, return 10, up 70, summary 200", ["200.0 s, a: false"]),
         ("lose 0, down 1, return 2, up 3, lose 4, down 5, return 10, finish 160", []),
     ],
 )
@@ -120,7 +123,7 @@ def test_notifications_are_judged_with_the_documented_deadlines(history, finding
         "outage": lambda now: recipients.power_failed(),
         "down": lambda now: recipients.receive([("down a", True)], now),
         "up": lambda now: recipients.receive([("down a", False)], now),
-        "summary": lambda now: recipients.receive_summary([("down a", False)]),
+        "summary": lambda now: recipients.receive_summary([("down a", False)], now),
         "finish": recipients.finish,
     }
     for action, seconds in map(str.split, history.split(", ")):
