@@ -250,6 +250,16 @@ def describe_growth(
     return Statement(thing, f"will {goal} in about {format_duration(seconds)}", details)
 
 
+def describe_changed_threshold(
+    rule: Rule, subject: Subject, metric: Metric, threshold: float
+) -> Statement:
+    """Describe the end of an alert whose value need not have changed."""
+    thing = metric.name.replace("_", " ") if subject.kind == MACHINE else subject.name
+    limit = format_quantity(threshold, metric.unit).strip()
+    predicate = f"is within the new threshold of the rule {rule.name}"
+    return Statement(thing, predicate, f"The threshold is now {limit}.")
+
+
 def describe_resolution(
     rule: Rule, subject: Subject, reason: Reason, is_check: bool = False
 ) -> Statement:

@@ -23,6 +23,7 @@ from priomon_monitor.alerts.evaluation.assessments import (
     is_assessed,
     read_assessment,
 )
+from priomon_monitor.alerts.evaluation.first_readings import publish_sampling_interval
 from priomon_monitor.alerts.evaluation.lifecycle import Alert
 from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_monitor.alerts.evaluation.watch import Watch
@@ -115,6 +116,7 @@ class Assessor:
     def _build_watches(self, now: int) -> None:
         agent, identity = self._agent, self._agent.identity
         self._ledger.refresh(agent.now_ns())  # the first sample precedes the first evaluation
+        publish_sampling_interval(agent.node.stores.status, agent.sample_every, agent.now_ns())
         previous = {watch.rule.name: watch for watch in self._watches.values()}
         published, self._published, self._watches = self._published, {}, {}
         for rule in self._find_rules():

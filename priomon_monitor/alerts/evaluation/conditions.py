@@ -81,7 +81,8 @@ class Conditions:
         for each in self._find_limits(rule, incident, STORAGE):
             if each.holds(percent, incident in self.holding):
                 resolves = wording.describe_end(each, STORAGE.unit)
-                return Holds(wording.describe_full_filesystem(filesystem), resolves=resolves)
+                statement = wording.describe_full_filesystem(filesystem)
+                return Holds(statement, resolves=resolves, threshold=each.threshold)
         return self._recovery(rule, incident)
 
     def may_begin(self, rule: Rule, filesystem: FileSystem) -> bool:
@@ -230,4 +231,5 @@ def _describe_breach(
     else:
         statement = wording.describe_threshold(metric, value, limit.threshold)
     resolves = wording.describe_end(limit, metric.unit)
-    return Holds(statement, is_check=metric.unit == CHECK_UNIT, resolves=resolves)
+    is_check = metric.unit == CHECK_UNIT
+    return Holds(statement, is_check=is_check, resolves=resolves, threshold=limit.threshold)

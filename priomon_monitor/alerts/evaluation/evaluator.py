@@ -29,6 +29,7 @@ from priomon_monitor.alerts.evaluation.assessor import Assessor
 from priomon_monitor.alerts.evaluation.causes import Causes
 from priomon_monitor.alerts.evaluation.crossings import find_crossings
 from priomon_monitor.alerts.evaluation.episode_writer import EpisodeWriter, Evaluation
+from priomon_monitor.alerts.evaluation.first_readings import StartingMachines
 from priomon_monitor.alerts.evaluation.forecasts import SeriesReader
 from priomon_monitor.alerts.evaluation.lifecycle import Alert, advance_alerts
 from priomon_monitor.alerts.evaluation.metric_rules import MetricRules, filesystem_instrument
@@ -109,6 +110,7 @@ class AlertEvaluator:
         self._is_calm = False
         self._rotation = Rotation(self.ledger.firing)
         self._tracker = MachineTracker(agent)
+        self._starting = StartingMachines(stores.status, agent.now_ns)
         self._rule_inputs: object = None
         self._observations: dict[str, Observation] = {}  # of the last evaluation
 
@@ -238,6 +240,7 @@ class AlertEvaluator:
         self.machines = tracker.by_name
         if tracker.member_changes != member_changes:
             rulebook.set_metrics(cluster_metrics(agent))
+            self._starting.set_members(self.machines.values())
             running = {
                 name for name, each in self.machines.items() if each.is_live and each.release
             }
@@ -278,6 +281,7 @@ class AlertEvaluator:
             has_majority,
             self._absences.is_permanent,
             has_configuration,
+            self._starting,
         )
 
     def _report_changes(self, observed: Iterable[str], previous: Mapping[str, Alert]) -> None:

@@ -48,6 +48,7 @@ class Alert:
     title: str = ""  # see `Statement.title`
     not_before: int | None = None  # see `Holds.not_before`
     resolves: str = ""  # see `Holds.resolves`
+    threshold: float | None = None  # see `Holds.threshold`
 
     @property
     def subject(self) -> Subject:
@@ -156,6 +157,7 @@ def _alert_for(
         title=seen.statement.title(subject.node),
         not_before=seen.not_before,
         resolves=seen.resolves,
+        threshold=seen.threshold,
     )
     is_firing = was_firing or is_reported or alert.has_waited
     return alert if is_firing else replace(alert, state="pending")
@@ -193,6 +195,7 @@ def _dump_alert(alert: Alert, now: int) -> dict[str, Any]:
     return {
         "rule": [rule.name, rule.severity, rule.wait, rule.metric],
         "thresholds": [rule.above, rule.below, rule.within],
+        "reached": alert.threshold,
         "node": alert.node,
         "part": alert.part,
         "state": alert.state,
@@ -234,4 +237,5 @@ def _parse_alert(entry: Mapping[str, Any]) -> Alert:
         observed=observed,
         ended=ended,
         title=str(entry["title"]),
+        threshold=None if entry.get("reached") is None else float(entry["reached"]),
     )

@@ -10,16 +10,18 @@ from priomon_core.alerting.episodes import Evidence
 from priomon_core.alerting.incidents import DOWN, FILESYSTEM, Incident, Subject
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.config import SECOND
-from priomon_core.metrics import ABSENT
+from priomon_core.metrics import ABSENT, STORAGE
 from priomon_core.shared import filesystems
 from priomon_core.shared.status import ASSESSMENT_TOPIC, StatusStore
+from priomon_monitor.alerts import wording
 from priomon_monitor.alerts.evaluation.assessments import is_assessed, read_assessment
 from priomon_monitor.alerts.evaluation.averages import Averages
 from priomon_monitor.alerts.evaluation.conditions import Conditions, observe_assessment
 from priomon_monitor.alerts.evaluation.filesystems import subject_of
+from priomon_monitor.alerts.evaluation.first_readings import lacks_reading
 from priomon_monitor.alerts.evaluation.forecasts import Forecasts, SeriesReader
 from priomon_monitor.alerts.evaluation.lifecycle import Alert
-from priomon_monitor.alerts.evaluation.limits import is_reached_with
+from priomon_monitor.alerts.evaluation.limits import find_limits, is_reached_with
 from priomon_monitor.alerts.evaluation.muting import Instrument
 from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
@@ -31,7 +33,6 @@ from priomon_node.cluster.shared_state import PUBLISH_INTERVAL_NS
 from priomon_node.settings.rules import AWAY, Rule, rule_for
 
 # An alert is resolved after its machine has been up for this long without a value for the metric.
-# A value is also missing briefly after a restart, or when a metric is discovered.
 MAX_UNMEASURED_NS = 300 * SECOND
 # After a restart or a change of the rules, a machine's new assessments get this long to arrive.
 ASSESSMENT_TIMEOUT_NS = 10 * SECOND
@@ -201,7 +202,28 @@ class MetricRules:
             self._unmeasured_since.pop(key, None)
         elif view.now - self._unmeasured_since.setdefault(key, view.now) < MAX_UNMEASURED_NS:
             return Unknown("the metric has no value")
-        return observation._replace(rule=rule) if isinstance(observation, Holds) else observation
+        if isinstance(observation, Holds):
+            return observation._replace(rule=rule)
+        if isinstance(observation, Unknown) or not (is_open or key in view.active):
+            return observation
+        if machine.name in view.starting and lacks_reading(machine, rule):
+            return Unknown("the machine has not taken its first reading yet")
+        return self._name_changed_threshold(observation, rule, incident, machine)
+
+    def _name_changed_threshold(
+        self, clear: Clear, rule: Rule, incident: Incident, machine: Machine
+    ) -> Clear:
+        """Do not call it a recovery if an alert ends because its threshold has moved."""
+        alert, reading = self._find_alert(incident.key), machine.readings.get(rule.metric)
+        metric = STORAGE if rule.is_per_filesystem else reading and reading.metric
+        if alert is None or alert.threshold is None or not metric or rule.within:
+            return clear
+        limits, old = find_limits(rule, metric), alert.threshold
+        if clear.reason != Reason.RECOVERED or not limits or any(it.holds(old) for it in limits):
+            return clear
+        new = min((each.threshold for each in limits), key=lambda each: abs(each - old))
+        statement = wording.describe_changed_threshold(rule, incident.subject, metric, new)
+        return clear._replace(statement=statement)
 
     def _is_edited(self, rule: Rule, key: str) -> bool:
         """Return whether an open alert has yet to reach the threshold that its rule has now."""

@@ -48,6 +48,8 @@ class Holds(NamedTuple):
     """The value at which the alert ends, such as "at 85%", if it is about a threshold."""
     began: int | None = None
     """The start to report (ns), if it precedes `since`, from which the rule's wait counts."""
+    threshold: float | None = None
+    """The threshold that a value has reached, if the alert is about one."""
 
     def date_start(self, observed_since: int) -> int:
         """Return the start to report for a condition that was observed since a time (ns)."""
@@ -91,6 +93,8 @@ class View(NamedTuple):
     """Whether this machine may claim an absence, such as that a job has not reported."""
     has_configuration: bool = True
     """False if this agent could not read its file, so that a missing check may still exist."""
+    starting: Container[str] = ()
+    """The names of the machines that may still be taking their first readings."""
 
 
 class AlertSource(Protocol):

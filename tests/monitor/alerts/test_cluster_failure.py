@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from priomon_monitor.alerts import watchdog
-from priomon_monitor.alerts.cluster_outages import list_outages
+from priomon_monitor.alerts.cluster_outages import GAP_PREFIX, list_outages
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.evaluation.absences import Absences
 from tests.histories.history import CHANNELS
@@ -68,6 +68,37 @@ def test_machine_that_stays_off_is_named():
         player.run(*each("crash", "a1 a2 a3"), ("sleep", 300), *each("start"), ("wait", 210))
     (alert,) = outage_alerts(player)
     assert "a3 cannot be reached" in alert["text"]
+
+
+def test_idle_cluster_writes_nothing_after_its_start():
+    with Cluster(ALERTS, period=5) as cluster:
+        cluster.start("hub")
+        cluster.start("kiosk", data="100MB/month")
+        cluster.wait(60)
+        writes = []
+        for agent in cluster.agents.values():
+            agent.node.stores.write_listeners.append(lambda _, entries, now: writes.extend(entries))
+        cluster.wait(900)
+        assert writes == []
+        assert not cluster["hub"].agent.node.stores.incidents.find(GAP_PREFIX, agent.now_ns())
+
+
+def test_power_cut_is_reported_although_most_machines_return_after_the_first_gap_has_expired():
+    with playing("a1 a2 a3") as player:
+        player.run(*each("crash", "a1 a2 a3"), ("sleep", 300), ("start", "a1"), ("wait", 800))
+        player.run(*each("start", "a2 a3"), ("wait", 70))
+    (alert,) = outage_alerts(player)
+    assert alert["title"] == "PrioMon was down on all machines for about 5 min"
+
+
+def test_servers_that_crash_a_minute_apart_are_both_reported_after_a_longer_wait():
+    with Cluster(ALERTS, alerts={"down": {"for": "2m"}}) as cluster:
+        cluster.start("a1", "a2", "a3")
+        for name, seconds in ("a2", 30), ("a3", 60):
+            cluster.wait(seconds)
+            cluster.crash(name)
+        cluster.wait(150)
+    assert cluster.channel.titles == ["a2 is down", "a3 is down"]
 
 
 def set_watchdog(player, url=URL):

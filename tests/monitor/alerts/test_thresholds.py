@@ -19,6 +19,7 @@ from tests.monitor.alerts.site import Site
 from tests.support.threshold_traces import MACHINES, Case, compare, generate, play
 
 FIRING, RESOLVED = "memory on n1 is 96% full", "Resolved: memory on n1 is no longer full"
+RAISED = "Resolved: memory on n1 is within the new threshold of the rule memory_full"
 
 
 @pytest.fixture
@@ -123,7 +124,7 @@ def test_alert_within_its_margin_quotes_its_peak_and_the_current_value(site):
 
 @pytest.mark.verify
 @pytest.mark.parametrize("is_off", [False, True])
-@pytest.mark.parametrize(("above", "titles"), [(98, [RESOLVED]), (96, []), (90, [])])
+@pytest.mark.parametrize(("above", "titles"), [(98, [RAISED]), (96, []), (90, [])])
 def test_alert_of_an_edited_rule_needs_the_new_threshold(site, above, titles, is_off):
     use_memory(site, (96.5, 10), (89, 5))
     if is_off:
@@ -155,6 +156,21 @@ def test_alert_of_a_file_system_needs_the_new_threshold_too(site):
     run_command(site, "rule", "disk_full", "--above", "96")
     site.wait(3)
     assert not any(host.evaluator.holds("disk_full:filesystem:/srv n1") for host in site.running)
+    site.wait(70)
+    assert site.titles[-1].endswith("/srv on n1 is within the new threshold of the rule disk_full")
+
+
+def test_alert_that_a_raised_alarm_ends_says_so():
+    with Site() as site:
+        site.settings["alerts"] = {"alarm": {"for": "5s"}}
+        site.start("n1", metrics={"memory": {"alarm": 30}})
+        site.wait(20)
+        site["n1"].reload(metrics={"memory": {"alarm": 60}})
+        site.wait(80)
+    assert site.channel.last_alerts[0]["text"].startswith(
+        "Resolved: memory on n1 is within the new threshold of the rule memory_alarm. "
+        "The threshold is now 60%."
+    )
 
 
 @pytest.mark.parametrize(("sample", "state"), [(92, "clear"), (96, "firing")])
