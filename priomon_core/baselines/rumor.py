@@ -18,7 +18,7 @@ every node that receives them.
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 
 from priomon_core.config import GossipSettings
 from priomon_core.metrics import Priority
@@ -50,14 +50,19 @@ class Rumor(Strategy):
         self._interval = settings.period // settings.flushes
         self.outbox = self._repair.outbox
         self.deadline = 0
+        self._has_detector = False
+
+    def _core_avoid(self, unreachable: Container[int]) -> None:
+        """Note that the node has a failure detector, because only then does it call this."""
+        self._has_detector = True
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Run anti-entropy with each peer if due, and push the updates that are still spreading."""
         compare = self._repair.due(False)
-        for peer in peers:  # the failure detector uses this first message as its probe
+        for peer in peers:  # a failure detector uses this first message as its probe
             if compare:
                 self._repair.compare(peer, self._repair.forced)
-            else:
+            elif self._has_detector:
                 self.outbox.append((peer, Summary(self.replica.key, None)))
         self._push_periodic(Priority.LOW, peers, now)
 

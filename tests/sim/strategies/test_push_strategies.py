@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+import priomon_sim as sim
 from priomon_core.baselines.rumor import Rumor
 from priomon_core.config import NEVER, SECOND, GossipSettings
 from priomon_core.metrics import BUILT_IN, Metric, Priority
@@ -298,3 +299,11 @@ def test_frequent_alarms_are_batched(tmp_path: Path) -> None:
     summary = run_with_flapping_alarms(tmp_path, 100, "0%")
     assert summary["messages_per_node_per_second"] < 13.5  # 10 to 13 by seed, and 15 unbatched
     assert summary["alarm_seconds"]["p99"] < 1.5
+
+
+@pytest.mark.parametrize("detector", ["none", "swim"])
+def test_rumor_sends_probes_only_for_a_detector(detector):
+    settings = {"gossip": {"strategy": "rumor"}, "detection": {"detector": detector}}
+    parts = sim.run(nodes=6, duration="15 s", workload="synthetic", **settings).traffic_by_purpose
+    probes = parts.get("failure detection", {}).get("bytes_per_second", 0)
+    assert (probes > 0) is (detector == "swim")
