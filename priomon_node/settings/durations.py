@@ -6,19 +6,9 @@ import math
 import re
 
 from priomon_core.errors import SettingError
+from priomon_core.units import SECONDS_BY_UNIT, read_seconds
 
-_UNITS = (
-    (0.001, "ms msec msecs millisecond milliseconds"),
-    (1, "s sec secs second seconds"),
-    (60, "m min mins minute minutes"),
-    (3600, "h hr hrs hour hours"),
-    (86_400, "d day days"),
-    (7 * 86_400, "w week weeks"),
-)
-_SECONDS_BY_UNIT = {name: seconds for seconds, names in _UNITS for name in names.split()}
-_CALENDAR_UNITS = ("mo", "month", "months", "y", "year", "years")
-_NUMBER = r"[1-9]\d{0,2}(?:,\d{3})+|\d+(?:\.\d+)?|\.\d+"
-_TERM = re.compile(rf"({_NUMBER})\s*([A-Za-z]+),?\s*(?:and\s+)?")
+_CALENDAR_UNIT = re.compile(r"\d\s*(mo|months?|y|years?)(?![a-z])", re.IGNORECASE)
 
 
 def read_duration(text: str) -> float:
@@ -26,32 +16,20 @@ def read_duration(text: str) -> float:
 
     Raises `SettingError`.
     """
-    invalid = SettingError(f"expected a time such as 90s, 10m, 2h or 1d, found {text!r}")
-    rest = f"{text}s" if re.fullmatch(_NUMBER, text) else text
-    terms: dict[float, float] = {}  # the number of each unit
-    while rest or not terms:
-        term = _TERM.match(rest)
-        if term is None:
-            raise invalid
-        number, unit = term.groups()
-        if unit.lower() in _CALENDAR_UNITS:
-            raise SettingError(
-                f"months and years vary in length; write {text!r} in days, such as 31d or 366d"
-            )
-        length = _SECONDS_BY_UNIT.get(unit.lower())
-        if length is None or length in terms:
-            raise invalid
-        terms[length] = float(number.replace(",", ""))
-        rest = rest[term.end() :]
-    seconds = sum(length * count for length, count in terms.items())
-    if not math.isfinite(seconds):
-        raise invalid
-    return round(seconds, 9)  # otherwise 1.1h would be 3960.0000000000005 s
+    seconds = read_seconds(text)
+    if seconds is not None and 0 <= float(seconds) < math.inf:
+        return round(abs(float(seconds)), 9)
+    if _CALENDAR_UNIT.search(text):
+        raise SettingError(
+            f"months and years vary in length; write {text!r} in days, such as 31d or 366d"
+        )
+    raise SettingError(f"expected a time such as 90s, 10m, 2h or 1d, found {text!r}")
 
 
 def write_duration(seconds: float) -> str:
     """Format a time in the largest unit that gives a whole number, such as 90s, 5m or 1d."""
     for unit in "dhms":
-        if seconds and seconds % _SECONDS_BY_UNIT[unit] == 0:
-            return f"{seconds / _SECONDS_BY_UNIT[unit]:.0f}{unit}"
+        length = int(SECONDS_BY_UNIT[unit])
+        if seconds and seconds % length == 0:
+            return f"{seconds / length:.0f}{unit}"
     return f"{seconds * 1000:f}".rstrip("0").rstrip(".") + "ms" if seconds else "0s"

@@ -23,6 +23,7 @@ from priomon_core.config import STRATEGIES, PluginKind
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.state.description import validate_tag
 from priomon_core.state.identity import Address, Identity, shorten_name
+from priomon_core.units import read_monthly_bytes
 from priomon_node.runtime.unicode import repair_text
 from priomon_node.settings.durations import read_duration
 
@@ -312,11 +313,9 @@ def parse_tags(raw: RawValue) -> tuple[str, ...]:
 def parse_data_budget(raw: RawValue) -> int:
     """Parse an amount such as 10MB/month into bytes per month."""
     text = parse_text(raw)
-    match = re.fullmatch(r"(\d+(?:\.\d+)?) ?([kMG])B/month", text, re.IGNORECASE)
-    if match is not None:
-        budget = round(float(match[1]) * {"k": 1e3, "m": 1e6, "g": 1e9}[match[2].lower()])
-        if budget:
-            return budget
+    budget = read_monthly_bytes(text)
+    if budget is not None and 0.5 < float(budget) < math.inf:
+        return round(budget)
     raise SettingError(f"expected an amount such as 10MB/month or 1GB/month, found {text!r}")
 
 

@@ -9,17 +9,26 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from decimal import Decimal
 from random import Random
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 
 from pydantic import GetCoreSchemaHandler, GetJsonSchemaHandler
 from pydantic_core import CoreSchema, core_schema
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
+from priomon_core.units import (
+    BUDGET_PATTERN,
+    BYTES_BY_PREFIX,
+    DURATION_PATTERN,
+    SECONDS_BY_UNIT,
+    read_monthly_bytes,
+    read_seconds,
+)
 from priomon_sim.scenario.errors import describe_value, join_words
 
 NUMBER = r"[-+]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][-+]?[0-9]{1,3})?"
@@ -32,7 +41,6 @@ OTHER_SPELLINGS = {
     re.compile(r"(?<=[\d\s])[mM](?:bps|[bB]it/s)\s*$"): "Mbit/s",
     re.compile(r"(?<=[\d\s])[gG](?:bps|[bB]it/s)\s*$"): "Gbit/s",
     re.compile(r"(?<=[\d\s])bps\s*$"): "bit/s",
-    re.compile(r"(?<=B)(?i:\s*(?:/|\sper\s)\s*mo(?:nth)?)\s*$"): "/month",
 }
 
 
@@ -41,6 +49,14 @@ def _split_quantity(text: str) -> re.Match[str] | None:
     for pattern, usual in OTHER_SPELLINGS.items():
         text = pattern.sub(usual, text)
     return QUANTITY.fullmatch(text)
+
+
+class Spellings(NamedTuple):
+    """The spellings of a quantity that agents accept too. `read` gives a number of `unit`."""
+
+    read: Callable[[str], Decimal | None]
+    pattern: str
+    unit: str
 
 
 @dataclass(frozen=True, eq=False)
@@ -58,31 +74,37 @@ class Quantity:
     minimum: Decimal
     maximum: Decimal
     is_integer: bool
+    spellings: Spellings | None = None
 
     def parse(self, value: object) -> float:
         """Convert a number or a string with a unit to base units. Raises `SettingError`."""
+        exact = self._read(value)
+        if not self.minimum <= exact <= self.maximum:
+            limits = (
+                f"from {self._format_exact(self.minimum)} to {self._format_exact(self.maximum)}"
+            )
+            raise SettingError(f"found {str(value).strip()}, expected {self.name} {limits}")
+        return int(exact.to_integral_value()) if self.is_integer else float(exact)
+
+    def _read(self, value: object) -> Decimal:
+        if self.spellings and isinstance(value, str):
+            number = self.spellings.read(value)
+            if number is not None:
+                return number * self.units.get(self.spellings.unit, 1)
         match = None
         if isinstance(value, (int, float, str)) and not isinstance(value, bool):
             match = _split_quantity(DECIMAL_COMMA.sub(r"\1.\2", str(value)))
         if not match:
             raise SettingError(f"found {describe_value(value)}, expected {self._example()}")
-        number, unit = match.groups()
+        digits, unit = match.groups()
         # Units are case-insensitive, except where the case distinguishes bits from bytes.
         if "b" not in unit.lower():
             unit = next((known for known in self.units if known.lower() == unit.lower()), unit)
         factor = self.units.get(unit) if unit else self.default_factor
-        found = str(value).strip()
         if factor is None:
-            raise SettingError(
-                f"found {found}, expected {self.name} in {join_words(list(self.units))}"
-            )
-        exact = Decimal(number) * factor
-        if not self.minimum <= exact <= self.maximum:
-            limits = (
-                f"from {self._format_exact(self.minimum)} to {self._format_exact(self.maximum)}"
-            )
-            raise SettingError(f"found {found}, expected {self.name} {limits}")
-        return int(exact.to_integral_value()) if self.is_integer else float(exact)
+            units = join_words(list(self.units))
+            raise SettingError(f"found {str(value).strip()}, expected {self.name} in {units}")
+        return Decimal(digits) * factor
 
     def format(self, value: float) -> str:
         """Format a value exactly and briefly, preferring whole numbers: 90 s, not 1.5 min."""
@@ -123,23 +145,24 @@ class Quantity:
         if self.default_factor is not None:
             types.append("number")
             unit += "?"
-        return {"type": types, "pattern": rf"^\s*{NUMBER}\s*{unit}\s*$"}
+        pattern = self.spellings.pattern if self.spellings else rf"^\s*{NUMBER}\s*{unit}\s*$"
+        return {"type": types, "pattern": pattern}
 
 
 def _factors(**units: int) -> dict[str, Decimal]:
     return {unit: Decimal(factor) for unit, factor in units.items()}
 
 
-_PREFIXES = _factors(M=10**6, k=10**3, G=10**9)
-_RATE_PREFIXES = _PREFIXES | {"": Decimal(1)}
+_RATE_PREFIXES = BYTES_BY_PREFIX | {"": Decimal(1)}
 
 DURATION = Quantity(
     name="a duration",
-    units=_factors(s=SECOND, ms=10**6, us=1000, ns=1, min=60 * SECOND, h=3600 * SECOND),
+    units={unit: SECONDS_BY_UNIT[unit] * SECOND for unit in ("s", "ms", "us", "ns", "min", "h")},
     default_factor=Decimal(SECOND),
     minimum=Decimal(0),
     maximum=Decimal(87_600 * 3600 * SECOND),  # ten years, so that sums of durations fit in 64 bits
     is_integer=True,
+    spellings=Spellings(read_seconds, DURATION_PATTERN, "s"),
 )
 POSITIVE_DURATION = replace(DURATION, minimum=Decimal(1))
 SHARE = Quantity(
@@ -171,11 +194,12 @@ SIZE = Quantity(
 )
 BUDGET = Quantity(
     name="a data budget",
-    units={f"{prefix}B/month": factor for prefix, factor in _PREFIXES.items()},
+    units={f"{prefix}B/month": factor for prefix, factor in BYTES_BY_PREFIX.items()},
     default_factor=None,
     minimum=Decimal(10**4),
     maximum=Decimal(10**15),
     is_integer=True,
+    spellings=Spellings(read_monthly_bytes, BUDGET_PATTERN, "B/month"),
 )
 
 Duration = Annotated[int, DURATION]
@@ -187,6 +211,7 @@ Budget = Annotated[int, BUDGET]
 
 # For each quantity: the factor from its base unit to the unit in result tables, and that unit.
 TABLE_UNITS = {DURATION: (1 / SECOND, "s"), SHARE: (1.0, ""), RATE: (1.0, "B/s"), SIZE: (1.0, "B")}
+FREE_TEXT_PATH = re.compile(r"parameters\b|\b(name|unit|path|nodes)$")
 RANGE_DIGITS = 4  # significant digits of an interpolated value
 
 PlainValue = float | int | bool | str
@@ -215,8 +240,22 @@ def to_plain_value(value: Any) -> tuple[PlainValue, str]:
 
 
 def to_axis_value(path: str, value: Any) -> tuple[PlainValue, str]:
-    """Return `to_plain_value` for a varied setting. A description such as "10 Mbps" stays text."""
-    return (value, "") if path == "description" else to_plain_value(value)
+    """Return `to_plain_value` for a varied setting. A description such as "10 Mbps" stays text.
+
+    So does a user's parameter such as "1m", which need not be a minute.
+    """
+    if path == "description":
+        return value, ""
+    return to_plain_value(value if FREE_TEXT_PATH.search(path) else respell(value))
+
+
+def respell(value: Any) -> Any:
+    """Return a duration such as "1h30m", or a budget, with a usual unit. Keep any other value."""
+    if isinstance(value, str) and not _quantity_of(value) and not re.fullmatch(NUMBER, value):
+        for quantity in (DURATION, BUDGET):
+            with suppress(SettingError):
+                return quantity.format(quantity.parse(value))
+    return value
 
 
 def interpolate(start: Any, stop: Any, fraction: float, scale: str) -> Any:
@@ -225,6 +264,8 @@ def interpolate(start: Any, stop: Any, fraction: float, scale: str) -> Any:
     For example, two durations give a duration. Raises `SettingError` unless the ends are two
     different numbers or quantities of the same kind. On a log scale, they must also be positive.
     """
+
+    start, stop = respell(start), respell(stop)
 
     def invalid(expected: str) -> SettingError:
         return SettingError(

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from priomon_core.errors import SettingError
 from priomon_sim.scenario.errors import unknown_name_message
-from priomon_sim.scenario.units import PlainValue, to_plain_value
+from priomon_sim.scenario.units import PlainValue, respell, to_plain_value
 
 KEYWORDS = ("and", "or", "not", "in", "True", "False")
 TOKEN = re.compile(r"""'[^']*'|"[^"]*"|(?<![\w.])[A-Za-z_][\w.]*""")  # a string or a name
@@ -38,7 +38,7 @@ def compile_condition(
         if word in KEYWORDS:
             return word
         if word[0] in "'\"":
-            value, _ = to_plain_value(word[1:-1])  # a quantity such as '20%' becomes a number
+            value, _ = to_plain_value(respell(word[1:-1]))  # '20%' becomes a number
             return repr(value)
         return f"values[{_resolve_path(word, paths)!r}]"
 

@@ -26,6 +26,7 @@ from priomon_node.settings.durations import read_duration
         ("1 hour and 30 minutes", 5400),
         ("1 day, 2 h", 93_600),
         ("1w", 604_800),
+        ("1,5h", 5400),
     ],
 )
 def test_duration_is_read(text, seconds):
@@ -33,7 +34,7 @@ def test_duration_is_read(text, seconds):
 
 
 @pytest.mark.parametrize(
-    "text", ["", "h", "-5s", "1h30", "1,5h", "0,500 s", "1m 1m", "5 miles", "nan", "9" * 400]
+    "text", ["", "h", "-5s", "1h30", "0,500 s", "1m 1m", "5 miles", "nan", "9" * 400]
 )
 def test_text_that_is_not_clearly_a_duration_is_refused(text):
     with pytest.raises(SettingError, match="expected a time such as"):

@@ -71,7 +71,6 @@ def test_parse_converts_to_base_units(quantity: Quantity, text: object, value: f
         (SHARE, -0.1, "found -0.1, expected a percentage from 0% to 100%"),
         (SHARE, 20, "found 20, expected a percentage from 0% to 100%"),
         (SHARE, "5 s", "found 5 s, expected a percentage in %"),
-        (DURATION, "10 sec", "found 10 sec, expected a duration in s, ms, us, ns, min or h"),
         (DURATION, "10 sek", "found 10 sek, expected a duration in s, ms, us, ns, min or h"),
         (DURATION, "-1 s", "found -1 s, expected a duration from 0 s to 87600 h"),
         (DURATION, "1e999 s", "found 1e999 s, expected a duration from 0 s to 87600 h"),
