@@ -6,7 +6,6 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 from importlib.machinery import PathFinder
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
@@ -14,11 +13,10 @@ import click
 from priomon_core import IS_COMPILED, ROOT, is_build_current
 from priomon_sim.cli.install import install_command
 from priomon_sim.cli.options import QUIET_OPTION
+from priomon_sim.cli.restart import can_restart, restart
 
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
-
-PROGRAMS = ("priomon", "priomon-sim", "priomon_sim")
 
 
 @click.command("compile")
@@ -47,7 +45,7 @@ def compile_if_quicker(
     if IS_COMPILED or os.environ.get("PRIOMON_PURE"):
         return
     scenarios = scenario() if callable(scenario) else [scenario]
-    if not (is_compiling_quicker(scenarios, runs) and _can_restart()):
+    if not (is_compiling_quicker(scenarios, runs) and can_restart()):
         return
     if not quiet:
         click.echo(
@@ -64,7 +62,7 @@ def compile_if_quicker(
         return
     if is_build_current():
         # This process has imported the plain modules, which cannot be mixed with compiled ones.
-        os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], environment)
+        restart(environment)
 
 
 def _compile(quiet: bool) -> int:
@@ -102,11 +100,3 @@ def _find_obstacle() -> str | None:
             "`priomon sim compile`, or install PrioMon in a virtual environment of your own"
         )
     return None
-
-
-def _can_restart() -> bool:
-    """Return whether this process is PrioMon's own command, and can read its input again."""
-    program = Path(sys.orig_argv[-len(sys.argv) :][0]).name  # the script, or the module after -m
-    parameters = click.get_current_context().params.values()
-    reads_pipe = any(isinstance(each, Path) and each.is_fifo() for each in parameters)
-    return sys.platform != "win32" and program in PROGRAMS and not reads_pipe

@@ -19,6 +19,7 @@ from priomon_sim.cli.options import (
     parse_overrides,
     parse_seed_range,
 )
+from priomon_sim.cli.restart import fix_string_hashes
 from priomon_sim.shipped import locate_scenario
 
 if TYPE_CHECKING:
@@ -97,6 +98,7 @@ def _run_scenario(
     as_json: bool,
     quiet: bool,
 ) -> None:
+    fix_string_hashes(path, overrides)
     from priomon_sim.alerts.report import simulate_alerts
     from priomon_sim.cli.alert_report import print_report
     from priomon_sim.runner.progress import print_notes

@@ -17,6 +17,7 @@ from priomon_sim.cli.options import (
     make_folder,
     parse_overrides,
 )
+from priomon_sim.cli.restart import fix_string_hashes
 from priomon_sim.cli.run_argument import locate_run
 
 
@@ -55,6 +56,7 @@ def play(
     if is_stored:
         page = _replay_stored_run(source, run_id, output)
     else:
+        fix_string_hashes(source, overrides)
         page = _replay_scenario(source, parse_overrides(overrides, seed), output, quiet)
     click.echo(page)
     if open_browser:

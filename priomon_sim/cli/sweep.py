@@ -27,6 +27,7 @@ from priomon_sim.cli.options import (
     start_workers,
     sweep_options,
 )
+from priomon_sim.cli.restart import fix_string_hashes
 
 if TYPE_CHECKING:
     from priomon_results.formatting import Findings
@@ -88,6 +89,7 @@ def sweep(
     Exit codes: 0 success, 1 aborted (full disk, lost cluster), 2 invalid usage or scenario, 3 some
     runs failed, 130 interrupted.
     """
+    fix_string_hashes(scenario, overrides)
     if not dry_run:
         start_workers(options["on"])
     from priomon_sim.runner.progress import print_notes
@@ -144,6 +146,7 @@ def saving(
     python -m priomon_sim saving scenarios/loss20.yaml
     python -m priomon_sim saving scenarios/loss20.yaml --set gossip.strategy=scuttlebutt
     """
+    fix_string_hashes(scenario, overrides)
     start_workers(options["on"])
     from priomon_sim.scenario.document import load
     from priomon_sim.sweeps.plan import load_plan, saving_sweep

@@ -22,6 +22,7 @@ from priomon_sim.cli.options import (
     start_workers,
     sweep_options,
 )
+from priomon_sim.cli.restart import fix_string_hashes
 
 EXIT_GOALS_MISSED = 3
 DEFAULT_SEED_COUNT = 3
@@ -126,6 +127,7 @@ def tune(
     Exit codes: 0 success, 1 aborted, 2 invalid usage or scenario, 3 no trial met all goals, 130
     interrupted.
     """
+    fix_string_hashes(scenario, overrides)
     deadline = time.monotonic() + time_limit
     start_workers(on)
     from priomon_results.store import Store

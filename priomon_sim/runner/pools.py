@@ -16,9 +16,11 @@ from multiprocessing import get_all_start_methods, get_context
 from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
 from queue import SimpleQueue
+from threading import Lock
 from typing import Any, Generic, Self, TypeVar
 
 from priomon_core.errors import PriomonError
+from priomon_sim.runner.string_hashes import OWN_SEED, choose_seed, fixed_for_children
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -61,6 +63,7 @@ class Pool(Generic[T, R]):
     """A pool that applies `work` to one task at a time, in this process."""
 
     slots = 1  # the number of tasks that may be submitted and unfinished
+    hash_seed = OWN_SEED  # of the processes that run the tasks; see string_hashes.py
 
     def __init__(self, work: Callable[[T], R]) -> None:
         self.work = work
@@ -126,7 +129,8 @@ def start_fork_server() -> None:
         from multiprocessing import forkserver
 
         forkserver.set_forkserver_preload(PRELOADED_MODULES)
-        forkserver.ensure_running()
+        with fixed_for_children():
+            forkserver.ensure_running()
 
 
 class ProcessPool(WorkerPool[T, R]):
@@ -135,6 +139,8 @@ class ProcessPool(WorkerPool[T, R]):
     def __init__(self, work: Callable[[T], R], jobs: int, timeout: float | None = None) -> None:
         super().__init__(work, jobs, timeout)
         start_fork_server()
+        self.hash_seed = choose_seed()
+        self._starting = Lock()  # the environment is shared by all threads
         self.processes: list[BaseProcess] = []
         # None stands for a free slot whose worker has not been started yet.
         self._idle: SimpleQueue[tuple[BaseProcess, Connection] | None] = SimpleQueue()
@@ -145,7 +151,8 @@ class ProcessPool(WorkerPool[T, R]):
         context = get_context("forkserver") if _has_fork_server() else get_context("spawn")
         parent_end, child_end = context.Pipe()
         process = context.Process(target=serve_tasks, args=(child_end, self.work), daemon=True)
-        process.start()
+        with self._starting, fixed_for_children():
+            process.start()
         child_end.close()
         self.processes.append(process)
         return process, parent_end

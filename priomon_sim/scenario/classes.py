@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from copy import deepcopy
 from pathlib import Path
 from typing import Any
 
 from priomon_core.config import DETECTORS, FILTERS, PluginKind
 from priomon_core.errors import SettingError
+from priomon_sim.scenario.bare_words import expand_bare_words
 from priomon_sim.scenario.gossip import ALL_STRATEGIES
 
 PLUGIN_KINDS = {"strategy": ALL_STRATEGIES, "detector": DETECTORS, "filter": FILTERS}
+OWN_CLASS = re.compile(r"priomon_(core|sim)\.")
 
 
 def find_strings(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], str]]:
@@ -44,6 +48,17 @@ def find_plugins(settings: Mapping[str, Any]) -> Iterator[tuple[PluginKind, str]
         is_free_text = path[0] == "plots" or any(step.endswith("parameters") for step in path)
         if key in PLUGIN_KINDS and not is_free_text:
             yield PLUGIN_KINDS[key], name
+
+
+def names_user_code(settings: Mapping[str, Any]) -> bool:
+    """Return whether a scenario or its sweep names a user's class, without importing it."""
+    expanded = deepcopy(dict(settings))
+    expand_bare_words(expanded)
+    for kind, name in find_plugins(expanded):
+        with suppress(SettingError):  # the validation reports an unknown name
+            if name not in kind.built_in and not OWN_CLASS.match(kind.resolve(name)):
+                return True
+    return False
 
 
 def find_classes(settings: Mapping[str, Any]) -> dict[str, type]:

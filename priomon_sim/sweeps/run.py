@@ -40,6 +40,7 @@ from priomon_sim.runner.pools import (
     WorkerDiedError,
 )
 from priomon_sim.runner.progress import RunCounts, print_notes, sweep_progress
+from priomon_sim.runner.string_hashes import MACHINE_KEY, RANDOM, explain_difference
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.units import to_axis_value
 from priomon_sim.sweeps.inputs import InputHashes
@@ -96,6 +97,8 @@ def run_plan(
     ):
         # This is prepared first, because a run with `shared_state` can change what is hashed.
         description, points = _describe_plan(plan)
+        machine = {**description.machine, MACHINE_KEY: pool.hash_seed}
+        description = replace(description, machine=machine)
         leaks = LeakCheck(may_repeat=plan.base.is_isolated)
         if not only_failed:
             retire_if_outdated(plan, store, pool, progress, leaks, points)
@@ -135,6 +138,9 @@ def retire_if_outdated(
     with closing(repeat_sample()) as repeated:
         change = find_change(store, repeated, lambda run: _compute_one(runs[run], pool))
     if change:
+        before = stored.find_sweep(store, sweep).machine.get(MACHINE_KEY)
+        if cause := explain_difference(before, pool.hash_seed):
+            change += f"; {cause}"
         retire_sweep(store, sweep)
         pool.print_note(describe_restart(change, store, sweep))
     elif sample.unchecked:
@@ -151,6 +157,8 @@ def warn_of_leaks(
         point, outcome = leaks.first
         progress(RunCounts(1, doing="repeating the first run"))
         if warning := describe_leak(outcome, _compute_one(point, pool)):
+            if isinstance(pool, DaskPool) and pool.hash_seed == RANDOM:  # it differs by worker
+                warning = f"{explain_difference(RANDOM, RANDOM)}. If it does not: {warning}"
             record_outcomes(store, [mark_leak(leaks.first_stored)])
             print(f"warning: {warning}", file=sys.stderr)
     elif leaks.unrestored:

@@ -1,0 +1,57 @@
+"""Restarts the running command, for changes that take effect only when Python starts."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import click
+
+from priomon_core.errors import PriomonError
+from priomon_sim.cli.options import parse_overrides
+from priomon_sim.runner.string_hashes import DEFAULT_SEED, RANDOM, VARIABLE
+
+PROGRAMS = ("priomon", "priomon-sim", "priomon_sim")
+
+
+def can_restart() -> bool:
+    """Return whether this process is PrioMon's own command, and can read its input again."""
+    program = Path(sys.orig_argv[-len(sys.argv) :][0]).name  # the script, or the module after -m
+    parameters = click.get_current_context().params.values()
+    reads_pipe = any(isinstance(each, Path) and each.is_fifo() for each in parameters)
+    return sys.platform != "win32" and program in PROGRAMS and not reads_pipe
+
+
+def restart(environment: Mapping[str, str]) -> None:
+    """Replace this process with the same command."""
+    os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], environment)
+
+
+def fix_string_hashes(scenario: Path | None, overrides: Sequence[str] = ()) -> None:
+    """Restart the command with fixed hashes if a scenario file names a user's class.
+
+    Call this first, because loading the scenario imports that class and prints warnings.
+    """
+    if scenario is None or os.environ.get(VARIABLE) or not can_restart():
+        return
+    from priomon_sim.scenario.yaml_source import read_yaml
+    from priomon_sim.shipped import locate_scenario
+
+    with suppress(PriomonError):  # loading the scenario reports it
+        source = read_yaml(locate_scenario(scenario))
+        for name, text in parse_overrides(overrides):
+            source.override(name, text)
+        fix_string_hashes_for(source.data)
+
+
+def fix_string_hashes_for(settings: dict[str, Any], stored_seed: str | None = None) -> None:
+    """Do the same for settings that are not validated yet. A stored run keeps its own seed."""
+    from priomon_sim.scenario.classes import names_user_code
+
+    if not os.environ.get(VARIABLE) and can_restart() and names_user_code(settings):
+        seed = DEFAULT_SEED if stored_seed in (None, RANDOM) else str(stored_seed)
+        restart(os.environ | {VARIABLE: seed})
