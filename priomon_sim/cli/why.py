@@ -21,6 +21,7 @@ from priomon_sim.cli.options import (
     make_folder,
     parse_overrides,
 )
+from priomon_sim.cli.restart import fix_string_hashes, fix_string_hashes_for
 from priomon_sim.cli.run_argument import locate_run
 
 if TYPE_CHECKING:
@@ -74,27 +75,25 @@ def why(
     """Explain why an update was late, or why a node was considered dead.
 
     Runs are deterministic, so SCENARIO is simply run again. It can also be a stored run: a
-    database, or a folder with one.
+    database, or a folder with one. For a sweep's database, this prints the command for one run.
 
     Without NODE, this explains the slowest alarm. With --metric, it explains NODE's change that
     was under way at the time --at, or else the nearest one. With only --by, it explains why that
-    node considered NODE alive, suspect or dead.
+    node considered NODE alive, suspect or dead, and says what was true.
 
     \b
     python -m priomon_sim why scenarios/loss20.yaml
     python -m priomon_sim why scenarios/fleet.yaml office-3 --metric cpu --at "5 min"
     python -m priomon_sim why scenarios/partition.yaml node07 --by node12 --at "30 s"
     """
+    _check_options(node, metric, observer, when, output)
+    source, is_stored = locate_run(scenario, overrides, seed, run_id)
+    fix_string_hashes(None if is_stored else source, overrides)
+    stored = _open_run(source, run_id) if is_stored else None
+
     from priomon_sim.runner.build import require_replicas
     from priomon_sim.scenario.document import load
 
-    _check_options(node, metric, observer, when, output)
-    source, is_stored = locate_run(scenario, overrides, seed, run_id)
-    stored = None
-    if is_stored:
-        from priomon_sim.journey.stored import StoredRun
-
-        stored = StoredRun(source, run_id)
     loaded = stored.scenario if stored else load(source, parse_overrides(overrides, seed))
     time = _parse_time(when, loaded)
     require_replicas(loaded)
@@ -104,6 +103,15 @@ def why(
     question = _ask(loaded, node, metric, observer, time)
     folder = source.parent if stored else Path("results") / loaded.name
     _explain_delay(loaded, stored, question, output or folder / "why.svg", as_json)
+
+
+def _open_run(database: Path, run_id: int | None) -> StoredRun:
+    from priomon_sim.journey.stored import StoredRun, read_run
+    from priomon_sim.runner.string_hashes import MACHINE_KEY
+
+    run = read_run(database, run_id)
+    fix_string_hashes_for(dict(run.parameters), run.machine.get(MACHINE_KEY))
+    return StoredRun(database, run.id)
 
 
 def _check_options(
@@ -188,6 +196,7 @@ def _explain_state(
 ) -> None:
     from priomon_core.failure.explain import explain_state, format_explanation
     from priomon_sim.journey.rerun import start_probes
+    from priomon_sim.journey.truth import format_truth, read_truth
     from priomon_sim.runner.build import build_simulation
     from priomon_sim.runner.experiment import run_to
     from priomon_sim.runner.global_state import apply_shared_state
@@ -225,16 +234,22 @@ def _explain_state(
         for key in ("name", "path", "rule"):
             if key in entry:
                 entry[key] = " ".join(scenario_names.get(word, word) for word in entry[key].split())
+    accusers = [each["name"] for each in explanation.get("accusers", ())]
+    accusers += explanation.get("rule", "").split()  # such as "reported by node3"
+    witnesses = [observer_index, *(names.index(name) for name in accusers if name in names)]
+    since = time - round(explanation.get("for_seconds", 0) * 1e9)
+    truth = read_truth(simulation, index, witnesses, since)
     if stored:
         run_to(simulation, scenario.duration)
         stored.check_hash(driver.traffic.trace_hash())
 
     if as_json:
-        click.echo(json.dumps(explanation))
-    elif explanation["state"] == "unknown":
-        click.echo(f"{observer} has not heard of {node} at {DURATION.format(time)}")
-    else:
-        click.echo("\n".join(format_explanation(explanation)))
+        click.echo(json.dumps(explanation | {"truth": truth}))
+        return
+    lines = format_explanation(explanation)
+    if explanation["state"] == "unknown":
+        lines = [f"{observer} has not heard of {node} at {DURATION.format(time)}"]
+    click.echo("\n".join([*lines, "", *format_truth(truth, node, observer)]))
 
 
 def _parse_time(text: str | None, scenario: Scenario) -> int:

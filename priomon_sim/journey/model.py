@@ -27,6 +27,8 @@ class Wait(StrEnum):
     """The reason for which an update waited."""
 
     ROUND = "round"
+    NOT_CHOSEN = "not chosen"  # the sender gossiped with other peers
+    LATE_ROUND = "late round"  # the tree waited for its root's pulse
     BUDGET = "budget"
     SLOW_LINE = "slow line"  # the sender limited its rate
     QUEUE = "queue"  # the datagram stood in the queue of a line
@@ -35,6 +37,7 @@ class Wait(StrEnum):
     NO_PATH = "no path"
     SENDER_DOWN = "sender down"  # or paused
     RECEIVER_DOWN = "receiver down"
+    CATCHING_UP = "catching up"  # the receiver lacked an earlier update, although none was lost
     ORIGIN_DEAD = "origin dead"
     PROTOCOL = "protocol"  # a user's code decides when to send
 
@@ -108,6 +111,8 @@ class Datagram:
         queued: The time that it spent in the queues of lines.
         loss: The cause of its loss, as a key of `Links.lost`.
         is_useless: Whether it arrived, but its target could not apply the update.
+        follows_loss: Whether the network had dropped any datagram by then.
+        is_relay_down: Whether it was lost because its relay was paused or down.
     """
 
     source: int
@@ -123,6 +128,8 @@ class Datagram:
     arrived: int | None = None
     loss: str | None = None
     is_useless: bool = False
+    follows_loss: bool = False
+    is_relay_down: bool = False
 
     @property
     def has_failed(self) -> bool:
@@ -130,13 +137,28 @@ class Datagram:
         return self.has_update and (self.loss is not None or self.is_useless)
 
 
+class Outage(NamedTuple):
+    """A time in which `node` was paused, down or cut off."""
+
+    start: int
+    end: int
+    wait: Wait
+    node: int
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Hop:
     """The step from `source`, which had the update `since` then, to `target`, which got it `until`.
 
-    `datagrams` are the attempts of any node to give `target` the update, and the target's requests
-    to `source`. `delivery` is the one that succeeded, or None if the update stopped here. `outages`
-    has the start and end of each time in which a fault kept the two nodes apart.
+    Attributes:
+        datagrams: The attempts of any node to give `target` the update, and the target's requests
+            to `source`.
+        delivery: The attempt that succeeded, or None if the update stopped here.
+        outages: The times in which a fault kept the two nodes apart.
+        period: The time between two rounds of `source`.
+        has_fixed_peers: Whether `source` sends along a tree, and so chooses no peers.
+        other_sends: The times at which `source` sent the update to other nodes meanwhile.
+        reached: The number of nodes, except the origin, that got the update before `target`.
     """
 
     source: int
@@ -146,17 +168,25 @@ class Hop:
     wait: Wait
     datagrams: Sequence[Datagram]
     delivery: Datagram | None
-    outages: Sequence[tuple[int, int, Wait]]
+    outages: Sequence[Outage]
+    period: int
+    has_fixed_peers: bool
+    other_sends: Sequence[int]
+    reached: int
 
 
 class Stage(NamedTuple):
-    """A part of a delay. `hop` is an index into `Journey.hops`, or None before publication."""
+    """A part of a delay. `hop` is an index into `Journey.hops`, or None before publication.
+
+    `node` is the one that was down, cut off or behind, if that is the reason for the wait.
+    """
 
     start: int
     end: int
     part: Part
     hop: int | None = None
     wait: Wait | None = None
+    node: int | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -166,6 +196,7 @@ class Journey:
     Attributes:
         before, after: The true values on both sides of the change's start.
         is_mean: Whether readings of the metric are means over time.
+        outages: The times in which the origin was paused or down.
         observer: None if the change was never published, and the user named no observer.
         awaited: The number of nodes among which `observer` was chosen, or 0 if the user named it.
         reached: The number of nodes that had the update by the end.
@@ -178,6 +209,7 @@ class Journey:
     after: float
     is_mean: bool
     readings: Sequence[Reading]
+    outages: Sequence[Outage] = ()
     hops: Sequence[Hop] = ()
     observer: int | None
     ended: int

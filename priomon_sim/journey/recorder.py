@@ -75,6 +75,7 @@ class UpdateRecorder:
         self._holders: dict[int, _Holder] = {}  # by slot
         self._attempts: dict[int, list[Datagram]] = defaultdict(list)  # by target
         self._requests: dict[int, list[Datagram]] = defaultdict(list)  # by source
+        self._sends: dict[int, list[Datagram]] = defaultdict(list)  # by a source with the update
         self._buffered: dict[int, list[Datagram]] = defaultdict(list)  # by paused node
         self._relayed: Datagram | None = None  # the datagram that a relay is handling
         self._counters: tuple[dict[str, int], int] = {}, 0  # of the links, before a step
@@ -124,13 +125,11 @@ class UpdateRecorder:
             message = content.message
             if content.destination is not None:
                 relay, target = target, content.destination
-        if not self._has_update(target):
-            if not self._has_update(source):
-                return content
-            has_update = self._carries(message)
-        elif not self._has_update(source) and _is_request(message, purpose):
-            has_update = False
-        else:
+        is_offer, is_known = self._has_update(source), self._has_update(target)
+        has_update = is_offer and self._carries(message)
+        if not (is_offer or (is_known and _is_request(message, purpose))):
+            return content
+        if is_offer and is_known and not has_update:
             return content
         datagram = Datagram(
             source=source,
@@ -142,12 +141,16 @@ class UpdateRecorder:
             is_stream=is_stream,
             relay=relay,
         )
+        if is_offer:
+            self._sends[source].append(datagram)
+            if is_known:
+                return content
         if is_stream and not driver.links.can_connect(source, target):
             datagram.loss = "unreachable"
         if has_update:
             datagram.wait = self._find_wait(datagram.sender, target)
             self._attempts[target].append(datagram)
-        elif self._has_update(target):
+        elif is_known:
             self._requests[source].append(datagram)
         return _Tagged(content, datagram)
 
@@ -185,6 +188,8 @@ class UpdateRecorder:
         loss = self._find_loss(self._lost_before_delivery)
         if self._relayed is not None:  # a relay sends nothing else, so any loss is this one's
             self._relayed = None
+            if datagram.relay is not None and not driver.is_awake(datagram.relay):
+                loss, datagram.is_relay_down = "down", True
             datagram.loss = loss if datagram.arrived is None else None
         elif loss is not None and not driver.is_awake(datagram.target):
             datagram.loss = loss if datagram.arrived is None else None
@@ -243,6 +248,7 @@ class UpdateRecorder:
         if not self._has_update(node):
             for datagram in datagrams:
                 datagram.is_useless = datagram.has_update
+                datagram.follows_loss = any(driver.links.lost[each] for each in ("loss", "queue"))
             return
         delivery = max(datagrams, key=lambda each: each.has_update)
         if not delivery.has_update:  # a user's own kind of message
@@ -349,4 +355,12 @@ class UpdateRecorder:
             datagrams=sorted(requests + attempts, key=lambda each: each.sent),
             delivery=delivery,
             outages=self._waits.list_outages(source.node, target, is_direct),
+            period=self._waits.find_period(source.node),
+            has_fixed_peers=self._waits.list_links(source.node) is not None,
+            other_sends=[
+                each.sent
+                for each in self._sends[source.node]
+                if each.has_update and each.target != target and source.since <= each.sent <= last
+            ],
+            reached=self.count_reached(max(until - 1, source.since)),
         )

@@ -10,11 +10,13 @@ from typing import Any, NamedTuple, cast
 
 from priomon_core.errors import SettingError
 from priomon_results.store import RunWriter
+from priomon_sim.faults.intervals import fault_intervals
 from priomon_sim.journey.choice import ChangeFinder
-from priomon_sim.journey.model import Change, Journey, Outcome
+from priomon_sim.journey.model import Change, Journey, Outcome, Wait
 from priomon_sim.journey.readings import ReadingLog
 from priomon_sim.journey.recorder import UpdateRecorder
 from priomon_sim.journey.stored import StoredRun
+from priomon_sim.journey.waits import list_downtimes
 from priomon_sim.runner.build import Simulation, build_simulation
 from priomon_sim.runner.experiment import run_to
 from priomon_sim.runner.garbage import gc_disabled
@@ -76,6 +78,7 @@ def find_journey(
     plan, start = simulation.plan, max(change.began - 1, 0)
     values = driver.workload.steps(change.node, start, change.began + 1)[1][:, change.metric]
     averaging = plan.averagings[change.node]
+    faults = fault_intervals(plan.timeline.actions)
     journey = Journey(
         names=plan.names,
         metric=plan.fleet.metrics_of(change.node)[change.metric],
@@ -84,6 +87,7 @@ def find_journey(
         after=float(values[-1]),
         is_mean=averaging is not None and change.metric in averaging.metrics,
         readings=readings.list_readings(),
+        outages=[*list_downtimes(faults, change.node, Wait.SENDER_DOWN)],
         observer=question.observer,
         ended=change.ended,
         outcome=change.outcome or Outcome.RUN_ENDED,

@@ -9,14 +9,28 @@ from typing import Any
 from priomon_core.errors import SettingError
 from priomon_results.comparison.corrections import VARYING_WAIT
 from priomon_results.comparison.live_runs import FOR_LIVE_RUN, default_runs
+from priomon_results.comparison.sweeps import is_sweep_store
 from priomon_results.schema import Run
-from priomon_results.store import Store
+from priomon_results.store import Store, StoreError
+from priomon_sim.journey.sweep_advice import advise_on_sweep
 from priomon_sim.runner.experiment import PROCESSES_NOTE
 from priomon_sim.runner.provenance import code_version
+from priomon_sim.runner.string_hashes import MACHINE_KEY, OWN_SEED, explain_difference
 from priomon_sim.scenario.classes import find_plugins
 from priomon_sim.scenario.document import INPUTS_FOLDER, Scenario, validate_source
 from priomon_sim.scenario.fields import hash_file
 from priomon_sim.scenario.yaml_source import Location, Source
+
+
+def read_run(database: Path, run_id: int | None) -> Run:
+    """Return a run in a database, by default the latest. Raises `PriomonError`."""
+    with Store(database, readonly=True) as store:
+        if is_sweep_store(store) and (advice := advise_on_sweep(store)):
+            raise StoreError(
+                f"{database}: this is a sweep, and `why` explains a single run; give the sweep's "
+                f"scenario, a point's values and a seed. {advice}"
+            )
+        return store.run(default_runs(store)[-1] if run_id is None else run_id)
 
 
 class StoredRun:
@@ -26,8 +40,7 @@ class StoredRun:
     """
 
     def __init__(self, database: Path, run_id: int | None) -> None:
-        with Store(database, readonly=True) as store:
-            self._run = run = store.run(default_runs(store)[-1] if run_id is None else run_id)
+        self._run = run = read_run(database, run_id)
         self._name = f"{database}: run {run.id}"
         if run.mode == "live":
             raise SettingError(
@@ -61,7 +74,9 @@ class StoredRun:
         if run.code_version != code_version():
             return f"PrioMon {run.code_version} made it, and this is {code_version()}"
         if self.scenario.has_user_code:
-            return "your classes keep state or draw unseeded random numbers"
+            hashes = explain_difference(run.machine.get(MACHINE_KEY), OWN_SEED)
+            state = "your classes keep state or draw unseeded random numbers"
+            return f"{hashes}, or {state}" if hashes else state
         return "it had inputs or libraries that its scenario does not name"
 
 

@@ -2,18 +2,36 @@
 
 from __future__ import annotations
 
-from priomon_core.config import NEVER
+from collections.abc import Iterable, Iterator
+
+from priomon_core.config import NEVER, SECOND
 from priomon_core.tree.strategy import Tree
-from priomon_sim.faults.actions import (
-    CutLinks,
-    HealLinks,
-    PauseNode,
-    ResumeNode,
-    StartNode,
-    StopNode,
-)
-from priomon_sim.journey.model import Wait
+from priomon_sim.faults.actions import CutLinks, DegradeEdges, PauseNode, StartNode, StopNode
+from priomon_sim.faults.intervals import FaultInterval, fault_intervals
+from priomon_sim.journey.model import Outage, Wait
 from priomon_sim.runner.build import Simulation
+
+
+def _to_span(fault: FaultInterval) -> tuple[int, int]:
+    return round(fault.start * SECOND), NEVER if fault.end is None else round(fault.end * SECOND)
+
+
+def list_downtimes(faults: Iterable[FaultInterval], node: int, wait: Wait) -> Iterator[Outage]:
+    """Yield the times in which a node was paused or down, with `wait` as their reason."""
+    for fault in faults:
+        if isinstance(fault.action, StartNode) and fault.action.node == node:  # it joins
+            yield Outage(0, _to_span(fault)[0], wait, node)
+        elif isinstance(fault.action, StopNode | PauseNode) and fault.action.node == node:
+            yield Outage(*_to_span(fault), wait, node)
+
+
+def _list_cuts(faults: Iterable[FaultInterval], source: int, target: int) -> Iterator[Outage]:
+    for fault in faults:
+        match fault.action:
+            case CutLinks(_, sources, targets) if source in sources and target in targets:
+                yield Outage(*_to_span(fault), Wait.NO_PATH, target)
+            case DegradeEdges(_, edges, None) if (source, target) in edges:
+                yield Outage(*_to_span(fault), Wait.NO_PATH, target)
 
 
 class WaitReader:
@@ -21,7 +39,7 @@ class WaitReader:
 
     def __init__(self, simulation: Simulation, slot: int, is_urgent: bool) -> None:
         self._driver = simulation.driver
-        self._timeline = simulation.plan.timeline
+        self._faults = fault_intervals(simulation.plan.timeline.actions)
         self._slot = slot
         self._is_urgent = is_urgent
 
@@ -30,36 +48,18 @@ class WaitReader:
         strategy = self._driver.nodes[node].strategy
         return [*strategy.links] if isinstance(strategy, Tree) else None
 
-    def list_outages(
-        self, source: int, target: int, is_direct: bool
-    ) -> list[tuple[int, int, Wait]]:
-        """Return the start and end (ns) of each time in which a fault kept two nodes apart."""
-        outages = {
-            Wait.SENDER_DOWN: self._list_downtimes(source),
-            Wait.RECEIVER_DOWN: self._list_downtimes(target),
-            Wait.NO_PATH: self._list_cuts(source, target) if is_direct else [],
-        }
-        return [(*outage, wait) for wait, times in outages.items() for outage in times]
+    def find_period(self, node: int) -> int:
+        """Return the time (ns) between a node's rounds, at the rate of its clock."""
+        driver = self._driver
+        return round(driver.nodes[node].strategy.settings.period / driver.clocks.rate(node))
 
-    def _list_cuts(self, source: int, target: int) -> list[tuple[int, int]]:
-        cuts: dict[int, tuple[int, int]] = {}
-        for at, action in self._timeline.actions:
-            if isinstance(action, CutLinks):
-                if source in action.sources and target in action.targets:
-                    cuts[action.cut] = at, NEVER
-            elif isinstance(action, HealLinks) and action.cut in cuts:
-                cuts[action.cut] = cuts[action.cut][0], at
-        return [*cuts.values()]
-
-    def _list_downtimes(self, node: int) -> list[tuple[int, int]]:
-        down_since, outages = 0 if node in self._timeline.joins else None, []
-        for at, action in self._timeline.actions:
-            if isinstance(action, StopNode | PauseNode) and action.node == node:
-                down_since = at if down_since is None else down_since
-            elif isinstance(action, StartNode | ResumeNode) and action.node == node:
-                outages += [] if down_since is None else [(down_since, at)]
-                down_since = None
-        return outages if down_since is None else [*outages, (down_since, NEVER)]
+    def list_outages(self, source: int, target: int, is_direct: bool) -> list[Outage]:
+        """Return the times in which a fault kept two nodes apart."""
+        return [
+            *list_downtimes(self._faults, source, Wait.SENDER_DOWN),
+            *list_downtimes(self._faults, target, Wait.RECEIVER_DOWN),
+            *(_list_cuts(self._faults, source, target) if is_direct else ()),
+        ]
 
     def read(self, node: int, peer: int, since: int) -> Wait:
         """Return why `node`, which has had the update `since` then (ns), keeps it from `peer`."""

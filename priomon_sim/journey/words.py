@@ -49,14 +49,17 @@ VERDICTS = {
 }
 WAITS = {
     Wait.ROUND: "{source} waited {time} for a round",
+    Wait.NOT_CHOSEN: "{source} gossiped with other peers than {target} for {time}{spread}",
+    Wait.LATE_ROUND: "{source} waited {time} longer, as the round that the root starts was late",
     Wait.BUDGET: "{source} waited {time}, as a data budget limits its link to {target}",
     Wait.SLOW_LINE: "{source} waited {time}, as a slow line limits its rate to {target}",
     Wait.QUEUE: "a slow line queued it for {time}",
     Wait.PACING: "{source} waited {time}, as it spaces out a flood of urgent updates",
     Wait.NO_LINK: "{source} waited {time}, as it had no tree link to {target}",
-    Wait.NO_PATH: "{source} waited {time}, as a partition, a firewall or NAT cut off {target}",
+    Wait.NO_PATH: "{source} waited {time}, as a partition, a firewall or NAT cut off {node}",
     Wait.SENDER_DOWN: "it waited {time}, as {source} was paused or down",
-    Wait.RECEIVER_DOWN: "it waited {time}, as {target} was paused or down",
+    Wait.RECEIVER_DOWN: "it waited {time}, as {node} was paused or down",
+    Wait.CATCHING_UP: "it waited {time}, as {node} lacked an earlier update",
     Wait.ORIGIN_DEAD: "{source} waited {time}, as it believed that {origin} had departed",
     Wait.PROTOCOL: "{source} waited {time} for the protocol to send it",
 }
@@ -135,6 +138,7 @@ def format_events(journey: Journey) -> list[str]:
     """Return a line for each event, with the seconds since the change."""
     events = [*_tell_origin(journey)]
     stages = list_stages(journey)
+    events += [(s.start, _tell_wait(journey, s)) for s in stages if s.hop is None and s.wait]
     for index in range(len(journey.hops)):
         events += _tell_hop(journey, index, [stage for stage in stages if stage.hop == index])
     if journey.outcome in ENDINGS:
@@ -178,15 +182,30 @@ def _tell_readings(journey: Journey, readings: Sequence[Reading]) -> str:
     return f"{subject} {span}: {verdict}"
 
 
+def _tell_wait(journey: Journey, stage: Stage) -> str:
+    assert stage.wait is not None
+    names, origin = journey.names, journey.change.node
+    source, target, spread = origin, origin, ""
+    if stage.hop is not None:
+        hop = journey.hops[stage.hop]
+        source, target = hop.source, hop.target
+        if sends := sum(stage.start <= at < stage.end for at in hop.other_sends):
+            reached = format_count(hop.reached, "node")
+            spread = f" (it sent the update {format_count(sends, 'time')}; {reached} got it sooner)"
+    return WAITS[stage.wait].format(
+        time=_format_time(stage.end - stage.start),
+        source=names[source],
+        target=names[target],
+        node=names[target if stage.node is None else stage.node],
+        origin=names[origin],
+        spread=spread,
+    )
+
+
 def _tell_hop(journey: Journey, index: int, stages: Sequence[Stage]) -> list[Event]:
     names, hop = journey.names, journey.hops[index]
-    words = {
-        "source": names[hop.source],
-        "target": names[hop.target],
-        "origin": names[journey.change.node],
-    }
     waits = [
-        (stage, WAITS[stage.wait].format(time=_format_time(stage.end - stage.start), **words))
+        (stage, _tell_wait(journey, stage))
         for stage in stages
         if stage.wait is not None and stage.end - stage.start >= MIN_SHOWN_WAIT_NS
     ]
@@ -194,7 +213,7 @@ def _tell_hop(journey: Journey, index: int, stages: Sequence[Stage]) -> list[Eve
     sends = [(group[0].sent, _tell_datagrams(journey, group)) for group in groups]
     if len(groups) > 2 * OUTER_LINES + 1:
         left_out = [each for group in groups[OUTER_LINES:-OUTER_LINES] for each in group]
-        text = f"... more messages to and from {words['target']}: {_count_fates(left_out)}"
+        text = f"... more messages to and from {names[hop.target]}: {_count_fates(left_out)}"
         sends[OUTER_LINES:-OUTER_LINES] = [(left_out[0].sent, text)]
     return [
         *((stage.start, text) for stage, text in waits if stage.wait is not Wait.QUEUE),
@@ -239,6 +258,8 @@ def _count_fates(datagrams: Sequence[Datagram]) -> str:
 
 
 def _describe_fate(datagram: Datagram) -> str:
+    if datagram.loss is not None and datagram.is_relay_down:
+        return "lost at a relay that was paused or down"
     if datagram.loss is not None:
         return LOSSES.get(datagram.loss, "lost")
     if datagram.is_useless:

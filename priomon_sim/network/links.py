@@ -236,14 +236,20 @@ class Links:
             return False
         if not (self.can_connect(node, peer) or self.can_connect(peer, node)):
             return False
-        for hops in (self._list_hops(node, peer), self._list_hops(peer, node)):
-            survival = 1.0
-            for hop in hops:
-                loss = 1.0 if hop.is_cut else hop.model.loss.mean_loss(*hop.ends)
-                survival *= (1 - loss) ** hop.count
-            if 1 - survival > MAX_USABLE_LOSS:
-                return False
-        return True
+        return max(self.mean_loss(node, peer), self.mean_loss(peer, node)) <= MAX_USABLE_LOSS
+
+    def mean_loss(self, source: int, target: int) -> float:
+        """Return the long-run fraction of datagrams that are lost on the path between two nodes."""
+        survival = 1.0
+        for hop in self._list_hops(source, target):
+            loss = 1.0 if hop.is_cut else hop.model.loss.mean_loss(*hop.ends)
+            survival *= (1 - loss) ** hop.count
+        return 1 - survival
+
+    def lowest_bandwidth(self, node: int, peer: int) -> int | None:
+        """Return the bandwidth (bit/s) of the slowest line between two nodes, if any is limited."""
+        hops = self._list_hops(node, peer) + self._list_hops(peer, node)
+        return min(filter(None, (hop.line_model.bandwidth for hop in hops)), default=None)
 
     def is_in_burst(self, node: int, peer: int, now: int) -> bool:
         """Return whether a burst drops most datagrams between two nodes, in either direction."""

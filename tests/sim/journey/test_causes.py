@@ -100,12 +100,12 @@ def test_limit_on_flapping_counts_as_the_filter():
     assert split_delay(held[0])[Part.FILTER] == held[0].change.ended - held[0].readings[0].at
 
 
-def test_time_after_a_blocked_datagram_is_recovery():
+def test_time_after_a_blocked_datagram_is_due_to_the_partition():
     journey = follow(spike(), {"kind": "partition", "at": "20 s", "lasts": "3 s", "nodes": "d"})
 
     last = journey.hops[-1]
     assert last.delivery.sent >= 23 * SECOND
-    assert split_delay(journey)[Part.RECOVERING] == last.delivery.sent - last.since
+    assert time_waiting(journey, Wait.NO_PATH) == last.delivery.sent - last.since
     assert re.search(r"c sends it to d \(.*blocked by a partition", tell(journey))
 
 

@@ -13,7 +13,7 @@ from priomon_results.plots.render import render_svg
 from priomon_sim.invariants.fuzz import parse_scenario
 from priomon_sim.journey import words
 from priomon_sim.journey.chart import draw_journey
-from priomon_sim.journey.model import Outcome, Part
+from priomon_sim.journey.model import Outcome, Part, Wait
 from priomon_sim.journey.rerun import Question, find_journey
 from priomon_sim.journey.stages import list_stages, split_delay
 from priomon_sim.runner.build import build_simulation
@@ -102,8 +102,11 @@ def check_journey(scenario, journey):
         assert not has_update(journey.observer, journey.ended - 1)
     elif journey.hops:
         assert journey.hops[-1].target == journey.observer
-    if not any(driver.links.lost.values()) and scenario.gossip.strategy == "scuttlebutt":
+    run_to(simulation, max(journey.ended, driver.now))
+    if not driver.links.lost["loss"] + driver.links.lost["queue"]:
         assert not split_delay(journey)[Part.RECOVERING]
+    rounds = [stage.end - stage.start for stage in stages if stage.wait is Wait.ROUND]
+    assert max(rounds, default=0) <= scenario.gossip.period
 
 
 @pytest.mark.parametrize("seed", range(24))

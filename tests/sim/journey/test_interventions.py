@@ -1,0 +1,149 @@
+"""Removing what `why` blames shortens the delay by about as much as it says."""
+
+from __future__ import annotations
+
+from statistics import fmean
+
+import pytest
+
+from priomon_sim.journey.model import Part, Wait
+from priomon_sim.journey.stages import list_stages
+from tests.sim.journey.test_causes import SECOND, follow, spike, tell, time_waiting
+
+COMPLETE = {"kind": "complete"}
+GOOD = {"latency": "20 ms"}
+
+
+def fault(kind, nodes, **more):
+    return {"kind": kind, "at": "20 s", "lasts": "3 s", "nodes": nodes, **more}
+
+
+def follow_alarm(*faults, **settings):
+    return follow(spike(), *faults, of="a", by="d", **{"duration": "32 s"} | settings)
+
+
+def measure(reason, journeys):
+    """Return the mean delay of some journeys, and the mean time that `reason` gets (s)."""
+    blamed = [
+        sum(s.end - s.start for s in list_stages(each) if reason in (s.wait, s.part))
+        for each in journeys
+    ]
+    return fmean(each.delay for each in journeys) / SECOND, fmean(blamed) / SECOND
+
+
+def check_saving(reason, run, remedy, seeds=3, least=1.0, tolerance=0.25):
+    """Compare the time that a remedy saves with the time that it takes away from `reason`."""
+    delay, blamed = measure(reason, [run(seed) for seed in range(seeds)])
+    new_delay, left = measure(reason, [remedy(seed) for seed in range(seeds)])
+
+    assert blamed - left >= least
+    assert delay - new_delay == pytest.approx(blamed - left, rel=tolerance)
+
+
+@pytest.mark.parametrize(
+    ("cause", "reason"),
+    [
+        (fault("partition", "a"), Wait.NO_PATH),
+        (fault("partition", "c, d"), Wait.NO_PATH),
+        (fault("pause", "a"), Wait.SENDER_DOWN),
+        (fault("pause", "b"), Wait.RECEIVER_DOWN),
+        (fault("pause", "d"), Wait.RECEIVER_DOWN),
+        (fault("degrade", "d", conditions={"loss": "100%"}), Part.RECOVERING),
+        (fault("degrade", "d", conditions={"latency": "2 s"}), Part.FLIGHT),
+        ({"kind": "crash", "at": "20 s", "nodes": "d", "back_after": "3 s"}, Wait.RECEIVER_DOWN),
+    ],
+    ids=lambda value: f"{value['kind']} of {value['nodes']}" if isinstance(value, dict) else None,
+)
+def test_fault_costs_the_time_of_its_reason(cause, reason):
+    check_saving(
+        reason, lambda seed: follow_alarm(cause, seed=seed), lambda seed: follow_alarm(seed=seed)
+    )
+
+
+@pytest.mark.parametrize(
+    ("reason", "before", "after", "least"),
+    [
+        (
+            Part.SAMPLING,
+            {"alarm_every": "3 s", "sample_every": "3 s"},
+            {"alarm_every": "10 ms"},
+            0.5,
+        ),
+        (Part.RECOVERING, {"network": GOOD | {"loss": "40%"}}, {}, 0.1),
+        (Wait.QUEUE, {"network": GOOD | {"bandwidth": "16 kbit/s"}}, {}, 0.1),
+    ],
+    ids=["sampling", "loss", "queue"],
+)
+def test_setting_costs_the_time_of_its_reason(reason, before, after, least):
+    check_saving(
+        reason,
+        lambda seed: follow_alarm(seed=seed, **before),
+        lambda seed: follow_alarm(seed=seed, **after),
+        least=least,
+    )
+
+
+def follow_gossip(seed, strategy, **gossip):
+    settings = {"nodes": 10, "topology": COMPLETE, "duration": "32 s", "sample_every": "1 s"}
+    gossip |= {"strategy": strategy}
+    return follow(spike(node="node0"), of="node0", seed=seed, gossip=gossip, **settings)
+
+
+def test_fanout_removes_the_time_of_not_being_chosen():
+    check_saving(
+        Wait.NOT_CHOSEN,
+        lambda seed: follow_gossip(seed, "rumor", fanout=1),
+        lambda seed: follow_gossip(seed, "rumor", fanout=9),
+        least=0.5,
+        tolerance=0.4,
+    )
+
+
+def test_node_that_was_not_chosen_is_named_with_the_sends_to_others():
+    journeys = [follow_gossip(seed, "rumor", fanout=1) for seed in range(3)]
+
+    assert all(time_waiting(each, Wait.ROUND) <= len(each.hops) * SECOND for each in journeys)
+    assert any(
+        "gossiped with other peers" in tell(j) and "sent the update" in tell(j) for j in journeys
+    )
+
+
+def test_shorter_period_removes_the_wait_for_rounds():
+    def run(seed, period):
+        gossip = {"strategy": "scuttlebutt", "period": period}
+        return follow(
+            spike(), of="a", by="b", seed=seed, gossip=gossip, sample_every="1 s", duration="32 s"
+        )
+
+    check_saving(Wait.ROUND, lambda seed: run(seed, "8 s"), lambda seed: run(seed, "250 ms"))
+
+
+def test_paused_root_makes_the_round_late():
+    def run(*faults):
+        return follow(spike(70, node="b"), *faults, of="b", by="c", duration="28 s")
+
+    late, usual = run(fault("pause", "a", at="19 s", lasts="5 s")), run()
+
+    assert time_waiting(late, Wait.ROUND) == SECOND
+    assert late.delay - usual.delay >= time_waiting(late, Wait.LATE_ROUND) > 0
+
+
+def test_budget_costs_the_time_of_its_reason():
+    def run(seed, **shop):
+        change = spike(70, node="office-0", at="60.1 s")
+        groups = {"office": {"count": 3}, "shop": {"count": 1, **shop}}
+        settings = {"groups": groups, "topology": COMPLETE, "duration": "3 min", "seed": seed}
+        return follow(change, of="office-0", at=60.1, by="shop-0", **settings)
+
+    check_saving(Wait.BUDGET, lambda seed: run(seed, data="50 MB/month"), run, seeds=2)
+
+
+def test_two_faults_at_once_each_get_their_own_time():
+    pause, cut = fault("pause", "a"), fault("partition", "d", lasts="6 s")
+    both = follow_alarm(pause, cut)
+
+    assert time_waiting(both, Wait.SENDER_DOWN) == pytest.approx(2.9 * SECOND)
+    saved = both.delay - follow_alarm(pause).delay
+    assert time_waiting(both, Wait.NO_PATH) == pytest.approx(saved, rel=0.05)
+    assert "as a was paused or down" in tell(both)
+    assert Part.RECOVERING not in {stage.part for stage in list_stages(both)}
