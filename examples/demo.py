@@ -5,8 +5,17 @@ import subprocess
 import sys
 from typing import Any
 
-COMMAND = [sys.executable, "-m", "priomon_sim", "scenarios/demo.yaml", "--json"]
+COMMAND = [sys.executable, "-m", "priomon_sim", "scenarios/demo.yaml", "--measure-filter", "--json"]
 EXIT_INTERRUPTED = 130
+
+
+def describe_cut(cut: dict[str, Any]) -> str:
+    """Return by how much the filter cuts the traffic, and what that costs in accuracy."""
+    if cut["factor"] is None:
+        return f"not measured: {cut['reason']}"
+    own, without = cut["with_filter"]["accuracy"], cut["without_filter"]["accuracy"]
+    return f"""{cut["factor"]:.1f} times; values are within their bound
+                                 {own:.0%} of the time, and {without:.0%} without the filter"""
 
 
 def print_results(summary: dict[str, Any]) -> None:
@@ -14,16 +23,13 @@ def print_results(summary: dict[str, Any]) -> None:
     truth = summary["truth"]
     alarms = truth["alarms"]["reaction_seconds"]["p50"]
     others = truth["priorities"]["medium"]["reaction_seconds"]["p50"]
-    skipped = sum(summary["filtered"].values())
-    samples = skipped + sum(summary["published"].values())
     detection = summary["detection"]["seconds"]["t100"]["max"]
     print(f"""
 Simulated {summary["nodes"]} nodes with 20% packet loss for {summary["virtual_seconds"]:g} s.
 
   Alarms arrive first            after {alarms:.2f} s, against {others:.2f} s at medium priority
                                  (medians, from the true change to another node)
-  Redundant samples are skipped  {skipped / samples:.0%} of {samples:,}, while the nodes' views
-                                 were within bounds {truth["accuracy"]:.0%} of the time
+  The filter cuts the traffic    {describe_cut(summary["traffic_cut"])}
   A crash is detected            by every node, within {detection:.1f} s
 
 report: {summary["report"]}""")

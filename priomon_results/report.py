@@ -26,6 +26,7 @@ from priomon_results.formatting import (
     with_unit,
 )
 from priomon_results.measure.bottleneck import is_congested
+from priomon_results.measure.built_in import SKIPPED_ENTRY
 from priomon_results.measure.catalog import (
     common_entries,
     custom_entries,
@@ -37,9 +38,10 @@ from priomon_results.measure.catalog import (
 )
 from priomon_results.measure.caveats import SPLIT_TREE, allows_saving
 from priomon_results.measure.entry import Measure, Missing, Summary
-from priomon_results.measure.headlines import read_figures
+from priomon_results.measure.headlines import read_figures, read_leading_figures
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.saving import run_saving_findings, with_saving_runs
+from priomon_results.measure.traffic_cut import has_filtered
 from priomon_results.overview.faults import describe_recovery
 from priomon_results.overview.groups import group_lag_section, group_metric_section, group_section
 from priomon_results.overview.purposes import purpose_section
@@ -174,7 +176,10 @@ def seeds_section(
 
 def _seed_measures(summaries: Sequence[Summary], details: bool) -> list[Measure]:
     known = {measure.name: measure for measure in measures_in(common_entries(summaries))}
-    measures = [known[headline.name] for headline in read_figures(summaries)]
+    figures = read_figures(summaries) if details else read_leading_figures(summaries)
+    measures = [known[headline.name] for headline in figures]
+    if any(map(has_filtered, summaries)) and SKIPPED_ENTRY.name in known:
+        measures.append(known[SKIPPED_ENTRY.name])
     others = measures_in(reported_entries(summaries) if details else custom_entries(summaries))
     measures += [measure for measure in others if measure not in measures]
     for metric in metrics_of(summaries[0]) if details else ():

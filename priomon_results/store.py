@@ -287,6 +287,13 @@ class Store:
             inserted = self.db.table("run").insert(values)
         return RunWriter(self, int(inserted.last_rowid or 0), clock)
 
+    def add_to_summary(self, run: int, entries: Mapping[str, Any]) -> None:
+        """Add entries to the summary of a finished run. Raises `StoreError`."""
+        if entries:
+            summary = json.dumps({**self.run(run).summary, **entries})
+            with self.transaction():
+                self.db.table("run").update(run, {"summary": summary})
+
     def select(
         self, table: str, where: str | None = None, *values: Any, order_by: str | None = None
     ) -> list[dict[str, Any]]:

@@ -136,9 +136,10 @@ def test_demo_keeps_its_three_promises_as_plain_python(tmp_path: Path) -> None:
     command, plain = [sys.executable, ROOT / "examples/demo.py"], os.environ | {"PRIOMON_PURE": "1"}
     printed = subprocess.check_output(command, cwd=tmp_path, env=plain, text=True)
     alarms, others, detection = map(float, re.findall(r"(\d+\.\d+) s", printed))
-    loss, skipped, accuracy = map(int, re.findall(r"(\d+)%", printed))
+    loss, accuracy, without = map(int, re.findall(r"(\d+)%", printed))
     assert f"loss: {loss}%" in (ROOT / "scenarios/demo.yaml").read_text("utf-8")
     assert alarms < 0.7 * others
-    assert skipped > 80 and accuracy > 85
+    assert float(re.search(r"cuts the traffic +([\d.]+) times", printed)[1]) > 1.2
+    assert 85 < accuracy <= without
     assert detection < 15
     assert (tmp_path / printed.split()[-1]).is_file()

@@ -37,7 +37,7 @@ from priomon_results.formatting import (
 from priomon_results.measure.catalog import warmup_mismatch_warning
 from priomon_results.measure.caveats import describe_caveats
 from priomon_results.measure.entry import Summary
-from priomon_results.measure.headlines import read_figures
+from priomon_results.measure.headlines import read_leading_figures
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.purposes import PURPOSES_KEY
@@ -205,7 +205,7 @@ class Comparison:
         cells = {row.measure.name: row.cells() for row in self.rows}
         for row in self._advisory_rows():
             cells[row.measure.name] = [*row.cells()[:-1], f"({row.verdict})"]
-        figures = read_figures(self._summaries())
+        figures = read_leading_figures(self._summaries())
         priorities = {headline.name: figure.priority for headline, figure in figures.items()}
         others = [row.measure.name for row in (self.rows if details else self.judged)]
         return [

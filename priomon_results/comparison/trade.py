@@ -27,6 +27,7 @@ from priomon_results.measure.headlines import (
     Figure,
     Headline,
     read_figures,
+    read_leading_figures,
 )
 from priomon_results.measure.names import ACCURACY
 from priomon_results.measure.purposes import PURPOSES_KEY
@@ -173,17 +174,21 @@ def format_change(before: float, after: float, is_percent: bool) -> str:
     return f"{ratio - 1:+z.1%}" if 0 < abs(ratio - 1) < 0.01 else f"{ratio - 1:+z.0%}"
 
 
-def weigh_change(before: Sequence[Run], after: Sequence[Run]) -> Trade:
-    """Compare the headlines of two groups of complete runs."""
+def weigh_change(before: Sequence[Run], after: Sequence[Run], is_brief: bool = False) -> Trade:
+    """Compare the headlines of two groups of complete runs. See `judge_difference`."""
     first, second = (
         Side(runs[0], [run.seed for run in runs], [run.summary for run in runs])
         for runs in (before, after)
     )
-    return judge_difference(first, second)
+    return judge_difference(first, second, is_brief)
 
 
-def judge_difference(before: Side, after: Side) -> Trade:
-    """Name everything that differs between two sides, and judge its effect on each headline."""
+def judge_difference(before: Side, after: Side, is_brief: bool = False) -> Trade:
+    """Name everything that differs between two sides, and judge its effect on each headline.
+
+    With `is_brief`, the secondary headlines are left out.
+    """
+    read = read_leading_figures if is_brief else read_figures
     changes = find_changes(before.source, after.source)
     if isinstance(before.source, Sweep) and isinstance(after.source, Sweep):
         # No run uses the scenario's own value of a setting that both sweeps vary.
@@ -194,7 +199,7 @@ def judge_difference(before: Side, after: Side) -> Trade:
     summaries = [*before.summaries, *after.summaries]
     has_truth = all(summary.get("truth") for summary in summaries)
     old, new = (
-        read_figures([each if has_truth else {**each, "truth": {}} for each in side.summaries])
+        read([each if has_truth else {**each, "truth": {}} for each in side.summaries])
         for side in (before, after)
     )
     same_seed = before.keys[0] == after.keys[0]

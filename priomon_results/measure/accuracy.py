@@ -36,9 +36,14 @@ class Durations(NamedTuple):
     network: float
     unknown: float
 
+    @property
+    def total(self) -> float:
+        """The whole time."""
+        return self.within + self.sampling + self.filter + self.network
+
     def summary(self) -> dict[str, Any]:
         """Return the durations as shares of their total, or None if that is 0."""
-        total = self.within + self.sampling + self.filter + self.network
+        total = self.total
         shares = {name: time / total if total else None for name, time in self._asdict().items()}
         return {
             "accuracy": shares["within"],

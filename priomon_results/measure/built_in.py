@@ -548,19 +548,15 @@ WORST_LAG_ENTRIES = only_with(
 )
 
 SKIPPED_ENTRY = CatalogEntry(skipped_percent, "samples skipped", "%", higher_is_better=True)
+# Despite their names, neither of these is what the filter saves in traffic; see traffic_cut.py.
 FILTER_SAVING_ENTRY = CatalogEntry(
     lambda summary: ratio(100, published_percent(summary)),
     "filter saving",
     "times",
     applies=conditions.VALUES_DELIVERED,
     higher_is_better=True,
-    # It comes first, so that nobody takes the much larger bandwidth saving for the filter's work.
     headline=HeadlineRule(
-        6.5,
-        "fewer values published than sampled",
-        chance=1.3,
-        same_seed_chance=1.15,
-        is_shown=skipped_percent,
+        6.5, chance=1.3, same_seed_chance=1.15, is_secondary=True, is_shown=skipped_percent
     ),
 )
 COMPUTED_SAVING_ENTRY = CatalogEntry(
@@ -569,9 +565,7 @@ COMPUTED_SAVING_ENTRY = CatalogEntry(
     "times",
     applies=conditions.JOB_DONE,
     higher_is_better=True,
-    headline=HeadlineRule(
-        7, "vs. all state as JSON; mostly not the filter", chance=1.3, same_seed_chance=1.15
-    ),
+    headline=HeadlineRule(7, chance=1.3, same_seed_chance=1.15, is_secondary=True),
     defined_by=r"gossip\.period",
 )
 

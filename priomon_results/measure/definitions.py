@@ -23,5 +23,5 @@ def find_redefining(measure: str, paths: Iterable[str]) -> list[str]:
 def explain_redefinition(measure: str, path: str) -> str:
     """Return why a change of the setting `path` makes a measure not comparable."""
     if measure == COMPUTED_SAVING_ENTRY.name:
-        return f"the baseline follows {path}"
+        return f"the traffic with JSON follows {path}"
     return f"the definition depends on {path}"

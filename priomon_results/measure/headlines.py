@@ -20,6 +20,7 @@ from priomon_results.measure.catalog import (
     Subjects,
     applicable_entries,
     built_in_entries,
+    find_built_in,
 )
 from priomon_results.measure.delivery import MIN_UPDATES_PER_PRIORITY
 from priomon_results.measure.entry import (
@@ -31,7 +32,7 @@ from priomon_results.measure.entry import (
     format_value,
     value_or_none,
 )
-from priomon_results.measure.names import ACCURACY, REACTION, measure_label
+from priomon_results.measure.names import ACCURACY, REACTION, SQL_LABELS, measure_label
 from priomon_results.stats.quantiles import median
 
 # The kinds of headlines that some view treats specially.
@@ -153,6 +154,14 @@ def select_headlines(
     return _arrange([each for each in _find_headlines(entries) if each.name in names])
 
 
+def is_secondary(name: str) -> bool:
+    """Return whether a measure is a headline with which no view leads."""
+    found = find_built_in(name)
+    return bool(
+        found and found.entry and found.entry.headline and found.entry.headline.is_secondary
+    )
+
+
 def list_headlines(summaries: Sequence[Summary]) -> list[Headline]:
     """Return the headlines of some runs, including those with nothing to time."""
     headlines = _find_headlines(applicable_entries(summaries))
@@ -177,13 +186,19 @@ def read_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]:
     return figures
 
 
+def read_leading_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]:
+    """Return `read_figures` without the secondary headlines, for a summary or the live page."""
+    figures = read_figures(summaries)
+    return {each: figure for each, figure in figures.items() if not each.rule.is_secondary}
+
+
 def headline_rows(summary: Summary) -> Iterator[tuple[Any, ...]]:
     """Yield a run's rows of the table `headline`."""
     for headline in list_headlines([summary]):
         reading, results = headline.measure.reading(summary), _results_of(headline, summary)
         events = results.get("count" if headline.is_alarm else "changes")
         yield (
-            headline.label,
+            SQL_LABELS.get(headline.name, headline.label),
             headline.rule.position,
             results.get("priority", ""),
             value_or_none(reading),

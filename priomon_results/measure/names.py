@@ -28,8 +28,8 @@ LABELS = {
     "first holds it dead": "crash first detected",
     DETECTION_TIME: "detection time",
     "bytes per node": "traffic",
-    "saving over the prototype": "bandwidth saving",
-    "filter saving": "filter's saving",
+    "saving over the prototype": "saving vs. JSON",
+    "filter saving": "samples per published value",
     "within bound": "accuracy against the samples",
     "all hold it dead": "crash detected by all",
     "error p50": "error p50 in bounds",
@@ -44,7 +44,13 @@ SHARE_MEASURES = frozenset(
     {"query success", "partial answers", "coverage at the end", "datagrams lost", "alarms in time"}
 )
 """The measures that are stored as a share from 0 to 1. Tables and plots show them in percent."""
-FORMER_LABELS = {"crash_detected_by_99": DETECTION_TIME}
+SQL_LABELS = {"saving over the prototype": "bandwidth saving", "filter saving": "filter's saving"}
+"""The former labels that the view `headlines` keeps, because queries select by them."""
+FORMER_LABELS = {
+    "crash_detected_by_99": DETECTION_TIME,
+    "bandwidth_saving": "saving over the prototype",
+    "filter_s_saving": "filter saving",
+}
 
 _RESERVED = """
     99_hold_it_dead age age_of_answers age_of_answers_p50 age_of_answers_p99 age_p50 age_p99 alarm

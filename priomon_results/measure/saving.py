@@ -1,4 +1,4 @@
-"""Attributes a run's bandwidth saving to the encoding, the protocol and the priority filter.
+"""Attributes a run's saving vs. JSON to the encoding, the protocol and the priority filter.
 
 The baseline is the original prototype (the strategy `demon`): in every round, each node exchanges
 every node's record as JSON with three others, whether or not anything changed. Three steps lead
@@ -38,7 +38,6 @@ from priomon_results.formatting import (
     Section,
     format_bytes,
     format_factor,
-    format_less_or_more,
     format_number,
     format_percent,
     short_class_name,
@@ -56,6 +55,7 @@ from priomon_results.measure.every_update_once import (
     varint_sizes,
 )
 from priomon_results.measure.staleness import Publications
+from priomon_results.measure.traffic_cut import Figures, TrafficCut, read_cut
 from priomon_results.schema import Run
 from priomon_results.store import Store
 
@@ -67,7 +67,8 @@ NO_RESEND_IDEA = "nothing sent twice"
 FILTER_IDEA = "filter"
 NO_DIGEST_IDEA = "no digest"
 WORST_METRIC_ERROR = next(entry for entry in COMMON_ENTRIES if entry.name == "error")
-BASELINE_DESCRIPTION = "which sends all state as JSON in every round"
+BASELINE_BEHAVIOUR = "sends all state as JSON in every round"
+BASELINE_DESCRIPTION = f"which {BASELINE_BEHAVIOUR}"
 DOCUMENT_KEYS = (
     "total",
     "by_encoding",
@@ -96,10 +97,10 @@ FILTER_INCREASE_NOTE = (
     "by chance."
 )
 CONGESTION_NOTE = (
-    "No bandwidth saving is given for a saturated line, which limits the traffic by itself. "
+    "No saving is given for a saturated line, which limits the traffic by itself. "
     "To measure the saving, remove the bandwidth limits."
 )
-UNDELIVERED_NOTE = "No bandwidth saving is given for a run in which most updates never arrive."
+UNDELIVERED_NOTE = "No saving is given for a run in which most updates never arrive."
 SAVING_RUNS = "saving_runs"  # the key under which `with_saving_runs` adds summaries to a run's own
 
 PROTOTYPE_FANOUT = 3
@@ -158,6 +159,19 @@ class Saving:
     def by_encoding(self) -> float:
         """The factor by which the binary encoding alone reduces the baseline's traffic."""
         return self.steps[0].bytes_per_second / self.steps[1].bytes_per_second
+
+    @property
+    def cut(self) -> TrafficCut | None:
+        """The last step, if it is that of the filter and both of its sides were measured."""
+        without, own = (step.summary for step in self.steps[-2:])
+        return TrafficCut(Figures.of(own), Figures.of(without)) if without else None
+
+    def describe(self) -> str:
+        """Return a sentence with the total and its factors."""
+        return (
+            f"The saving vs. JSON is {format_factor(self.total)}: {self.breakdown()}. Its baseline "
+            f"{BASELINE_BEHAVIOUR}; {self.basis()}."
+        )
 
     def basis(self) -> str:
         """Say whether the baseline is computed, and whether the warm-up is left out."""
@@ -252,13 +266,11 @@ def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findi
     measured = _without_failures(measured)
     explanation = f"{saving.explain_increases()} {explanation}".strip()
     last = saving.steps[-1]
-    sentence = (
-        f"A node sends {format_less_or_more(saving.total)} than the baseline, "
-        f"{BASELINE_DESCRIPTION}: {saving.breakdown()}."
-    )
-    if last.accuracy is not None:
-        sentence += (
-            f" {format_percent(last.accuracy)} of the nodes' values are within their error bound"
+    sentences = [f"{saving.cut.describe()}."] if saving.cut else []
+    sentences.append(saving.describe())
+    if last.accuracy is not None and not (saving.cut and saving.cut.describe_price()):
+        sentences.append(
+            f"{format_percent(last.accuracy)} of the nodes' values are within their error bound"
             f"{describe_yardstick([last.summary])}."
         )
     rows = [_step_cells(saving.steps[0], None)]
@@ -266,8 +278,8 @@ def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findi
         _step_cells(step, before.bytes_per_second / step.bytes_per_second)
         for before, step in pairwise(saving.steps)
     ]
-    rows.append(_step_cells(replace(saving.steps[-1], name="total"), saving.total))
-    sentences = [*filter(None, [sentence, f"{saving.basis().capitalize()}.", explanation])]
+    rows.append(_step_cells(replace(saving.steps[-1], name="total vs. JSON"), saving.total))
+    sentences += filter(None, [explanation])
     note = f"{TABLE_NOTE} {explanation}".rstrip()
 
     document |= {
@@ -285,7 +297,7 @@ def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findi
             f"beside: {strategy}, every sample", measured[strategy, False]
         )
     headings = HEADINGS if "truth" in last.summary else SAMPLE_HEADINGS
-    return Findings(sentences, [Section("Saving", headings, rows, note)], document)
+    return Findings(sentences, [Section("Saving vs. JSON", headings, rows, note)], document)
 
 
 def _step_cells(step: Step, factor: float | None) -> list[str]:
@@ -396,6 +408,14 @@ def variants_of(run: Run) -> dict[Variant, Summary]:
         **run.summary.get(SAVING_RUNS, {}),
         (run.strategy, _is_filtered(run.summary)): run.summary,
     }
+
+
+def find_cut(run: Run) -> TrafficCut | None:
+    """Return a run's traffic cut, from its unfiltered twin or else from the `saving` command."""
+    if cut := read_cut(run.summary):
+        return cut
+    saving = find_saving(run.strategy, variants_of(run))
+    return saving.cut if saving else None
 
 
 def run_saving_findings(run: Run, store: Store) -> Findings | None:

@@ -184,6 +184,9 @@ class Windows:
         self._bytes_sent = array("q")  # alternating times and cumulative bytes of all nodes
         self._bytes_probed = array("q")  # the same, at the first probe after each round
 
+    def __iter__(self) -> Iterator[Window]:
+        return iter(self._windows)
+
     def note_fault(self, now: int) -> None:
         """Record an unscheduled fault at `now` (ns).
 

@@ -49,6 +49,7 @@ from priomon_results.measure.node_rates import UNMETERED_KEY
 from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.saving import (
     explain_missing_factors,
+    find_cut,
     find_saving,
     variants_of,
 )
@@ -201,10 +202,11 @@ def list_details(run: Run) -> list[str]:
         notes.append(describe_tree(run))
     if spreads_metrics(run.summary):
         notes.append(describe_sharing(run))
+    if cut := find_cut(run):
+        notes.append(f"{cut.describe()}.")
     if saving := find_saving(run.strategy, variants_of(run)):
-        notes.append(f"The bandwidth saving is {saving.breakdown()}; {saving.basis()}.")
-        notes.append(saving.explain_increases())
-    if run.mode == "sim" or not allows_saving(run.summary):
+        notes += [saving.describe(), saving.explain_increases()]
+    if (run.mode == "sim" and not cut) or not allows_saving(run.summary):
         notes.append(explain_missing_factors(run.strategy, variants_of(run)))
     return [note for note in notes if note]
 
@@ -242,6 +244,8 @@ def _result_sentences(run: Run) -> list[str]:
             )
     if summary.get(BYTES_KEY) is not None:
         result.append(_traffic_sentence(run))
+    if cut := find_cut(run):
+        result.append(f"{cut.describe()}.")
     return result
 
 
@@ -414,8 +418,6 @@ def _traffic_sentence(run: Run) -> str:
         text += ", limited by the network"
     elif (baseline := summary["saving_vs_baseline"]) and allows_saving(summary):
         text += f", {format_less_or_more(baseline['bytes_ratio'])} than in {baseline['scenario']}"
-    elif saving := find_saving(run.strategy, variants_of(run)):
-        text += f", {format_less_or_more(saving.total)} than the baseline ({saving.breakdown()})"
     truth = summary.get("truth") or {}
     accuracy = truth.get("accuracy", (summary.get("within_bound") or {}).get("share"))
     if accuracy is not None:

@@ -19,7 +19,6 @@ from priomon_results.formatting import (
     format_seconds,
 )
 from priomon_results.measure.built_in import (
-    FILTER_SAVING_ENTRY,
     MESSAGES_KEY,
     PRIORITIES,
     SKIPPED_ENTRY,
@@ -29,15 +28,16 @@ from priomon_results.measure.caveats import PROTOCOL_CAVEATS, allows_saving
 from priomon_results.measure.entry import Summary
 from priomon_results.measure.headlines import (
     AGREEMENT,
-    Headline,
     list_headlines,
     read_figures,
 )
-from priomon_results.measure.saving import find_saving, variants_of
+from priomon_results.measure.saving import find_cut
+from priomon_results.measure.traffic_cut import CUT_KEY, find_obstacle, has_filtered
 from priomon_results.priority_report import explain_reaction_order, format_latency
 from priomon_results.schema import Run
 
 CAUSES = ("sampling", "filter", "network")
+TRAFFIC_CUT = "Traffic cut"
 METRIC_HEADINGS = ("Metric", "Priority", "Reaction time", "Missed changes", "Accuracy")
 
 
@@ -58,18 +58,18 @@ def overview_rows(run: Run) -> list[OverviewRow]:
     figures = read_figures([summary])
     rows = [
         OverviewRow(
-            each.label.capitalize(), str(figures.get(each, PLACEHOLDER)), _explain(each, run)
+            each.label.capitalize(), str(figures.get(each, PLACEHOLDER)), each.explain(summary)
         )
         for each in headlines
         if (each in figures or each.rule.is_about_faults)
+        and not each.rule.is_secondary
         and not (each.metric or each.is_alarm or each.rule.group or each.rule.is_in_sentence)
     ]
     if not spreads_metrics(summary):
         return [*rows, *_message_rows(summary), *_custom_rows(summary)]
     if summary.get("faults") and "agreement" not in summary:
         rows.append(OverviewRow(AGREEMENT.capitalize(), PLACEHOLDER, "not measured before 0.9.0"))
-    if not any(each.entry is FILTER_SAVING_ENTRY for each in figures):
-        rows += _skipped_rows(summary)
+    rows += [*_cut_rows(run), *_skipped_rows(summary)]
     return [*rows, *_baseline_rows(summary), *_custom_rows(summary)]
 
 
@@ -194,20 +194,24 @@ def _custom_rows(summary: Summary) -> list[OverviewRow]:
 
 
 def _skipped_rows(summary: Summary) -> list[OverviewRow]:
-    """Return the share of skipped samples, for a run whose filter has no saving to show."""
+    """Return the share of skipped samples."""
     if SKIPPED_ENTRY.value(summary) is None:
         return []
     name, value = SKIPPED_ENTRY.name.capitalize(), SKIPPED_ENTRY.format(summary)
     return [OverviewRow(name, value, "by the priority filter")]
 
 
-def _explain(headline: Headline, run: Run) -> str:
-    """Return a headline's text. That of the filter says what it saves in traffic, if known."""
-    has_budget = bool(run.summary.get("budget_used"))  # the command `saving` refuses a data budget
-    if headline.entry is FILTER_SAVING_ENTRY and run.mode == "sim" and not has_budget:
-        saving = find_saving(run.strategy, variants_of(run))
-        if saving and saving.by_filter is not None:
-            return f"fewer values published; {format_less_or_more(saving.by_filter)} traffic"
-        if saving:
-            return "fewer values published (see `priomon sim saving`)"
-    return headline.explain(run.summary)
+def _cut_rows(run: Run) -> list[OverviewRow]:
+    """Return how much traffic the filter cuts, and at what price, if it skipped any sample."""
+    if not has_filtered(run.summary):
+        return []
+    if cut := find_cut(run):
+        name = f"{TRAFFIC_CUT} (simulated)" if cut.is_from_simulation else TRAFFIC_CUT
+        meaning = f"by the filter{cut.describe_seconds()}{cut.describe_price()}"
+        return [OverviewRow(name, format_factor(cut.factor), meaning)]
+    meaning = "not measured"
+    if reason := find_obstacle(run.summary) or run.summary.get(CUT_KEY, {}).get("reason"):
+        meaning += f": {reason}"
+    elif run.mode == "sim":
+        meaning += "; use `run --measure-filter`"
+    return [OverviewRow(TRAFFIC_CUT, PLACEHOLDER, meaning)]

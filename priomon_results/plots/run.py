@@ -16,10 +16,9 @@ from priomon_results.formatting import format_seconds
 from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.measure.saving import (
     BASELINE_DESCRIPTION,
-    find_saving,
-    variants_of,
     with_saving_runs,
 )
+from priomon_results.measure.traffic_cut import read_cut
 from priomon_results.plots.by_node import plot_lag_by_node, plot_traffic_by_node
 from priomon_results.plots.chart import MUTED, PALETTE, Axis, Chart, Panel, Shape
 from priomon_results.plots.custom import has_custom_measures, plot_custom_measures, save_run_plots
@@ -48,7 +47,7 @@ from priomon_results.plots.node_groups import (
 )
 from priomon_results.plots.purposes import has_purposes, plot_purposes, plot_purposes_over_time
 from priomon_results.plots.render import save_chart
-from priomon_results.plots.saving import plot_saving
+from priomon_results.plots.saving import has_saving, plot_saving
 from priomon_results.plots.timeline import has_faults, plot_timeline
 from priomon_results.plots.traffic import (
     plot_convergence,
@@ -188,13 +187,13 @@ PLOTS = (
     Plot(
         "saving",
         (
-            f"The baseline is the original prototype, {BASELINE_DESCRIPTION}. "
-            "Each bar adds one change to the bar above. The priority filter skips samples that "
-            "are within the error bound of the last published value; "
-            "that bound holds at another node once the update has arrived."
+            "The priority filter skips samples that are within the error bound of the last "
+            "published value. Its cut is measured by repeating the run without it. The saving vs. "
+            f"JSON compares with the original prototype, {BASELINE_DESCRIPTION}; each of its bars "
+            "adds one change to the bar above."
         ),
         lambda runs: plot_saving(runs[-1]),
-        lambda runs: find_saving(runs[-1].run.strategy, variants_of(runs[-1].run)) is not None,
+        lambda runs: has_saving(runs[-1].run),
     ),
     Plot(
         "traffic_by_purpose",
@@ -414,6 +413,16 @@ def draw_all(store: Store, runs: Sequence[int], folder: Path, **options: Any) ->
         if plot.applies_to(loaded):
             files += save_chart(plot.draw(loaded), folder / plot.name, **options)
     return files + save_run_plots(group_by_scenario(loaded), folder, **options)
+
+
+def draw_saving(store: Store, run: int, folder: Path, **options: Any) -> list[Path]:
+    """Save the plot `saving` again, if a run has gained a traffic cut since `draw_all`."""
+    rows = store.load(run)
+    if read_cut(rows.run.summary) is None:
+        return []
+    folder.mkdir(parents=True, exist_ok=True)
+    chart = plot_saving(replace(rows, run=with_saving_runs(rows.run, store)))
+    return save_chart(chart, folder / "saving", **options)
 
 
 def draw_values(

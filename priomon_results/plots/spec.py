@@ -12,7 +12,7 @@ from typing import Any, Literal, SupportsFloat
 
 from priomon_core.errors import PriomonError, SettingError
 from priomon_results.formatting import short_class_name, with_unit
-from priomon_results.measure.names import measure_label
+from priomon_results.measure.names import FORMER_LABELS, measure_identifier, measure_label
 from priomon_results.plots.chart import Axis, Chart, Floats, Panel, share_axes
 from priomon_results.plots.render import save_chart
 
@@ -114,6 +114,7 @@ class PlotSpec:
                 replacements.setdefault(last, new)
             # A measure's name, with or without a unit, stands for the label that it has now.
             name, _, unit = old.partition(" (")
+            name = FORMER_LABELS.get(measure_identifier(name), name)
             replacements.setdefault(with_unit(measure_label(name), unit.removesuffix(")")), new)
         choices = "|".join(map(re.escape, sorted(replacements, key=len, reverse=True)))
         pattern = rf"(?<![\w.])(?:{choices})(?![\w.])"

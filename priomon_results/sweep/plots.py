@@ -18,7 +18,7 @@ from priomon_results.formatting import NOT_YET, format_count, format_number, wit
 from priomon_results.measure.catalog import resolve_measure_name
 from priomon_results.measure.caveats import CAVEATS, LIVE_CAVEATS, Caveat
 from priomon_results.measure.definitions import find_redefining
-from priomon_results.measure.headlines import AGREEMENT, CONVERGENCE, RECOVERY
+from priomon_results.measure.headlines import AGREEMENT, CONVERGENCE, RECOVERY, is_secondary
 from priomon_results.measure.names import (
     DETECTION_TIME,
     SHARE_MEASURES,
@@ -105,7 +105,7 @@ def _choose_lead_measures(table: SweepTable) -> list[str]:
     basics += [name for name in accuracy if not find_redefining(name, varied)]
     first = (RECOVERY, DETECTION_TIME, AGREEMENT, CONVERGENCE)
     others = [name for name in (*first, *varying) if name in varying]
-    others = [name for name in others if not find_redefining(name, varied)]
+    others = [name for name in others if not (find_redefining(name, varied) or is_secondary(name))]
     names = dict.fromkeys([*asked[: MAX_LEAD_PANELS - len(basics)], *basics, *others])
     return [*names][:MAX_LEAD_PANELS]
 

@@ -136,7 +136,7 @@ tournament = click.Command(
 def saving(
     context: click.Context, /, scenario: Path, overrides: tuple[str, ...], **options: Any
 ) -> None:
-    """Break down a scenario's bandwidth saving by its causes.
+    """Break down a scenario's saving vs. JSON by its causes.
 
     Runs SCENARIO with and without the priority filter, and with the baseline protocol, on the same
     workload and seed. Prints the factors saved by the encoding, the protocol and the filter, with

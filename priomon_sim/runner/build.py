@@ -397,6 +397,13 @@ def _cluster_bytes(nodes: int, generations: int, history_bytes: int) -> int:
     )
 
 
+def estimate_process_memory(scenario: Scenario) -> int:
+    """Estimate the peak memory of a run. Only faults, which may restart nodes, need a plan."""
+    if scenario.faults:
+        return plan_cluster(scenario).peak_memory
+    return PROCESS_BYTES + _cluster_bytes(scenario.nodes, scenario.nodes, _history_bytes(scenario))
+
+
 def check_fits(scenario: Scenario, restarts: int = 0) -> None:
     """Raise `SettingError` if a simulation would not fit in memory even without its faults.
 

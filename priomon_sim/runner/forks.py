@@ -75,6 +75,7 @@ class Fork(Generic[R]):
         if self._pid == 0:
             _run_child(child_end, work, parent, files)
         child_end.close()
+        self._exit_code: int | None = None
 
     def wait(self, timeout: float | None = None) -> R:
         """Return the result, or raise the child's `PriomonError`. The child is gone afterwards.
@@ -84,11 +85,9 @@ class Fork(Generic[R]):
         try:
             answer = self._receive(timeout)
         finally:
-            self._pipe.close()
-            os.kill(self._pid, signal.SIGKILL)
-            exit_code = os.waitstatus_to_exitcode(os.waitpid(self._pid, 0)[1])
+            self.close()
         if answer is None:
-            raise WorkerDiedError.with_code(exit_code)
+            raise WorkerDiedError.with_code(self._exit_code)
         for name in answer.libraries:  # so that later forks start with them
             with modules_lock, suppress(Exception):
                 import_module(name)
@@ -96,6 +95,13 @@ class Fork(Generic[R]):
         if isinstance(result, PriomonError):
             raise result
         return result
+
+    def close(self) -> None:
+        """End the child, unless it is gone already."""
+        if not self._pipe.closed:
+            self._pipe.close()
+            os.kill(self._pid, signal.SIGKILL)
+            self._exit_code = os.waitstatus_to_exitcode(os.waitpid(self._pid, 0)[1])
 
     def _receive(self, timeout: float | None) -> _Answer | None:
         """Print the child's output until it answers. Return None if it dies first."""

@@ -77,6 +77,13 @@ def run_progress(
         yield show
 
 
+@contextmanager
+def wait_progress(label: str, quiet: bool) -> Iterator[None]:
+    """Show a pulsing bar while waiting for something whose progress is unknown."""
+    with _progress_bar(label, quiet):
+        yield
+
+
 def print_notes(notes: Iterable[str], quiet: bool = False) -> None:
     """Print the notes of a run on stderr, for callers that print no summary."""
     if not quiet:

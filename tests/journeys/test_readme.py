@@ -41,7 +41,7 @@ def test_run_validate_and_sweep(clone):
         assert "20% packet loss" in summary
         assert 0 < float(re.search(r"Convergence time ([\d.]+) s", summary)[1]) < 30
         assert float(re.search(r"Delivery rate ([\d.]+)%", summary)[1]) > 90
-        assert float(re.search(r"Bandwidth saving ([\d.]+)x", summary)[1]) > 10
+        assert float(re.search(r"Traffic cut ([\d.]+)x", summary)[1]) > 1.2
         assert re.search(r"Reaction time .* cpu high [\d.]+ s", summary)
         assert "report: results/loss20/report.html" in summary
         assert "play.html" in read_report(summary)

@@ -21,7 +21,6 @@ SUMMARY = {
     "alarm reaction time": r"alarms critical ([\d.]+) s",
     "alarm accuracy": r"alarms critical [^%]* ([\d.]+)%",
     "traffic": r"Traffic ([\d.]+) B/s",
-    "bandwidth saving": r"Bandwidth saving ([\d.]+)x",
     "detection time": r"Detection time ([\d.]+) s",
 }
 

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from priomon_results.measure.traffic_cut import Figures, TrafficCut
 from priomon_results.overview.run import describe_scope, list_warnings, sentences
 from priomon_results.overview.tables import error_section, metric_section, overview_rows
 
@@ -52,6 +53,7 @@ def delivery(run, **priorities):
 
 
 BUSY = "the 8 kbit/s upload of oslo was busy 70% of the time"
+CUT = TrafficCut(Figures(100, 0.9), Figures(300, 0.95))
 ON_TIME = {"late_share": 0, "longest_delay_seconds": 0}
 DROPS = "full queues dropped 5% of the datagrams"
 
@@ -91,7 +93,10 @@ def test_bottleneck_is_followed_by_its_effect_on_each_priority(run, priorities, 
         ({"timers": ON_TIME | {"skipped_snapshots": 1200}}, "skipped 1,200 of their snapshots"),
         ({"faults": 2}, "strategy and 2 faults (seed 1)"),
         ({"within_bound": {"share": 0.95}}, "accuracy was 95% against the samples"),
-        ({"saving_vs_baseline": None}, "90 times less than the baseline"),
+        (
+            {"traffic_cut": CUT.document()},
+            "With the filter, a node sends 3 times less than without",
+        ),
         ({"spreads_metrics": False, "step_seconds": 0.01}, "in steps of 10 ms;"),
     ],
 )

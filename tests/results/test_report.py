@@ -344,7 +344,7 @@ CRASHES = {"crashes": 2, "unnoticed": 1, "seconds": {"t99": {"p50": 6.0}}}
         ({}, "Delivery rate", "90%", "or a newer one, in 5 s"),
         ({}, "Low reaction to a sample", "20 s", "from a sample"),
         ({}, "Traffic", "1 kB/s", "mean per node"),
-        ({}, "Bandwidth saving", "90x", "JSON"),
+        ({}, "Traffic cut", "-", "not measured"),
         ({}, "Saving over baseline-demon", "25x", "lag is 1.5 s"),
         ({"queries": {"count": 1, "success": 0.5}}, "Query success", "50%", "1 quorum read "),
         ({"budget_used": {"max": 80.0}}, "Data budget used max", "80%", "largest"),

@@ -24,7 +24,7 @@ from priomon_results.measure.entry import (
     value_or_none,
 )
 from priomon_results.measure.headlines import list_headlines
-from priomon_results.measure.names import measure_identifier
+from priomon_results.measure.names import SQL_LABELS, measure_identifier
 from priomon_results.overview.groups import describe_worst_lags, name_straggler
 from priomon_results.overview.tables import overview_rows
 from priomon_sim.cli.main import main
@@ -75,9 +75,10 @@ def test_every_measure_has_one_value_in_all_views(seed):
         value = swept.get(headline.name)
         if value is not None:
             value *= 100 if headline.name == "query success" else 1
-            if not (headline.metric or headline.is_alarm or headline.rule.is_in_sentence):
+            rule = headline.rule
+            if not (rule.metric or rule.is_alarm or rule.is_in_sentence or rule.is_secondary):
                 assert printed[headline.label] == headline.format(value)
-        assert viewed.pop(headline.label) == value
+        assert viewed.pop(SQL_LABELS.get(headline.name, headline.label)) == value
     assert not viewed
 
     # Without the stored rows, the view reads the summary with the SQL of 0.10.0.
@@ -97,7 +98,7 @@ LOSSY = {"network": {"loss": "10%", "latency": "30 ms"}, "duration": 20}
     ("settings", "count"),
     [
         (LOSSY | {"faults": [JOIN, SPIKE]}, 8),
-        (BUDGET | {"filter": "none", "queries": {"rate": 2}}, 7),
+        (BUDGET | {"filter": "none", "queries": {"rate": 2}}, 6),
         ({"faults": [{"kind": "crash", "at": 6, "nodes": 1}], "duration": 25}, 8),
     ],
 )
@@ -115,6 +116,7 @@ def test_every_figure_that_a_summary_leads_with_is_in_its_sweep_and_can_be_a_goa
             (label,) = (label for verb, label in EVENTS.items() if verb in sentence)
             printed[label] = f"{max(times, key=float)} s"
     assert len(printed) == count
+    printed.pop("Traffic cut", None)  # it takes two runs
 
     swept = read_sweep(sim.sweep(**settings, grid={"nodes": [4]}, seeds=1, quiet=True))
     goals = available_measures(sim.load(**settings))
@@ -193,7 +195,7 @@ def test_new_headline_needs_only_its_entry(monkeypatch):
     monkeypatch.setattr(catalog, "COMMON_ENTRIES", (*catalog.COMMON_ENTRIES, entry))
     result = run(**SMALL)
     new = result._rows.run
-    assert overview_rows(new)[-1][::2] == ("Effort", "in all")
+    assert ("Effort", "in all") in [row[::2] for row in overview_rows(new)]
     assert ("effort", result.events) in result.db.execute("SELECT measure, value FROM headlines")
     assert "effort" in available_measures(sim.load(**SMALL))
 
@@ -237,12 +239,16 @@ def test_corrections_name_measures_of_the_catalog():
         assert find_built_in(name) or find_built_in(f"cpu: {name}"), name
 
 
-def test_filter_comes_before_the_saving_with_its_own_factor():
-    result = run(**SMALL)
-    own, total = overview_rows(result._rows.run)[-2:]
-    published, skipped = (sum(result.summary[key].values()) for key in ("published", "filtered"))
-    assert float(own.value.removesuffix("x")) == pytest.approx(1 + skipped / published, rel=0.02)
-    assert (own.name, total.name) == ("Filter's saving", "Bandwidth saving")
+@pytest.mark.parametrize(
+    ("name", "texts"),
+    [
+        ("saving over the prototype", ["bandwidth_saving", "bandwidth saving", "saving vs. JSON"]),
+        ("filter saving", ["filter_saving", "filter's saving", "samples_per_published_value"]),
+    ],
+)
+def test_goal_accepts_the_former_and_the_current_label(name, texts):
+    goals = available_measures(sim.load(**SMALL))
+    assert {find_measure(text, goals).name for text in texts} == {name}
 
 
 @pytest.fixture

@@ -51,10 +51,21 @@ def effects(trade):
     return {row.headline.label: row.effect for row in trade.rows}
 
 
+def test_brief_trade_has_no_factor_that_could_pass_for_the_filters(result):
+    runs = [result._rows.run]
+    full, brief = (
+        {row.headline.label for row in weigh_change(runs, runs, is_brief).rows}
+        for is_brief in (False, True)
+    )
+    assert full - brief == {"saving vs. JSON", "samples per published value"}
+
+
 def test_sql_view_has_the_same_headlines(result):
     table = result.table("headlines")
     figures = read_figures([result.summary])
     expected = {headline.label: figure.median for headline, figure in figures.items()}
+    expected["bandwidth saving"] = expected.pop("saving vs. JSON")  # queries keep working
+    expected["filter's saving"] = expected.pop("samples per published value")
     assert dict(zip(table["measure"], table["value"], strict=True)) == pytest.approx(expected)
     missed = dict(zip(table["measure"], table["missed_percent"], strict=True))
     assert missed["storage: reaction time"] > 50
@@ -67,7 +78,7 @@ def test_sql_view_has_the_same_headlines(result):
     ("path", "before", "after", "label", "effect"),
     [
         (TRAFFIC, [100], [60], "traffic", "better"),
-        (TRAFFIC, [100], [60], "bandwidth saving", "better"),
+        (TRAFFIC, [100], [60], "saving vs. JSON", "better"),
         (TRAFFIC, [100], [60], "cpu: accuracy", "same"),
         (TRAFFIC, [100], [110], "traffic", "may be chance"),
         (TRAFFIC, [99, 100, 101], [109, 110, 111], "traffic", "worse"),
@@ -117,7 +128,7 @@ def set_setting(run, path, value):
         ("measure.deadline", {"delivery rate"}),
         ("measure.alarm_within", {"alarm accuracy"}),
         ("metrics.cpu.alarm", {"alarm accuracy", "alarm reaction time"}),
-        ("gossip.period", {"bandwidth saving"}),
+        ("gossip.period", {"saving vs. JSON"}),
         ("metrics.cpu.floor", {"cpu: accuracy", "cpu: reaction time"}),
         ("gossip.fanout", set()),
     ],

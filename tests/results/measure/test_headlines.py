@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 import priomon_sim as sim
-from priomon_results.formatting import format_factor, format_percent, format_seconds
+from priomon_results.formatting import format_percent, format_seconds
 from priomon_results.measure.caveats import CAVEATS
 from priomon_results.measure.headlines import read_figures
 from priomon_sim.cli.main import main
@@ -59,7 +59,7 @@ def test_run_whose_updates_never_arrive_has_no_saving(call, tmp_path, start):
 def test_late_updates_keep_their_saving():
     result = sim.run(nodes=6, duration=20, network={"latency": "2 s"}, measure={"deadline": "1 s"})
     figures = {each.label: figure.median for each, figure in read_figures([result.summary]).items()}
-    assert figures["delivery rate"] == 0 and figures["bandwidth saving"] > 1
+    assert figures["delivery rate"] == 0 and figures["saving vs. JSON"] > 1
 
 
 def test_sweep_gives_no_saving_to_a_point_whose_updates_never_arrive(call, tmp_path):
@@ -71,14 +71,14 @@ def test_sweep_gives_no_saving_to_a_point_whose_updates_never_arrive(call, tmp_p
 
 
 @pytest.mark.verify
-def test_summary_has_the_skipped_samples_and_then_the_filters_factor(call, tmp_path):
+def test_summary_has_the_skipped_samples_and_the_factor_of_the_saving_command(call, tmp_path):
     printed = call("run", SMALL)
     summary = sim.reopen(tmp_path / "it.db").summary
     sent, skipped = (sum(summary[key].values()) for key in ("published", "filtered"))
-    assert f"Filter's saving {format_factor((sent + skipped) / sent)}" in printed
-    assert "(see `priomon sim saving`)" in printed
+    assert f"Samples skipped {format_percent(skipped / (sent + skipped))}" in printed
     factor = re.search(r"([\d.]+)x from the filter", call("saving", SMALL))[1]
-    assert f"published; {factor} times less traffic" in call("run", SMALL)
+    for text in (printed, call("run", SMALL, "--no-measure-filter")):
+        assert f"Traffic cut {factor}x by the filter" in text
 
 
 def test_every_view_in_a_report_has_the_summarys_value(call, tmp_path):
@@ -103,7 +103,8 @@ queries: {{rate: 5, level: from(5)}}
     assert find(r"(\S+%) of the values within") == accuracy
     assert find(r"Delivery rate (\S+%)") == find(r"\(tree\): (\S+%) in time")
     assert find(r"Query success (\S+%)") == find(r"(\S+%) of \d+ reads succeeded")
-    assert find(r"Bandwidth saving (\S+)x") == find(r"Bandwidth saving: (\S+) times less")
+    assert find(r"saving vs. JSON is (\S+)x") == find(r"Saving vs. JSON: (\S+)x") != set()
+    assert find(r"Traffic cut (\S+)x") == find(r"Traffic cut: (\S+)x") != set()
     assert find(r"Detection time (\S+ s)") == find(r"(?<!to )all nodes: median (\S+ s)")
     spread = format_seconds(summary["dissemination_seconds"]["t50"])
     assert find(r"to half of the nodes: median (\S+ s)") == {spread}
@@ -137,7 +138,9 @@ def test_sweep_marks_the_points_whose_runs_were_too_short(call, tmp_path):
     assert "warning │ │ too short │" in printed
     for text in (printed, words_of(tmp_path / "sweep.html")):
         assert 'At 1 point ("too short"), the time without faults was too short' in text
-        assert "not comparable in bandwidth saving: the baseline follows gossip.period" in text
+        assert (
+            "not comparable in saving vs. JSON: the traffic with JSON follows gossip.period" in text
+        )
     assert "!: too short" in words_of(tmp_path / "plots/headlines.svg")
 
 

@@ -113,9 +113,13 @@ def test_bandwidth_saving_is_omitted_for_the_baseline_and_for_runs_without_traff
 def test_bandwidth_saving_is_reported_as_a_sentence_and_a_table() -> None:
     found = saving_findings("tree", {("tree", True): summary(50), ("tree", False): summary(400)})
     assert found is not None
-    assert found.sentences[0].endswith(
-        "225x from the encoding and the protocol, 8x from the filter. "
-        "75% of the nodes' values are within their error bound (against the samples)."
+    cut, total, accuracy = found.sentences
+    assert cut == "With the filter, a node sends 8 times less than without it."
+    assert total.startswith(
+        "The saving vs. JSON is 1,800x: 225x from the encoding and the protocol, 8x from the filter"
+    )
+    assert (
+        accuracy == "75% of the nodes' values are within their error bound (against the samples)."
     )
     (section,) = found.sections
     assert [row[:3] for row in section.rows] == [
@@ -123,7 +127,7 @@ def test_bandwidth_saving_is_reported_as_a_sentence_and_a_table() -> None:
         ["+ binary encoding (computed)", "3 kB/s", "30x"],
         ["+ tree protocol", "400 B/s", "7.5x"],
         ["+ priority filter", "50 B/s", "8x"],
-        ["total", "50 B/s", "1,800x"],
+        ["total vs. JSON", "50 B/s", "1,800x"],
     ]
     assert section.rows[3][3:] == ["75%", "2", "1.5"]
     assert "python -m priomon_sim saving SCENARIO" not in section.note

@@ -225,7 +225,7 @@ def test_sweep_plot_shows_median_and_range_and_connects_points_on_a_numeric_axis
         )
     )
     panel, saving = plot_overview(found).panels
-    assert saving.y.label == "bandwidth saving (times)"
+    assert saving.y.label == "saving vs. JSON (times)"
     assert [shape.y.tolist() for shape in panel.shapes] == [
         [[5, 10], [6, 11]],
         [[7.5], [8.5]],
@@ -338,7 +338,7 @@ def test_report_has_points_sensitivities_and_failures(
     }
     html = (tmp_path / "sweep.html").read_text()
     assert "3 points, each with 3 seeds. 1 run failed; the reasons are below." in html
-    assert "Most of the variation of traffic, bandwidth saving is due to gossip.fanout." in html
+    assert "Most of the variation of traffic, saving vs. JSON is due to gossip.fanout." in html
     assert "102 [101 103]" in html and "Points: medians of 3 seeds [range]" in html
     assert "crashed &lt;here&gt;" in html
     assert "<figure><svg" in html

@@ -42,7 +42,7 @@ def run(folder, text, *options, command="run"):
     return done.stdout
 
 
-def test_summary_shows_conditions_bandwidth_saving_and_accuracy(tmp_path):
+def test_summary_shows_conditions_traffic_cut_and_accuracy(tmp_path):
     screen = run(tmp_path, SMALL)
     text = " ".join(screen.split())
     assert text.startswith(
@@ -52,7 +52,7 @@ def test_summary_shows_conditions_bandwidth_saving_and_accuracy(tmp_path):
         "Convergence time",
         "Delivery rate",
         "Reaction time",
-        "Bandwidth saving",
+        "Traffic cut",
         "Accuracy",
     ):
         assert part in text
@@ -126,7 +126,7 @@ def test_priorities_scenario_delivers_critical_updates_first_on_a_saturated_link
     latencies = result.delivery["by_priority"]
     assert 1.5 * latencies["critical"]["p50"] < latencies["low"]["p50"]
     assert "Bandwidth was the bottleneck" in repr(result)
-    assert "than the baseline" not in repr(result)
+    assert "times less" not in repr(result)
 
 
 def test_maximum_lag_includes_origins_whose_updates_are_not_tracked():
@@ -220,10 +220,8 @@ def test_compare_and_sweep_show_the_cost_of_a_low_priority(tmp_path):
 
 
 @pytest.mark.usefixtures("empty_pictures")
-def test_summary_names_a_spike_and_the_causes_of_the_saving(tmp_path):
+def test_summary_names_a_spike_and_the_traffic_cut(tmp_path):
     spike = "{kind: spike, at: 3 s, nodes: node3, metric: memory, value: 98}"
     screen = run(tmp_path, f"nodes: 5\nduration: 8 s\nfaults: [{spike}]")
     assert "At 3 s, node3's memory rose to 98%; all knew within" in screen
-    assert re.search(
-        r"Bandwidth saving +\S+x +vs. all state as JSON; mostly not the filter", screen
-    )
+    assert re.search(r"Traffic cut +\S+x +by the filter; accuracy", screen)

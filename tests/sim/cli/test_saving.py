@@ -108,7 +108,7 @@ def test_bandwidth_saving_factors_multiply_to_the_total_and_appear_in_the_report
     assert document["by_filter"] > 1
     assert [rung["computed"] for rung in document["rungs"]] == [False, True, False, False, False]
     html = Path(document["report"]).read_text("utf-8")
-    assert "<h2>Saving</h2>" in html and "+ priority filter" in html
+    assert "<h2>Saving vs. JSON</h2>" in html and "+ priority filter" in html
     assert "python -m priomon_sim saving SCENARIO" not in html  # nothing is left to measure
 
 
@@ -118,7 +118,7 @@ def test_runs_of_the_saving_command_are_reused_and_appear_in_later_reports(
     first = invoke("saving", small, "-o", tmp_path / "out", "--on", "serial")
     assert (
         "from the encoding and the protocol" in first.stdout
-        and "within their error bound" in first.stdout
+        and "than without it; accuracy" in first.stdout
     )
     assert (
         json.loads(
@@ -145,7 +145,10 @@ def test_runs_of_the_saving_command_are_reused_and_appear_in_later_reports(
 def test_single_run_estimates_the_bandwidth_saving_and_suggests_the_saving_command(
     small: Path, tmp_path: Path
 ) -> None:
-    assert invoke("run", small, "-o", tmp_path / "out", "--quiet").exit_code == 0
+    assert (
+        invoke("run", small, "-o", tmp_path / "out", "--quiet", "--no-measure-filter").exit_code
+        == 0
+    )
     html = (tmp_path / "out" / "report.html").read_text("utf-8")
     assert "all state as JSON (computed)" in html
     assert "python -m priomon_sim saving SCENARIO" in html

@@ -1,0 +1,264 @@
+"""Measures the traffic cut with an *unfiltered twin*: the same scenario and seed without a filter.
+
+The twin is not stored as a run. Its few figures are added to the summary of the stored run (see
+`priomon_results.measure.traffic_cut`), so a twin that fails or is interrupted costs only these.
+
+| The run | Its twin runs |
+| --- | --- |
+| is small | afterwards in this process, and only if the filter has skipped something |
+| is large | beside it, in a fork; to finish in time, it stops early unless it was asked for |
+| has a user's classes | first, in a fork, so that neither sees the other's variables |
+"""
+
+from __future__ import annotations
+
+import gc
+import os
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import (
+    AbstractContextManager,
+    closing,
+    contextmanager,
+    nullcontext,
+    redirect_stderr,
+    redirect_stdout,
+    suppress,
+)
+from pathlib import Path
+from typing import Any, cast
+
+from priomon_core.errors import PriomonError
+from priomon_results.measure.traffic_cut import (
+    CUT_KEY,
+    Measured,
+    compare_with_twin,
+    find_obstacle,
+    has_filtered,
+    list_totals,
+    not_measured,
+)
+from priomon_results.measure.warmup import MAX_WARMUP_ROUNDS
+from priomon_results.store import RunWriter, Store
+from priomon_sim.runner import probes
+from priomon_sim.runner.build import Series, build_simulation, estimate_process_memory
+from priomon_sim.runner.forks import HAS_FORK, Fork
+from priomon_sim.runner.garbage import gc_disabled, watch_for_garbage
+from priomon_sim.runner.global_state import apply_shared_state
+from priomon_sim.runner.host import available_memory, usable_cores
+from priomon_sim.runner.progress import wait_progress
+from priomon_sim.scenario.document import Scenario
+
+# A run up to both limits takes a few seconds, once compiled.
+MAX_SMALL_NODES = 300
+MAX_SMALL_NODE_ROUNDS = 10_000
+# A large twin sends several times as much as its run, so it gets only a part of the time. That
+# part has some rounds more than the longest warm-up.
+SHORTENED_SHARE = 0.4
+MIN_SHORTENED_ROUNDS = MAX_WARMUP_ROUNDS + 8
+MEMORY_FACTOR = 3  # the run, and a twin that keeps every sample
+OOM_SCORE = Path("/proc/self/oom_score_adj")
+
+Display = Callable[[Scenario], AbstractContextManager[Callable[[int], None]]]
+
+
+class Twin:
+    """The unfiltered twin of a scenario, which stops at `end` (ns) if that is given.
+
+    `display` shows its progress. For `series`, see `plan_cluster`.
+    """
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        display: Display,
+        end: int | None = None,
+        series: Series | None = None,
+        quiet: bool = True,
+    ) -> None:
+        self.was_interrupted = False
+        self._scenario = remove_filters(scenario)
+        self._display = display
+        self._end = scenario.duration if end is None else end
+        self._series = series
+        self._quiet = quiet
+        self._fork: Fork[Measured | str] | None = None
+        self._result: Measured | str | None = None  # a text says why the twin has failed
+
+    def start(self) -> None:
+        """Start the twin in another process. If there is none, it runs when it is needed."""
+        with suppress(OSError):
+            self._fork = Fork(self._simulate_in_fork)
+
+    def wait(self) -> None:
+        """Wait for the other process, if there is one."""
+        if self._fork is None or self._result is not None:
+            return
+        try:
+            with wait_progress(f"{self._scenario.name} without the filter", self._quiet):
+                self._result = self._fork.wait()
+        except PriomonError as error:
+            self._result = str(error)
+
+    def close(self) -> None:
+        """End the other process, if there is one."""
+        if self._fork is not None:
+            self._fork.close()
+
+    def measure(self, run: Measured) -> dict[str, Any]:
+        """Return the entries to add to the summary of the finished `run`."""
+        if not has_filtered(run.summary) or find_obstacle(run.summary):
+            return {}
+        try:
+            self.wait()
+            result = self._result or self._simulate()
+        except KeyboardInterrupt:
+            self.was_interrupted = True
+            return {CUT_KEY: not_measured("interrupted")}
+        if isinstance(result, str):
+            return {CUT_KEY: not_measured(f"the run without the filter failed: {result}")}
+        return {CUT_KEY: compare_with_twin(run, result, self._end < self._scenario.duration)}
+
+    def _simulate_in_fork(self) -> Measured | str:
+        with suppress(OSError):
+            OOM_SCORE.write_text("1000")  # if memory runs out, Linux ends the twin, and not the run
+        return self._simulate()
+
+    def _simulate(self) -> Measured | str:
+        try:
+            with self._display(self._scenario) as progress, _silence(self._scenario):
+                return _simulate_until(self._scenario, self._end, self._series, progress)
+        except Exception as error:
+            kind = "" if isinstance(error, PriomonError) else f"{type(error).__name__}: "
+            return f"{kind}{error}".partition("\n")[0].rstrip(": ")
+
+
+@contextmanager
+def start_twin(
+    scenario: Scenario, display: Display, *, wanted: bool | None, is_watched: bool, is_alone: bool
+) -> Iterator[Twin | None]:
+    """Yield the twin of a run that is about to begin, or None if the run gets none.
+
+    If `wanted` is None, the run gets a twin that has no side effects and adds little time.
+    `is_watched` says that a person will read the summary, and `is_alone` that no other seeds run.
+    """
+    if wanted is False or not _has_filters(scenario) or (scenario.has_user_code and not wanted):
+        yield None
+        return
+    is_large = not (scenario.has_user_code or _is_small(scenario))
+    # A shortened twin would miss some of the faults that the run's traffic includes.
+    is_worthwhile = wanted or (is_watched and not scenario.faults)
+    runs_beside = is_large and is_worthwhile and is_alone and _has_room(scenario)
+    if is_large and not (runs_beside or wanted):
+        yield None
+        return
+    end = choose_end(scenario) if is_large and not wanted else None
+    with closing(Twin(scenario, display, end, quiet=not is_watched)) as twin:
+        if runs_beside:
+            twin.start()
+        elif scenario.has_user_code and HAS_FORK:
+            twin.start()
+            twin.wait()
+        yield twin
+
+
+def add_simulated_cut(
+    store: Store,
+    live: int,
+    simulated: int,
+    scenario: Scenario,
+    series: Series | None,
+    progress: Callable[[int], None],
+) -> dict[str, Any]:
+    """Measure the traffic cut of a live run's simulation, and add it to both stored runs.
+
+    `live` and `simulated` are their IDs, and `scenario` and `series` are those of the simulation.
+    Returns the entries that the live run's summary has gained. Raises `StoreError`.
+    """
+    if scenario.has_user_code or not _has_filters(scenario):
+        return {}
+    twin = Twin(scenario, lambda _: nullcontext(progress), series=series)
+    entries = twin.measure(Measured(store.run(simulated).summary, {}))
+    if twin.was_interrupted:
+        raise KeyboardInterrupt
+    store.add_to_summary(simulated, entries)
+    entries = {key: cut | {"is_from_simulation": True} for key, cut in entries.items()}
+    store.add_to_summary(live, entries)
+    return entries
+
+
+def remove_filters(scenario: Scenario) -> Scenario:
+    """Return the scenario in which every sample of every metric is published."""
+    none: dict[str, Any] = {"filter": "none", "filter_parameters": {}}
+    metrics = {name: each.model_copy(update=none) for name, each in scenario.metrics.items()}
+    return scenario.model_copy(update=none | {"metrics": metrics})
+
+
+def choose_end(scenario: Scenario) -> int:
+    """Return the time (ns) of the probe at which a shortened twin stops."""
+    start, every = scenario.measure.after or 0, scenario.measure.every
+    length = max(
+        int(SHORTENED_SHARE * (scenario.duration - start)),
+        MIN_SHORTENED_ROUNDS * scenario.gossip.period,
+    )
+    return min(-(-(start + length) // every) * every, scenario.duration)
+
+
+def _has_filters(scenario: Scenario) -> bool:
+    metrics = scenario.metrics.values()
+    return scenario.level == "replica" and any(m.enabled and m.filter != "none" for m in metrics)
+
+
+def _is_small(scenario: Scenario) -> bool:
+    rounds = scenario.duration / min(scenario.gossip.period, scenario.sample_interval)
+    return scenario.nodes <= MAX_SMALL_NODES and scenario.nodes * rounds <= MAX_SMALL_NODE_ROUNDS
+
+
+def _has_room(scenario: Scenario) -> bool:
+    """Return whether a twin can run beside its run."""
+    if not HAS_FORK or usable_cores() < 2:
+        return False
+    return MEMORY_FACTOR * estimate_process_memory(scenario) <= available_memory()
+
+
+@contextmanager
+def _silence(scenario: Scenario) -> Iterator[None]:
+    """Discard what a user's classes print, because the run itself prints it too."""
+    if not scenario.has_user_code:
+        yield
+        return
+    with (
+        Path(os.devnull).open("w", encoding="utf-8") as sink,
+        redirect_stdout(sink),
+        redirect_stderr(sink),
+    ):
+        yield
+
+
+@gc_disabled()
+def _simulate_until(
+    scenario: Scenario, end: int, series: Series | None, progress: Callable[[int], None]
+) -> Measured:
+    """Simulate a scenario up to `end` (ns) without storing it.
+
+    The scenario keeps its duration, so that these seconds are those of a complete run.
+    """
+    gc.collect(1)  # frees the run itself
+    if scenario.classes:
+        progress = watch_for_garbage(progress)
+    with apply_shared_state(scenario):
+        simulation = build_simulation(scenario, series)
+        driver = simulation.driver
+        prober = probes.Prober(
+            simulation, cast(RunWriter, _NoTables()), lambda: progress(driver.now)
+        )
+        driver.clock.run_to(end)
+        prober.probe_if_stopped()
+        summary = probes.summarise_run(simulation, prober.observer)
+    return Measured(summary, list_totals(prober.observer, scenario.nodes))
+
+
+class _NoTables:
+    """A stand-in for `RunWriter` that discards all rows."""
+
+    def add(self, table: str, rows: Iterable[tuple[Any, ...]]) -> None:
+        pass
