@@ -57,3 +57,17 @@ class ChannelError(PriomonError):
         self.is_silent = is_silent
         self.summary = summary or reason
         self.is_refused = is_refused
+
+    @property
+    def has_connected(self) -> bool:
+        """Whether the failure shows that this machine can reach the server."""
+        return not self.is_silent
+
+
+class SenderError(ChannelError):
+    """The sending process has crashed or run out of time, so nobody knows how far it got."""
+
+    @property
+    def has_connected(self) -> bool:
+        """False, because the process may never have reached the server."""
+        return False

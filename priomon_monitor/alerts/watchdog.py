@@ -121,7 +121,7 @@ class Watchdog:
         except ChannelError as error:
             self._error, self._failed_at = error.summary, agent.now_ns()
             self._was_last = False
-            server.record(not error.is_silent)
+            server.record(error.has_connected)
         else:
             server.record(True)
             self._write_lease(CONFIRMED, INTERVAL_NS)

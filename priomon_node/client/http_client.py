@@ -22,7 +22,7 @@ from priomon_core import __version__
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import escape_terminal, escape_terminal_json
 from priomon_node.client.headers import ERROR_CODE_HEADER, LOCAL_TOKEN_HEADER, NO_SUCH_ROUTE
-from priomon_node.platform import trust
+from priomon_node.platform import tcp, trust
 from priomon_node.runtime.types import Json
 
 REQUEST_TIMEOUT_SECONDS = 5.0
@@ -115,6 +115,7 @@ class Client:
         else:
             context = _tls_context(ca_file, any_name)
             self._connection = HTTPSConnection(host, parts.port, context=context)
+        self._connection._create_connection = tcp.create_connection  # type: ignore[attr-defined]
         self._headers = {"Content-Type": "application/json"} | (
             {"Authorization": f"Bearer {token}"} if token else {}
         )

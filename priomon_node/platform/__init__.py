@@ -5,6 +5,7 @@
     processes   subprocesses, and this process's user and resources
     sd_notify   messages to systemd
     signals     requests to stop and to reload
+    tcp         connections to a name with several addresses
     terminal    keyboard input and the standard streams
 
 Other modules must import on every system, so they leave modules such as `pwd`, `resource` and

@@ -8,17 +8,16 @@ import socket
 import sys
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
-from itertools import chain, zip_longest
 from typing import Any, NamedTuple, TypeVar
 
 from priomon_node.platform.processes import describe_errno
+from priomon_node.platform.tcp import ATTEMPT_DELAY_SECONDS as ATTEMPT_DELAY_SECONDS
+from priomon_node.platform.tcp import alternate_families
 from priomon_node.probes.guard import AddressGuard, parse_address
 from priomon_node.probes.result import Cause, ProbeError
 from priomon_node.runtime.concurrency import Worker
 from priomon_node.settings.target import Target
 
-# The head start that each address of a name gets over the next one (RFC 8305, Happy Eyeballs).
-ATTEMPT_DELAY_SECONDS = 0.25
 # macOS reports every failed lookup as a missing name, even if it cannot reach the resolver.
 CONFIRMS_MISSING_NAMES = sys.platform != "linux"
 _NO_SUCH_NAME = (socket.EAI_NONAME, getattr(socket, "EAI_NODATA", socket.EAI_NONAME))
@@ -86,11 +85,7 @@ class Connector:
         except OSError as error:  # the worker cannot start its thread
             raise ProbeError(Cause.UNAVAILABLE, f"cannot look up {host}: {error}") from None
         self.timeout_cause, self.timeout_reason = previous_step
-        by_family: dict[socket.AddressFamily, list[Endpoint]] = {}
-        for family, _, _, _, sockaddr in entries:
-            by_family.setdefault(family, []).append(Endpoint(family, sockaddr))
-        alternating = chain.from_iterable(zip_longest(*by_family.values()))
-        return [endpoint for endpoint in alternating if endpoint is not None]
+        return [Endpoint(family, sockaddr) for family, *_, sockaddr in alternate_families(entries)]
 
     def select(self, endpoints: Sequence[Endpoint]) -> list[Endpoint]:
         """Return the addresses that the guard allows and that this machine has a route to.

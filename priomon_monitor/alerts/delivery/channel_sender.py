@@ -113,7 +113,7 @@ class ChannelSender:
         is_new_error = self.result is None or self.result.summary != error.summary
         self.result = SendResult(False, str(error), now, error.summary)
         self._is_unreachable = error.is_silent and self.reachability.can_test
-        self.reachability.record(not error.is_silent)
+        self.reachability.record(error.has_connected)
         self.outbox.back_off(now, requested_pause(error))
         if is_new_error:
             advice = "test it with `priomon alerts test`"

@@ -7,13 +7,12 @@ sends no request. It decides only the order: an agent whose test fails still get
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable
 
 from priomon_core.alerting.delivery import BACKOFF_NS
 from priomon_core.config import NEVER, SECOND
 from priomon_monitor.alerts.delivery.channel import Transport
-from priomon_monitor.alerts.delivery.subprocess_transport import find_server
+from priomon_monitor.alerts.delivery.subprocess_transport import find_server, uses_proxy
 from priomon_node.settings.channels import Channel
 
 PROOF_NS = 60 * SECOND  # how long a connection counts as proof that the next one will work
@@ -22,14 +21,7 @@ PROOF_NS = 60 * SECOND  # how long a connection counts as proof that the next on
 def can_test(channel: Channel) -> bool:
     """Return whether a channel's messages go straight to a known server, and not to a proxy."""
     server = find_server(channel)
-    if server is None:
-        return False
-    proxies = (name.lower() for name, value in os.environ.items() if value)
-    if f"{server.scheme}_proxy" not in proxies:
-        return True
-    from urllib.request import proxy_bypass  # most agents never need this large module
-
-    return bool(proxy_bypass(f"{server.host}:{server.port}"))
+    return server is not None and not uses_proxy(channel, server)
 
 
 class Reachability:

@@ -12,6 +12,7 @@ name, the names of the channel functions and both formats must therefore stay co
 from __future__ import annotations
 
 import json
+import socket
 import sys
 from contextlib import redirect_stdout
 from typing import TYPE_CHECKING, Any
@@ -21,6 +22,7 @@ from priomon_core.config import PluginKind
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery import providers
 from priomon_monitor.alerts.delivery.answer import Answer
+from priomon_node.platform import tcp
 
 if TYPE_CHECKING:
     from priomon_monitor.alerts.delivery.channel import Message
@@ -57,6 +59,9 @@ def _convert_exception(error: Exception) -> ChannelError:
 
 def main() -> None:
     """Read a request from standard input, send its message, and print the result."""
+    # This process only sends, so every channel can connect as the test of the connection does,
+    # whether it uses urllib, smtplib or a custom channel's library.
+    socket.create_connection = tcp.create_connection  # type: ignore[assignment]
     request = json.loads(sys.stdin.buffer.readline())
     watch_for_abort(request["message"])
     print(json.dumps(call_channel(request["place"], request["target"], request["message"])))

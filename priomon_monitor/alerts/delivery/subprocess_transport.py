@@ -8,16 +8,19 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import sys
 from collections.abc import Callable
+from functools import partial
 from typing import NamedTuple
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
-from priomon_monitor.alerts import ChannelError
+from priomon_monitor.alerts import ChannelError, SenderError
 from priomon_monitor.alerts.delivery.answer import Answer
 from priomon_monitor.alerts.delivery.channel import Message
-from priomon_monitor.alerts.delivery.providers import MAIL_CONFIRMATION_SECONDS
-from priomon_node.runtime.concurrency import run_command
+from priomon_monitor.alerts.delivery.providers import MAIL_CONFIRMATION_SECONDS, TIMEOUT_SECONDS
+from priomon_node.platform import IS_LINUX, tcp
+from priomon_node.runtime.concurrency import Worker, run_command
 from priomon_node.runtime.redaction import MAIL_SCHEMES, redact
 from priomon_node.settings.channels import CHANNELS, Channel
 
@@ -32,7 +35,6 @@ SEND_COMMAND = (
 )
 SEND_TIMEOUT_SECONDS = 45.0
 DEFAULT_PORTS = {"http": 80, "smtp": 587, "smtps": 465}  # by URL scheme; all others use 443
-NEXT_ADDRESS_SECONDS = 0.25  # a test then also tries a server's next address (RFC 8305)
 OPAQUE_CHANNELS = ("command", "apprise")  # their targets may look like URLs, but name no server
 
 
@@ -56,6 +58,18 @@ def find_server(channel: Channel) -> Server | None:
     return Server(scheme, url.hostname, port) if is_known and url.hostname else None
 
 
+def uses_proxy(channel: Channel, server: Server) -> bool:
+    """Return whether urllib sends the messages of a channel to a proxy instead of its `server`."""
+    has_variable = any(name.lower() == f"{server.scheme}_proxy" for name in os.environ)
+    # Other systems also have proxies in their settings.
+    if server.scheme in MAIL_SCHEMES or (IS_LINUX and not has_variable):
+        return False
+    from urllib.request import getproxies, proxy_bypass  # most agents never need this large module
+
+    host_as_written = unquote(urlsplit(_expand_target(channel)).netloc.rpartition("@")[2])
+    return server.scheme in getproxies() and not proxy_bypass(host_as_written)
+
+
 class SubprocessTransport:
     """The `Transport` of real agents, which runs send.py for each message."""
 
@@ -74,10 +88,10 @@ class SubprocessTransport:
                 output = await run_command(command, f"{request}\n".encode(), is_current)
                 result = json.loads(output)
         except TimeoutError:
-            raise ChannelError(f"no response within {timeout:g} s") from None
+            raise SenderError(f"no response within {timeout:g} s") from None
         except (OSError, ValueError) as error:
             reason = _redact(str(error), channel)
-            raise ChannelError(
+            raise SenderError(
                 reason, summary="the sending process failed", is_refused=None
             ) from None
         summary = _redact(result["summary"], channel)
@@ -99,14 +113,15 @@ class SubprocessTransport:
         if server is None:
             return False
         try:
-            async with asyncio.timeout(SEND_TIMEOUT_SECONDS):
-                _, writer = await asyncio.open_connection(
-                    server.host, server.port, happy_eyeballs_delay=NEXT_ADDRESS_SECONDS
-                )
-            writer.close()
+            async with asyncio.timeout(SEND_TIMEOUT_SECONDS):  # the lookup may hang
+                await Worker().call(partial(_connect_and_close, server))
         except (OSError, ValueError):
             return False
         return True
+
+
+def _connect_and_close(server: Server) -> None:
+    tcp.create_connection((server.host, server.port), TIMEOUT_SECONDS).close()
 
 
 def _redact(text: str, channel: Channel) -> str:

@@ -2,16 +2,24 @@
 
 import asyncio
 import socket
+import socketserver
+import threading
+import urllib.request
 from itertools import pairwise
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from priomon_core.cluster.live_nodes import rank_of
 from priomon_monitor.alerts import ChannelError
+from priomon_monitor.alerts.delivery import subprocess_transport
+from priomon_monitor.alerts.delivery.channel_sender import ChannelSender
+from priomon_monitor.alerts.delivery.message import compose_message, make_test_part
 from priomon_monitor.alerts.delivery.reachability import can_test
 from priomon_monitor.alerts.delivery.subprocess_transport import SubprocessTransport, find_server
 from priomon_monitor.alerts.watchdog import PING_FUNCTION
 from priomon_node.settings.channels import Channel
+from tests.support.dead_addresses import resolver_for, silent_port
 from tests.support.programs import ALERTS, Cluster, FakeChannel
 
 RULES = {"memory_full": {"for": "2s"}}
@@ -165,6 +173,62 @@ def test_server_behind_a_proxy_is_not_tested(monkeypatch):
     assert not can_test(channel)
     monkeypatch.setenv("no_proxy", "hook.invalid")
     assert can_test(channel)
+
+
+@pytest.mark.parametrize("no_proxy", ["hook.invalid:443", "hook.invalid", "::1", "[::1]", "other"])
+@pytest.mark.parametrize("host", ["hook.invalid", "hook.invalid:443", "[::1]", "[::1]:8443"])
+def test_test_and_sender_agree_about_the_proxy(monkeypatch, no_proxy, host):
+    monkeypatch.setenv("https_proxy", "http://proxy.invalid:3128")
+    monkeypatch.setenv("no_proxy", no_proxy)
+    request = urllib.request.Request(f"https://{host}/hook")
+    urllib.request.ProxyHandler().https_open(request)  # this only rewrites the request
+    assert can_test(Channel.parse(f"https://me:secret@{host}/hook")) == (request.host == host)
+
+
+def test_sender_that_is_killed_does_not_count_as_connected(monkeypatch):
+    monkeypatch.setenv("no_proxy", "*")
+    monkeypatch.setattr(subprocess_transport, "run_command", AsyncMock(side_effect=TimeoutError))
+    outbox, channel = Mock(is_paused=lambda now: False), Channel.parse("ntfy:topic")
+    sender = ChannelSender(channel, outbox, SubprocessTransport(), lambda *_: {}, Mock(), lambda: 0)
+    with pytest.raises(ChannelError, match="no response within"):
+        asyncio.run(sender.send([]))
+    assert sender.reachability.is_unproven(is_in_doubt=False)
+    assert not sender.start_probe()  # a server that accepts connections may still hang
+
+
+@pytest.mark.linux
+@pytest.mark.verify
+@pytest.mark.parametrize(
+    "line",
+    [
+        "http://hook.test/",
+        "ntfy:http://hook.test/topic",
+        "smtp://hook.test?to=a@b.test",
+        "apprise:json://hook.test/?cto=60",
+        "watchdog",
+    ],
+)
+def test_channel_gets_past_three_addresses_that_drop_packets(monkeypatch, line):
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self):
+            connections.append(self.client_address)
+
+    connections = []
+    is_ping = line == "watchdog"
+    channel = Channel(PING_FUNCTION, "http://hook.test/") if is_ping else Channel.parse(line)
+    with silent_port() as silent, socketserver.TCPServer(("127.0.0.1", 0), Handler) as server:
+        ports = [silent] * 3 + [server.server_address[1]]
+        patch = f"import socket; socket.getaddrinfo = resolver_for({ports}); "
+        *python, code = subprocess_transport.SEND_COMMAND
+        code = code.replace("from ", f"from {resolver_for.__module__} import *; {patch}from ")
+        monkeypatch.setattr(subprocess_transport, "SEND_COMMAND", (*python, code))
+        monkeypatch.setenv("no_proxy", "*")
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        message = compose_message([make_test_part("n0")], "cluster", "n0", "")
+        with pytest.raises(ChannelError):  # the server hangs up
+            asyncio.run(SubprocessTransport().send(channel, message))
+        server.shutdown()
+    assert connections
 
 
 def test_real_test_connects_and_sends_nothing():

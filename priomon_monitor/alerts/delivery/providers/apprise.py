@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from priomon_monitor.alerts.delivery.answer import Answer
 from priomon_monitor.alerts.delivery.providers import ProviderError
 from priomon_monitor.alerts.delivery.webhooks import message_urgency, text_below_title
+from priomon_node.platform import tcp
 
 if TYPE_CHECKING:
     from priomon_monitor.alerts.delivery.channel import Message
@@ -19,9 +20,11 @@ def apprise(target: str, message: Message) -> Answer:
     """Send a message to the Apprise URLs in `target`. Raises `OSError` if none accepts it."""
     try:
         from apprise import Apprise, LogCapture
+        from urllib3.util import connection
     except ImportError:
         advice = "run `pip install './deploy/agent[apprise]'` in a clone of PrioMon"
         raise ProviderError(f"Apprise is not installed; {advice}") from None
+    connection.create_connection = tcp.create_connection  # type: ignore[assignment]
     services = Apprise()
     with LogCapture(level=WARNING, fmt="%(message)s") as log:  # type: ignore[no-untyped-call]
         is_supported = services.add(target)
