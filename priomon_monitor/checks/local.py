@@ -68,7 +68,7 @@ def _judge(
 ) -> tuple[ResultState, str]:
     """Return the state of a check and the reason for it."""
     if not machine.is_live:
-        return "unknown", f"{machine.name}, which runs this check, is not running"
+        return "unknown", f"{machine.name}, which runs this check, is stopped or cannot be reached"
     if check.obstacle or reading is None or reading.level >= ABSENT:
         return "unknown", check.obstacle or "no result yet"
     if reading.level >= reading.metric.level(FAILING_VALUE):

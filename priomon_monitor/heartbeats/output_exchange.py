@@ -101,7 +101,7 @@ class OutputExchange:
             raise OutputError(f"{name} no longer has the output")
         peer = next((peer for peer in live_peers(self._agent) if peer.name == name), None)
         if peer is None:
-            raise OutputError(f"the output is on {name}, whose agent is not running")
+            raise OutputError(f"the output is on {name}, which is stopped or cannot be reached")
         problem = "it is behind NAT, or has a public address without HTTPS"
         if url := self._client.url_of(peer):
             get = partial(self._client.get, url, f"{ENCRYPTED_PATH}/{run.output_id}", "encrypted")

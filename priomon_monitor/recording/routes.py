@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 REQUEST_COPIES = 3  # nothing repairs a lost lease
 COPY_INTERVAL_SECONDS = 0.3
-NOT_RUNNING = "its agent is not running"
+NOT_RUNNING = "it is stopped or cannot be reached"
 
 
 class RecordingApi:

@@ -42,7 +42,7 @@ class PeerClient:
         self._agent = agent
         self._tokens = tokens
         self._http = http
-        self._tls = tls
+        self.uses_tls = tls
         # By URL, because `get` runs in a thread, where it cannot read the status store.
         self._fingerprints = BoundedDict[str, str | None](MAX_FINGERPRINTS)
 
@@ -59,11 +59,11 @@ class PeerClient:
         is_reachable = nat_group_of(peer.address.host) in (None, own_group)
         if http is None or not is_reachable:
             return None
-        if ip_address(host).is_global and not self._tls:
+        if ip_address(host).is_global and not self.uses_tls:
             return None  # the ticket would cross the internet in plain text
-        scheme = "https" if self._tls else "http"
+        scheme = "https" if self.uses_tls else "http"
         url = f"{scheme}://{Address(host, port or http.port)}"
-        if self._tls and self._tokens.keys:
+        if self.uses_tls and self._tokens.keys:
             published = self._agent.node.stores.status.get(peer.name, TLS_TOPIC)
             self._fingerprints[url] = published.get(FINGERPRINT_KEY)
         return url

@@ -505,7 +505,7 @@ def test_output_on_a_dead_agent_is_reported_as_missing(site):
     path = fail_with_output(site)
     site.crash("n1")
     site.wait(20)
-    error = "the output is on n1, whose agent is not running"
+    error = "the output is on n1, which is stopped or cannot be reached"
     assert site.request("GET", path, token="admin") == (503, {"error": error})
 
 
