@@ -49,7 +49,7 @@ class Gaps:
         self.by_node: dict[str, list[Gap]] = {}
         """Each machine's gaps, the oldest first. They do not overlap."""
         self.obstacles: dict[str, tuple[GapState, str]] = {}
-        """Why the gaps of a machine that has returned could not be fetched."""
+        """Why the gaps of a machine could not be fetched, or cannot be once it returns."""
 
     def __iter__(self) -> Iterator[Gap]:
         for gaps in self.by_node.values():
@@ -95,6 +95,9 @@ class Gaps:
     def _describe(self, gap: Gap) -> Json:
         if self.by_node[gap.node][-1].until == inf:
             state, reason = GapState.UNREACHABLE, "it will be fetched when the machine returns"
+            obstacle = self.obstacles.get(gap.node)
+            if obstacle is not None and obstacle[0] is GapState.UNAVAILABLE:
+                reason = obstacle[1]
         else:
             fetching = GapState.FETCHING, "it is being fetched from the machine"
             state, reason = self.obstacles.get(gap.node, fetching)

@@ -2,7 +2,8 @@
 
 After a short partition, this agent or that machine refutes an accusation. That alone proves
 nothing, because a machine that was cut off accuses all others. Nor does a late update, which every
-repair of the tree causes. A gap needs both at about the same time. Times are in ns.
+repair of the tree causes. A gap needs both at about the same time. Over a metered line, updates are
+always late, so only a death opens a gap. Times are in ns.
 """
 
 from __future__ import annotations
@@ -47,7 +48,8 @@ class Interruptions:
         now, late = agent.now_ns(), LATE_PERIODS * agent.period
         # One round carries only the last of its samples.
         has_skipped = version - last.version > max(agent.period // agent.sample_every, 1)
-        if now - (last.sampled_at if has_skipped else sampled_at) > late:
+        is_metered = identity.budget or agent.identity.budget
+        if not is_metered and now - (last.sampled_at if has_skipped else sampled_at) > late:
             self._streams[name] = _Stream(last.key, version, sampled_at, last.sampled_at, now)
             self._check(name)
         else:

@@ -92,6 +92,8 @@ class Returns:
         due = {}
         for name, gaps in self._gaps.by_node.items():
             if (peer := live.get(registry.find_original(name))) is None:
+                if obstacle := self._find_obstacle(agent.replica.latest.current(name)):
+                    self._gaps.obstacles[name] = GapState.UNAVAILABLE, obstacle
                 continue
             if gaps[-1].until == inf:
                 self._end_gap(name, peer)
@@ -118,13 +120,19 @@ class Returns:
         self._gaps.end(name, now, is_shown=has_run_unseen)
         self._history.resume(peer)
 
+    def _find_obstacle(self, peer: Identity | None) -> str:
+        """Return why a machine is never asked for its gaps, or "" if no reason is known."""
+        if self._agent.identity.budget or (peer and peer.budget):
+            return "a data budget rules out fetching it"
+        if peer and self._client.url_of(peer) is None:
+            return "the machine cannot be asked over HTTP"
+        return ""
+
     async def _ask(self, gap: Gap, peer: Identity) -> None:
         """Fetch one gap from its machine, or note why that is not possible."""
         agent, url = self._agent, self._client.url_of(peer)
-        if agent.identity.budget or peer.budget:
-            self._postpone(gap, GapState.UNAVAILABLE, "a data budget rules out fetching it")
-        elif url is None:
-            self._postpone(gap, GapState.UNAVAILABLE, "the machine cannot be asked over HTTP")
+        if (obstacle := self._find_obstacle(peer)) or url is None:
+            self._postpone(gap, GapState.UNAVAILABLE, obstacle)
         else:
             since = gap.since - DETECTION_SECONDS - DETECTION_ROUNDS * agent.period / SECOND
             # After a crash, the backfill starts at the newest block, so save the older ones first.

@@ -1,11 +1,14 @@
 """Tests that whole agents close the gap that an unreachable machine leaves in their history."""
 
+from types import SimpleNamespace
+
 import pytest
 from click.testing import CliRunner
 
 from priomon_monitor.history.commands import history
 from priomon_monitor.history.doctor import history_findings
 from priomon_monitor.history.fetcher import Fetcher
+from priomon_monitor.history.interruptions import Interruptions
 from priomon_monitor.history.returns import Returns
 from tests.support.programs.sockets import HttpConnection
 from tests.support.recorded_cluster import RecordedCluster, play
@@ -146,3 +149,31 @@ def test_random_history_agrees_with_the_samples_at_a_long_period(seed, period):
 def test_agents_that_do_not_ask_returning_machines_are_caught(monkeypatch):
     monkeypatch.setattr(Returns, "_find_due", lambda _: None)
     assert {"gap", "open gap"} <= {kind for kind, _ in play(15)}
+
+
+def test_gap_of_a_dead_machine_with_a_data_budget_promises_no_fetch():
+    with RecordedCluster(("history",)) as cluster:
+        cluster.start("web")
+        cluster.start("db", data="5000 MB/month")
+        cluster.wait(20)
+        cluster.isolate("db")
+        cluster.until(lambda: states(cluster), 300)
+        cluster.wait(6)
+        (gap,) = cluster.chart("web", "db")["gaps"]
+        assert gap["state"] == "unreachable"
+        assert gap["reason"] == "a data budget rules out fetching it"
+
+
+@pytest.mark.parametrize(
+    ("own_budget", "budget", "gaps"), [(0, 0, ["db"]), (0, 40, []), (40, 0, [])]
+)
+def test_late_update_over_a_metered_line_is_no_gap(own_budget, budget, gaps):
+    opened = []
+    own = SimpleNamespace(name="web", budget=own_budget)
+    agent = SimpleNamespace(identity=own, period=1, sample_every=1, now_ns=lambda: 100)
+    interruptions = Interruptions(agent, lambda name, _: opened.append(name))
+    peer = SimpleNamespace(name="db", key=1, budget=budget)
+    interruptions.note_update(peer, 1, 10)
+    interruptions.note_refutation("web")  # a third machine was cut off, and has accused all
+    interruptions.note_update(peer, 2, 60)
+    assert opened == gaps
