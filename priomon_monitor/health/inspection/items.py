@@ -74,6 +74,8 @@ class Report(NamedTuple):
     """If false, an item that is not listed may still exist."""
     seen: Mapping[str, Any] = {}
     """The storage that is expected in the next run. The runner fills this in."""
+    names: Mapping[str, Any] = {}
+    """The names that storage keeps while it has a problem. The runner fills this in too."""
 
 
 def make_item(kind: str, name: str, verdict: Verdict) -> Item:

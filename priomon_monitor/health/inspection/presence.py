@@ -12,6 +12,8 @@ from typing import Any, NamedTuple
 from priomon_monitor.health.inspection.items import Item, Report, State, Verdict, make_item
 
 MISSING_SECONDS = 24 * 3600.0
+MISSING_CAUSE = "missing"
+PROBLEM_STATES = (State.FAILING, State.WARNING)
 
 
 class Sighting(NamedTuple):
@@ -34,23 +36,20 @@ def add_missing(kind: str, report: Report, seen: Mapping[str, Any], now: float) 
         return report._replace(seen=before)
     present = {item.identity or item.name: item for item in report.items}
     sightings = {key: _record(item, before.get(key)) for key, item in present.items()}
-    taken_names = {item.name for item in report.items}
     replaced_names = {
         item.name for key, item in present.items() if key not in before and not item.is_removable
     }
 
     items = list(report.items)
     for identity, last in before.items():
-        may_leave = last.is_removable and last.state not in (State.FAILING, State.WARNING)
+        may_leave = last.is_removable and last.state not in PROBLEM_STATES
         since = now if last.missing_since is None else last.missing_since
         is_over = last.name in replaced_names or now - since >= MISSING_SECONDS
         if identity in present or may_leave or is_over:
             continue
-        # After a reboot, the remaining disks move up to fill the gap in the names.
-        name = f"{last.name} ({identity})" if last.name in taken_names else last.name
         state = State.FAILING if last.state == State.FAILING else State.WARNING
-        verdict = Verdict(state, "is no longer detected", causes=("missing",))
-        items.append(make_item(kind, name, verdict))
+        verdict = Verdict(state, "is no longer detected", causes=(MISSING_CAUSE,))
+        items.append(make_item(kind, last.name, verdict)._replace(identity=identity))
         sightings[identity] = last._replace(missing_since=since)
     return report._replace(items=items, seen=sightings)
 

@@ -15,6 +15,7 @@ from priomon_monitor.health.inspection.items import (
     make_item,
     unreadable,
 )
+from priomon_monitor.health.inspection.kept_names import keep_names
 from priomon_monitor.health.inspection.presence import add_missing
 from priomon_node.platform import IS_LINUX
 from priomon_node.state.file import Stored, unchanged
@@ -39,6 +40,7 @@ SOURCES = (
 KINDS = tuple(source.kind for source in SOURCES)
 SERVICE_KINDS = (containers.KIND, systemd.KIND)  # all other kinds are storage
 SEEN = "seen"  # the key of the readings that hold `Report.seen` by kind
+NAMES_SUFFIX = " names"  # after a kind in those readings, for `Report.names`
 
 
 def _parse_readings(content: Any) -> dict[str, Reading]:
@@ -91,6 +93,7 @@ def combine_reports(reports: Mapping[str, Report]) -> Inspection:
     """Combine the collectors' reports, which are keyed by kind."""
     items = [item for report in reports.values() for item in sorted(report.items)]
     seen = {kind: report.seen for kind, report in reports.items() if report.seen}
+    seen |= {kind + NAMES_SUFFIX: report.names for kind, report in reports.items() if report.names}
     return Inspection(
         items=sort_worst_first(items),
         readings={kind: report.reading for kind, report in reports.items()} | {SEEN: seen},
@@ -121,8 +124,9 @@ def run_collector(source: Source, host: Host, readings: Mapping[str, Reading]) -
     if source.kind in SERVICE_KINDS:
         return report
     try:
-        seen = readings.get(SEEN, {}).get(source.kind, {})
-        return add_missing(source.kind, report, seen, host.unix_time())
+        saved, now = readings.get(SEEN, {}), host.unix_time()
+        seen, names = saved.get(source.kind, {}), saved.get(source.kind + NAMES_SUFFIX, {})
+        return keep_names(add_missing(source.kind, report, seen, now), seen, names, now)
     except (TypeError, AttributeError) as error:  # the saved record is corrupt
         return _unreadable_report(source, error, report.reading)
 
