@@ -1,7 +1,7 @@
 """Raises the built-in alerts about shared checks, as an alert source.
 
 An unknown verdict never ends an alert, and neither does a worse problem of the same check. Nor
-does the loss of the machine whose votes raised the alert.
+does the loss of the machine whose votes raised the alert, until other machines have taken over.
 """
 
 from __future__ import annotations
@@ -34,6 +34,8 @@ UNNAMED_LOCATION = "local"  # the subject for machines in a private network with
 # one message.
 MAX_BATCH_WAIT_NS = 20 * SECOND
 
+LastBallots = Callable[[Incident, Iterable[CheckDefinition]], Iterable[Ballot]]
+
 _RECOVERIES = {
     CHECK_DOWN: "is up again",
     CHECK_PARTIAL: "works from all probing machines again",
@@ -55,7 +57,8 @@ class CheckAlerts:
     `read` returns the current check definitions and verdicts, by name. `exists` returns whether a
     check exists, even if this agent cannot decrypt its definition, as during a key change.
     `departed_ballots` returns the last votes of the machines that went down during an incident,
-    for the given checks. `is_pending` returns whether an incident has not fired yet.
+    for the given checks, until others have taken over; `replaced_ballots` returns them from then
+    on. `is_pending` returns whether an incident has not fired yet.
     """
 
     rules = (*_RECOVERIES, NO_INTERNET)
@@ -64,9 +67,11 @@ class CheckAlerts:
         self,
         read: Callable[[], tuple[Mapping[str, CheckDefinition], Mapping[str, Verdict]]],
         exists: Callable[[str], bool],
-        departed_ballots: Callable[[Incident, Iterable[CheckDefinition]], Iterable[Ballot]],
+        departed_ballots: LastBallots,
         is_pending: Callable[[Incident], bool],
+        replaced_ballots: LastBallots = lambda incident, checks: (),
     ) -> None:
+        self._replaced_ballots = replaced_ballots
         self._is_pending = is_pending
         self._departed_ballots = departed_ballots
         self._exists = exists
@@ -97,6 +102,12 @@ class CheckAlerts:
         reason = self._end_reason(incident)
         if reason is None:
             return Unknown("the votes do not show a recovery")
+        if incident.rule == CHECK_PARTIAL and reason == Reason.RECOVERED:
+            name = incident.subject.name
+            ballots = self._replaced_ballots(incident, [self._checks[name]])
+            if gone := sorted(each.machine for each in ballots if each.outcome == Outcome.FAILING):
+                predicate = f"is no longer probed from {format_names(gone)}, from which it failed"
+                return Clear(Reason.DELETED, Statement(name, predicate))
         return Clear(reason, _describe_resolution(incident, reason))
 
     def _wait_for_batch(self, view: View) -> list[Incident]:

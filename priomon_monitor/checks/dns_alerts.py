@@ -5,12 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 
 from priomon_core.alerting.incidents import Incident, Subject
-from priomon_core.cluster.verdict import Ballot, Verdict
+from priomon_core.cluster.verdict import Verdict
 from priomon_core.cluster.votes import Outcome
 from priomon_core.formatting import format_names
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_monitor.alerts.wording import Reason, Statement
-from priomon_monitor.checks.alerts import NO_INTERNET, describe_location, location_subject
+from priomon_monitor.checks.alerts import (
+    NO_INTERNET,
+    LastBallots,
+    describe_location,
+    location_subject,
+)
 from priomon_monitor.checks.definitions import CheckDefinition
 from priomon_node.settings.target import is_ip_address
 
@@ -25,7 +30,7 @@ class DnsAlerts:
     def __init__(
         self,
         read: Callable[[], tuple[Mapping[str, CheckDefinition], Mapping[str, Verdict]]],
-        departed_ballots: Callable[[Incident, Iterable[CheckDefinition]], Iterable[Ballot]],
+        departed_ballots: LastBallots,
     ) -> None:
         self._read = read
         self._departed_ballots = departed_ballots

@@ -17,9 +17,10 @@ from priomon_core.cluster.votes import (
     vote_stamp,
 )
 from priomon_core.config import SECOND
+from priomon_core.state.messages import State
 from priomon_core.state.nat_addresses import local_address_of
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
-from priomon_monitor.checks.alerts import CHECK, CheckAlerts, down_incident
+from priomon_monitor.checks.alerts import CHECK, LOCATION, CheckAlerts, down_incident
 from priomon_monitor.checks.candidates import is_running, location_of
 from priomon_monitor.checks.catalog import CheckCatalog
 from priomon_monitor.checks.connectivity import ConnectivityTester
@@ -37,6 +38,7 @@ from priomon_monitor.checks.uptime import UptimeLog
 from priomon_monitor.checks.verdicts import VerdictTable
 from priomon_monitor.checks.views import CheckView
 from priomon_node.agent import Agent
+from priomon_node.cluster.machines import Machine
 from priomon_node.network.keys import Keyring
 from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.probes.result import Cause, ProbeResult
@@ -47,6 +49,9 @@ RESULT_WAIT_SECONDS = 15.0
 RESULT_POLL_SECONDS = 0.2
 # A state that is reached this soon after the agent's start probably began before it.
 STARTUP_NS = 60 * SECOND
+# A machine's last vote keeps an alert open for at least this long, so that a reboot or an upgrade
+# does not end the alert and raise it again.
+TAKEOVER_NS = 300 * SECOND
 
 
 class CheckService:
@@ -90,10 +95,12 @@ class CheckService:
         evaluator.muting.instruments.append(shared_check_instrument(self._scheduler))
         evaluator.dependencies.sources.append(self._declare_dependencies)
         evaluator.dependencies.exists[CHECK] = self.catalog.exists
+        departed = self._departed_ballots
+        replaced = partial(departed, is_replaced=True)
         evaluator.add_source(
-            CheckAlerts(self._read, self.catalog.exists, self._departed_ballots, self._is_pending)
+            CheckAlerts(self._read, self.catalog.exists, departed, self._is_pending, replaced)
         )
-        evaluator.add_source(DnsAlerts(self._read, self._departed_ballots))
+        evaluator.add_source(DnsAlerts(self._read, departed))
         evaluator.add_source(LocalCheckAlerts(agent.node.stores.status))
 
     def set_policy(self, policy: NetworkPolicy) -> None:
@@ -230,11 +237,12 @@ class CheckService:
         return None if alert is None or alert.state == "resolved" else alert.since
 
     def _departed_ballots(
-        self, incident: Incident, checks: Iterable[CheckDefinition]
+        self, incident: Incident, checks: Iterable[CheckDefinition], is_replaced: bool = False
     ) -> Iterator[Ballot]:
         """Yield the last votes on `checks` of the machines that went down during an incident.
 
         These votes no longer count towards a verdict, but remain in the status store.
+        `is_replaced` selects the machines from which others have taken over, or else the rest.
         """
         began = self._start_of(incident)
         departed = [
@@ -248,8 +256,19 @@ class CheckService:
         for check in checks:
             for machine in departed:
                 stamp = vote_stamp(check.revision, machine.generation)
-                if vote := read_vote(status, machine.name, check.name, stamp):
+                vote = read_vote(status, machine.name, check.name, stamp)
+                if vote and self._is_replaced(machine, check, incident) == is_replaced:
                     yield Ballot(machine.name, location_of(machine), vote)
+
+    def _is_replaced(self, machine: Machine, check: CheckDefinition, incident: Incident) -> bool:
+        """Return whether a machine has been gone for long, and others cast all votes on a check."""
+        if machine.is_live or self._agent.now_ns() - (machine.state_since_ns or 0) < TAKEOVER_NS:
+            return False
+        if incident.subject.kind == LOCATION and machine.state != State.LEFT:
+            return False  # its silence is just what a location without a connection looks like
+        verdict = self._table.verdicts.get(check.name)
+        votes = verdict.votes(Outcome.PASSING, Outcome.FAILING) if verdict else ()
+        return len(votes) >= check.probes
 
     def _is_pending(self, incident: Incident) -> bool:
         """Return whether an incident is pending on this agent, and no agent has reported it."""

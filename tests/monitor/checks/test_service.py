@@ -761,3 +761,42 @@ def test_votes_are_published_only_when_they_change(cluster, monkeypatch):
     site.failure = Cause.STATUS
     cluster.wait(60)
     assert publish.called
+
+
+@pytest.mark.verify
+@pytest.mark.usefixtures("quick_partial_rule")
+@pytest.mark.parametrize("fault", ["stop", "crash"])
+def test_partial_failure_ends_once_another_machine_has_taken_over_for_good(cluster, fault):
+    machine = start_partial_failure(cluster, start(cluster, 4))
+    getattr(cluster, fault)(machine)
+    ending = f"Resolved: shop is no longer probed from {machine}, from which it failed"
+    assert wait_for_alerts(cluster, 2, 900)[1:] == [ending]
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize(("probes", "ends"), [(2, True), (3, False)])
+def test_vote_of_a_stopped_machine_counts_only_until_another_has_taken_over(cluster, probes, ends):
+    site = start(cluster, 3, probes=probes)
+    failing = cluster.probers("shop")[:2]
+    site.failures_by_machine.update(dict.fromkeys(failing, Cause.STATUS))
+    wait_for_alerts(cluster, 1, 60)
+    cluster.stop(failing[0])
+    cluster.wait(900)
+    assert (SHOP_IS_UP in cluster.check_alerts) == ends
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize(("fault", "ends"), [("stop", True), ("crash", False)])
+def test_location_stays_offline_if_its_last_machine_vanishes_but_not_if_it_is_stopped(
+    cluster, fault, ends
+):
+    cluster.start("n0", "n1", "n2", tags="location=office")
+    cluster.start("far", tags="location=branch")
+    cluster.wait(5)
+    for name in ("shop", "blog"):
+        cluster.add_check(name).failures_by_machine["far"] = Cause.RESOLVER
+    (title,) = wait_for_alerts(cluster, 1, 900)
+    assert "the location branch" in title
+    getattr(cluster, fault)("far")
+    titles = wait_for_alerts(cluster, 2, 900)[1:]
+    assert titles == ["Resolved: the location branch no longer probes any host name"] * ends

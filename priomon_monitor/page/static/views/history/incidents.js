@@ -26,7 +26,7 @@ const ENDINGS = new Map(
     removed: "The machine was removed or renamed",
     unmounted: "It was unmounted",
     not_measured: "It is no longer measured",
-    deleted: "It was removed",
+    deleted: "It was removed, or is no longer monitored",
     paused: "It was paused",
     accepted: "It was accepted",
   }),
