@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from priomon_monitor.alerts.compat import wiring as alerts_compat
@@ -94,7 +94,7 @@ class Monitor(MonitorInterface):
 
     # Configuration
 
-    @property
+    @cached_property
     def configuration(self) -> Configuration:
         """The cluster's configuration, with the sections of the features that are running."""
         agent = self.program.agent

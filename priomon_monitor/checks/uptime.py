@@ -14,6 +14,8 @@ from datetime import date
 from typing import Any
 
 from priomon_monitor.checks.uptime_record import Interval, Record, Summary
+from priomon_monitor.checks.uptime_renames import CheckKey as CheckKey
+from priomon_monitor.checks.uptime_renames import Records, Renames
 from priomon_monitor.checks.views import CheckView
 from priomon_node.state.directory import SavedFile, Stored, unchanged
 
@@ -24,8 +26,6 @@ SAVE_SECONDS = 900  # the file is also saved within a minute after a check went 
 SUMMARY_SECONDS = 60  # how long the summary of a check that is up is reused
 _HOUR_SECONDS = 3600
 _EPOCH_ORDINAL = date(1970, 1, 1).toordinal()
-
-CheckKey = tuple[str, str]  # the machine of an own check or "", and the check's name
 
 
 def availability_of(row: CheckView) -> float | None:
@@ -38,11 +38,14 @@ def availability_of(row: CheckView) -> float | None:
     return 0.0 if row["state"] == "down" else None
 
 
-def parse_records(content: Mapping[str, Any]) -> dict[CheckKey, Record]:
+def parse_records(content: Mapping[str, Any]) -> Records:
     """Parse the content of uptime.json, or the result of `UptimeLog.export`."""
-    return {
-        (str(node), str(name)): Record.from_json(*lists) for node, name, *lists in content["checks"]
-    }
+    records = Records()
+    for node, name, *lists in content["checks"]:
+        records[str(node), str(name)] = Record.from_json(*lists)
+    if content.get("followed_renames") is not None:
+        records.followed = [*map(str, content["followed_renames"])]
+    return records
 
 
 def _convert_hourly_counters(content: dict[str, Any]) -> dict[str, Any]:
@@ -74,7 +77,8 @@ class UptimeLog:
         self.saved_file = SavedFile(UPTIME_FILE, self._content, self._change_mark)
         self.recording_since: float | None = None
         """When the current unbroken recording began (the agent's clock, s), or None."""
-        self._records: dict[CheckKey, Record] = {}
+        self._records = Records()
+        self._renames = Renames()
         self._availability: dict[CheckKey, float] = {}  # at the last call of `record`
         self._recorded_at = 0.0  # on the agent's clock (s)
         self._unix_now = 0
@@ -85,7 +89,7 @@ class UptimeLog:
 
     def restore(self, saved: Mapping[CheckKey, Record] | None) -> None:
         """Continue from the content of `UPTIME_FILE`."""
-        self._records = dict(saved or {})
+        self._records = saved if isinstance(saved, Records) else Records(saved or {})
         self._summaries = {}
 
     def record(self, rows: Sequence[CheckView], now: float, unix_now: float) -> None:
@@ -123,7 +127,7 @@ class UptimeLog:
             [*key, *replace(record, intervals=record.recent_intervals(int(unix_now))).to_json()]
             for key, record in self._records.items()
         ]
-        return {"unix_seconds": unix_now, "checks": checks}
+        return {"unix_seconds": unix_now, "checks": checks} | self._describe_followed()
 
     def rename_machine(self, old: str, new: str, unix_now: float) -> None:
         """Move the uptime of a machine's own checks to its new name."""
@@ -131,22 +135,23 @@ class UptimeLog:
         if moved := {(new, name): self._records.pop((old, name)) for _, name in keys}:
             self.merge(moved, unix_now)
 
-    def rename_check(self, old: str, new: str, unix_now: float) -> None:
-        """Move the uptime of a shared check or heartbeat to its new name."""
-        self.merge({("", new): self._records.pop(("", old))}, unix_now)
-        if ("", old) in self._availability:  # the time since the last call of `record`
-            self._availability["", new] = self._availability.pop(("", old))
+    def follow_renames(self, renames: Renames, unix_now: float) -> None:
+        """Move the uptime of shared checks and heartbeats to their new names."""
+        self._renames = renames
+        if renames.apply(self._records, int(unix_now)):
+            for moved in self._availability.keys() - self._records.keys():
+                del self._availability[moved]
+            self._summaries = {}
+            self._changes += 1
 
-    def list_shared(self, observed_before: float) -> list[str]:
-        """Return the shared checks and heartbeats whose record begins before a Unix time."""
-        return [
-            name
-            for (node, name), record in self._records.items()
-            if not node and record.begins_before(observed_before)
-        ]
+    def has_record(self, name: str) -> bool:
+        """Return whether a shared check or heartbeat of this name has been observed."""
+        return ("", name) in self._records
 
     def merge(self, records: Mapping[CheckKey, Record], unix_now: float) -> None:
         """Add the time that a peer has observed and this agent has not."""
+        if isinstance(records, Records):
+            self._renames.apply(records, int(unix_now))
         for key, record in records.items():
             if key in self._records or len(self._records) < MAX_CHECKS:
                 self._records.setdefault(key, Record()).merge(record, int(unix_now))
@@ -199,7 +204,11 @@ class UptimeLog:
 
     def _content(self) -> dict[str, Any] | None:
         checks = [[*key, *record.to_json()] for key, record in self._records.items()]
-        return {"checks": checks} if checks else None
+        return {"checks": checks} | self._describe_followed() if checks else None
+
+    def _describe_followed(self) -> dict[str, Any]:
+        followed = self._records.followed
+        return {} if followed is None else {"followed_renames": followed}
 
     def _change_mark(self) -> object:
         return self._unix_now // SAVE_SECONDS if self._availability else None, self._changes_to_save

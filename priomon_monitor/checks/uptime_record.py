@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from sys import maxsize
 from typing import Any, NamedTuple
 
 DAY_SECONDS = 86_400
@@ -109,6 +110,27 @@ class Record:
         """Return whether the check is known to have been observed before a Unix time."""
         has_earlier_day = any(day < moment // DAY_SECONDS for day in self.days)
         return has_earlier_day or any(interval.start < moment for interval in self.intervals)
+
+    def split(self, moment: int) -> tuple[Record, Record]:
+        """Return the parts of this record before and after a Unix time."""
+        day = moment // DAY_SECONDS
+        earlier = Record(
+            list(_clip(self.intervals, 0, moment)),
+            {each: totals for each, totals in self.days.items() if each <= day},
+            [Outage(start, min(end, moment)) for start, end in self.outages if start < moment],
+        )
+        later = Record(
+            list(_clip(self.intervals, moment, maxsize)),
+            {each: totals for each, totals in self.days.items() if each > day},
+            [Outage(max(start, moment), end) for start, end in self.outages if end > moment],
+        )
+        # Only the intervals tell which part of that day's counter is from after the moment.
+        rest = _sum(part.totals() for part in _clip(later.intervals, 0, (day + 1) * DAY_SECONDS))
+        if rest.observed:
+            up, down = self.days.get(day, rest)
+            earlier.days[day] = Totals(max(up - rest.up, 0), max(down - rest.down, 0))
+            later.days[day] = rest
+        return earlier, later
 
     def recent_intervals(self, now: int) -> list[Interval]:
         """Return the observed parts of the 24 hours before `now`."""

@@ -30,6 +30,8 @@ class Configuration:
     def __init__(self, agent: Agent, create_sections: Callable[[], Iterable[Section[Any]]]) -> None:
         self._agent = agent
         self._create_sections = create_sections
+        self.before_changes: list[Callable[[Sequence[Change]], None]] = []
+        """Callbacks that get the changes of a valid plan, right before they are made."""
 
     def plan(self) -> Plan:
         """Return a plan without changes."""
@@ -106,6 +108,8 @@ class Configuration:
         if estimates_room:
             self._require_room(changes)
         if not dry_run:
+            for callback in self.before_changes:
+                callback(changes)
             plan.execute()
         return changes
 

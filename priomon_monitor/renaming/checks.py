@@ -5,12 +5,13 @@ The renaming is recorded like that of a machine, with the keys that the history 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.cluster import renames
 from priomon_core.errors import FieldError
-from priomon_monitor.configuration.plan import Plan
+from priomon_monitor.checks.uptime_renames import KINDS, REMOVED_SUFFIX, Renames
+from priomon_monitor.configuration.plan import Change, Plan
 from priomon_monitor.configuration.section import Section
 from priomon_monitor.configuration.service import Configuration
 from priomon_monitor.history.timeline import subject_key
@@ -62,21 +63,34 @@ class CheckRenamer:
             agent.flush()
         return result
 
+    def set_aside_removed(self, changes: Iterable[Change]) -> None:
+        """Rename the removed checks and heartbeats whose names these changes use again.
+
+        The new ones then start without a past, and nothing is deleted. Raises `StoreFullError`.
+        """
+        agent = self._agent
+        config, now, unix_now = agent.node.stores.config, agent.now_ns(), agent.unix_time()
+        for section, before, after in changes:
+            if before is not None or section.noun not in KINDS:
+                continue
+            name = section.name(after)
+            if self.exists(name) or not self._checks.uptime.has_record(name):
+                continue
+            for kind in KINDS:
+                old, new = subject_key(kind, name), subject_key(kind, name + REMOVED_SUFFIX)
+                # A name that is used again and again must not crowd out the other renamings.
+                recorded = renames.list_renames(config, now)
+                related = [each for each in recorded if old in (each.old, each.new)]
+                if all(each.new == new for each in related):
+                    config.remove([each.key for each in related], now)
+                renames.record_rename(config, renames.Rename(old, new, int(unix_now)), now)
+            self.move_uptime(unix_now)
+
     def move_uptime(self, unix_now: float) -> None:
         """Give each check and heartbeat the uptime that this agent has under its former names."""
-        agent, uptime = self._agent, self._checks.uptime
-        recorded = renames.list_renames(agent.node.stores.config, agent.now_ns())
-        for kind, name in self._list_checks() if recorded else ():
-            periods = renames.find_periods(recorded, subject_key(kind, name))
-            for former_key, _, until in periods[:-1]:
-                for old in uptime.list_shared(observed_before=until):
-                    is_former = subject_key(kind, old) == former_key
-                    if is_former and not self.exists(old):
-                        uptime.rename_check(old, name, unix_now)
-
-    def _list_checks(self) -> Iterator[tuple[str, str]]:
-        yield from (("check", name) for name in self._checks.catalog.definitions)
-        yield from (("heartbeat", name) for name in self._heartbeats.heartbeats)
+        recorded = renames.list_renames(self._agent.node.stores.config, self._agent.now_ns())
+        names = [*self._checks.catalog.definitions, *self._heartbeats.heartbeats]
+        self._checks.uptime.follow_renames(Renames(recorded, names), unix_now)
 
 
 def _find_section(plan: Plan, name: str) -> Section[Any]:

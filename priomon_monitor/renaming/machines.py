@@ -65,6 +65,7 @@ class Renamer:
         self._heartbeats = heartbeats
         self._log = log
         self._check_renamer = CheckRenamer(agent, configuration, checks, heartbeats)
+        configuration.before_changes.append(self._check_renamer.set_aside_removed)
         self._asked_about: set[str] = set()  # the old names that were left to an admin
         self._seen_changes = -1
 

@@ -3,11 +3,16 @@
 import json
 import time
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
 from priomon_monitor.alerts.silences import active_silences, start_silence
 from priomon_monitor.configuration import commands as configuration
+from priomon_monitor.history.fetcher import Fetcher, NoHistoryError
+from priomon_node.network.keys import write_key
+from priomon_node.probes.result import Cause
+from tests.monitor.configuration.conftest import ConfiguredCluster
 from tests.support.agent_server import run
 
 CHECKS = {"checks": {"shop": "https://me:secret@store.example/"}}
@@ -101,3 +106,77 @@ def test_apply_warns_before_it_replaces_a_twin(
     assert run("apply", "file.yaml", "--prune").stderr.count("`priomon rename shop till`") == 1
     (section,) = document
     assert list(cluster.export()[section]) == [remains]
+
+
+def fail_and_remove(cluster, document):
+    """Add `shop`, let it have an incident, and remove it."""
+    site = cluster.internet.add_site("store.example", True)
+    cluster.apply(document)
+    site.failure = Cause.STATUS
+    if document is HEARTBEATS:
+        cluster["n0"].expect("POST", "/v1/heartbeats/shop/ping", {"event": "fail"})
+    cluster.until(lambda: cluster["n1"].evaluator.ledger.firing, 200)
+    cluster.wait(40)
+    assert run("heartbeat" if document is HEARTBEATS else "check", "remove", "shop").exit_code == 0
+    site.failure = None
+    cluster.until(lambda: not cluster["n1"].evaluator.ledger.firing, 200)
+    cluster.wait(5)
+
+
+def describe_past(host, name):
+    """Return whether a check has had downtime, and the number of its incidents."""
+    incidents = host.expect("GET", f"/v1/incidents?about={name}")["incidents"]
+    record = host.checks.uptime.copy_record(name)
+    has_downtime = any(day.down for day in record.days.values())
+    assert has_downtime == bool(record.outages)
+    return has_downtime, len(incidents)
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("removed", [CHECKS, HEARTBEATS], ids=["check", "heartbeat"])
+@pytest.mark.parametrize("is_renamed", [False, True], ids=["added", "renamed"])
+@pytest.mark.parametrize("is_off", [False, True], ids=["running", "off"])
+def test_check_with_the_name_of_a_removed_one_has_no_past(
+    tmp_path, monkeypatch, removed, is_renamed, is_off
+):
+    monkeypatch.chdir(tmp_path)
+    with ConfiguredCluster(history="64MB") as cluster:
+        cluster.replace(Fetcher, "fetch", AsyncMock(side_effect=NoHistoryError))
+        cluster.start("n0", "n1", "n2")
+        cluster.direct_commands_to("n0")
+        write_key(tmp_path / "key", cluster.keys[0])
+        cluster.wait(20)
+        fail_and_remove(cluster, removed)
+        assert describe_past(cluster["n1"], "shop") == (True, 1)
+        if is_off:
+            cluster.stop("n1")
+        name = "till" if is_renamed else "shop"
+        assert run("check", "add", "https://store.example/", "--name", name).exit_code == 0
+        cluster.wait(30)
+        if is_renamed:
+            assert run("rename", "till", "shop").exit_code == 0
+        if is_off:
+            cluster.start("n1")
+        cluster.wait(100)  # the agents fetch each other's uptime
+        cluster.power_cycle("n0", "n1", "n2")
+        cluster.wait(60)
+        for host in cluster.running:
+            assert describe_past(host, "shop") == (False, 0)
+            assert host.checks.row("shop")["uptime"]["1d"] == 1
+            assert describe_past(host, "shop~removed") == (True, 1)
+
+
+@pytest.mark.verify
+def test_agent_that_was_off_tells_a_renamed_check_from_the_next_one_of_that_name(cluster):
+    cluster.apply(CHECKS)
+    cluster.wait(60)
+    began = observed_since(cluster, "shop")
+    cluster.stop("n1")
+    renamed = time.time()
+    run("rename", "shop", "till")
+    cluster.wait(2)
+    cluster.apply(CHECKS)
+    cluster.start("n1")
+    cluster.wait(100)
+    assert observed_since(cluster, "till") <= began
+    assert observed_since(cluster, "shop") >= int(renamed)
