@@ -16,7 +16,7 @@ from priomon_node.cli import common
 from priomon_node.client.http_client import Client, UnreachableError
 from tests.support.agent_process import IN_TERMINAL
 from tests.support.agent_server import run
-from tests.support.waiting import WAIT_SECONDS
+from tests.support.waiting import WAIT_SECONDS, until
 
 TOKEN = "0123abcd"
 
@@ -244,3 +244,25 @@ def test_time_zone_is_taken_from_the_environment(monkeypatch, value):
     monkeypatch.setenv("TZ", value)
     monkeypatch.setattr("tzlocal.unix._cache_tz_name", None)
     assert common.local_timezone() == "Asia/Tokyo"
+
+
+@pytest.mark.parametrize("stream", ["stdout", "stderr"])
+def test_command_ends_with_its_job_and_a_child_of_the_job_can_still_write(tmp_path, stream):
+    script = (
+        "from priomon_monitor.heartbeats.commands import output_capture, run; "
+        "output_capture.DRAIN_SECONDS = 0; run.Reporter.report = lambda *_: None; run.run()"
+    )
+    redirection = ">&2" if stream == "stderr" else ""
+    job = f"exec 3<&0 {redirection}; (read _ <&3; echo late) & seq 20000; exit 3"
+    command = [sys.executable, "-c", script, "job", "--capture-output", "sh", "-c", job]
+    log = tmp_path / "log"
+    with (
+        log.open("w") as file,
+        subprocess.Popen(command, stdin=subprocess.PIPE, **{stream: file}) as process,
+    ):
+        try:
+            assert process.wait(WAIT_SECONDS) == 3
+            assert log.read_text().split() == [str(n) for n in range(1, 20001)]
+        finally:
+            process.stdin.close()  # the child goes on
+    until(lambda: log.read_text().endswith("20000\nlate\n"))
