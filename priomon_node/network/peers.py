@@ -30,6 +30,9 @@ from priomon_node.runtime.logs import Log
 MAX_REMEMBERED_ADDRESSES = 256
 LOOKUP_INTERVAL_SECONDS = 60.0
 LOOKUP_INTERVAL_ALONE_SECONDS = 5.0  # while no other live node is known
+# After a start, Docker Swarm publishes a service's name only once a container has passed its health
+# check, for which the image allows 30 s.
+SEED_GRACE_SECONDS = 45.0
 
 Addresses = list[Address]  # within `Peers`, `list` is an attribute
 
@@ -178,12 +181,16 @@ def live_peers(agent: AgentView) -> list[Identity]:
 
 async def look_up_seeds(agent: AgentView, log: Log) -> None:
     """Resolve the seeds periodically and whenever they change, until cancelled."""
-    peers = agent.peers
+    peers, clock = agent.peers, asyncio.get_running_loop().time
+    warn_at = clock() + SEED_GRACE_SECONDS
     while True:
         peers.seeds_changed.clear()
         await peers.resolve(lookup, agent.refresh_peers)
         for seed in peers.unresolved:
-            log.warning("seed does not resolve", seed=str(seed), advice="trying again")
+            if clock() < warn_at:
+                log.info("waiting for the name of a seed", seed=str(seed))
+            else:
+                log.warning("seed does not resolve", seed=str(seed), advice="trying again")
         interval = LOOKUP_INTERVAL_ALONE_SECONDS if agent.is_alone else LOOKUP_INTERVAL_SECONDS
         with suppress(TimeoutError):
             async with asyncio.timeout(interval):

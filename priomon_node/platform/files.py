@@ -65,6 +65,21 @@ def is_on_read_only_mount(descriptor: int) -> bool:
     return bool(os.fstatvfs(descriptor).f_flag & os.ST_RDONLY)
 
 
+def is_private_group(group: int) -> bool:
+    """Return whether this process is in a group, and no other user of this system is."""
+    if sys.platform == "win32":
+        return False
+    import grp
+    import pwd
+
+    members: list[str] = []
+    with suppress(KeyError):  # a container's group often has no name
+        members = grp.getgrgid(group).gr_mem
+    others = (user for user in pwd.getpwall() if user.pw_uid not in (0, os.geteuid()))
+    is_shared = any(user.pw_gid == group or user.pw_name in members for user in others)
+    return group in (os.getegid(), *os.getgroups()) and not is_shared
+
+
 def replace_with_retries(source: Path, target: Path) -> None:
     """Rename `source` to `target`, replacing it. Raises `OSError`.
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from priomon_core.errors import PriomonError
-from priomon_node.platform.files import is_on_read_only_mount, permission_bits
+from priomon_node.platform.files import is_on_read_only_mount, is_private_group, permission_bits
 
 KEY_VARIABLES = ("PRIOMON_KEY", "PRIOMON_KEYS")  # synonyms: each can hold one or several keys
 COMMENT = "#"
@@ -45,17 +45,20 @@ def read_secrets(path: Path, kind: str, advice: str) -> tuple[list[tuple[str, st
 
 
 def _check_permissions(path: Path, file: BinaryIO, kind: str) -> str | None:
-    """Check the permissions of a secrets file. Return None if only its owner has access.
+    """Check the permissions of a secrets file. Return None if no other user has access.
 
     If other users have access, raise `KeyringError`, or return a warning where that is tolerated.
     """
-    mode = permission_bits(os.fstat(file.fileno()))
+    status = os.fstat(file.fileno())
+    mode = permission_bits(status)
     if not mode & 0o077:
         return None
     access = "change" if mode & 0o022 else "read"
     # Docker and Kubernetes mount secrets read-only, with modes that the agent cannot change: 0444,
     # or 0440 if a pod sets fsGroup.
     if access == "read" and is_on_read_only_mount(file.fileno()):
+        if not mode & 0o007 and is_private_group(status.st_gid):
+            return None
         return (
             f"{path} can be read by others (mode {mode:04o}); "
             "accepted because it is on a read-only mount, as container secrets are"

@@ -15,6 +15,7 @@ from priomon_node.network.errors import Problem
 from priomon_node.network.peers import (
     LOOKUP_INTERVAL_ALONE_SECONDS,
     LOOKUP_INTERVAL_SECONDS,
+    SEED_GRACE_SECONDS,
     Peers,
     look_up_seeds,
 )
@@ -50,6 +51,7 @@ class Watched:
 
     async def live(self, seconds: float) -> None:
         log: Any = SimpleNamespace(warning=lambda kind, **fields: self.note(kind))
+        log.info = lambda kind, **fields: None
         agent: Any = self
         looking = asyncio.ensure_future(look_up_seeds(agent, log))
         await asyncio.sleep(seconds)
@@ -98,3 +100,18 @@ def test_problems_are_logged_when_they_start_and_end(
         (15, "nobody answers", {"peer": "10.0.0.1:7946", "likely": "no agent runs there"}),
         (35, "problem is over", {"problem": "nobody answers"}),
     ]
+
+
+@pytest.mark.parametrize(("published_at", "warnings"), [(10, 0), (1000, 1)])
+def test_seed_is_warned_about_only_if_its_name_stays_unknown_after_the_start(
+    virtual_loop: Any, monkeypatch: pytest.MonkeyPatch, published_at: int, warnings: int
+) -> None:
+    async def look_up(seed: Address) -> list[Address]:
+        if virtual_loop.now < published_at:
+            raise OSError("no such name")
+        return [seed]
+
+    agent = Watched(virtual_loop, monkeypatch)
+    monkeypatch.setattr(peers, "lookup", look_up)
+    virtual_loop.run_until_complete(agent.live(SEED_GRACE_SECONDS + 1))
+    assert [what for _, what in agent.noted] == ["seed does not resolve"] * warnings

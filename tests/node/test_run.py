@@ -162,7 +162,7 @@ def test_unresolved_seed_does_not_stop_the_agent(start: Start, seed: str) -> Non
     # .invalid never resolves (RFC 6761); the options keep a machine without a name server from
     # thinking for long.
     agent = start("alone", "--seeds", seed, environment={"RES_OPTIONS": "timeout:1 attempts:1"})
-    until(lambda: f"warning priomon_node: seed does not resolve seed={seed}" in agent.log)
+    until(lambda: f"priomon_node: waiting for the name of a seed seed={seed}" in agent.log)
     assert agent.complete("alone")["alone"]["self"]
     assert agent.end() == 0
 

@@ -156,7 +156,7 @@ def read_only_mount(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("read_only_mount")
-@pytest.mark.parametrize("mode", [0o444, 0o440, 0o644])
+@pytest.mark.parametrize("mode", [0o444, 0o644])
 def test_readable_key_on_a_read_only_mount_gives_a_warning(tmp_path: Path, mode: int) -> None:
     path = write(tmp_path / "keys", ONE.text, mode)
     ring = Keyring.load(path, {})
@@ -164,6 +164,30 @@ def test_readable_key_on_a_read_only_mount_gives_a_warning(tmp_path: Path, mode:
     assert ring.keys == (ONE,)
     assert ring.warning is not None
     assert ring.warning.startswith(f"{path} can be read by others (mode {mode:04o})")
+
+
+@pytest.mark.usefixtures("read_only_mount")
+@pytest.mark.parametrize(
+    ("is_own_group", "has_others", "warns"),
+    [(True, False, False), (True, True, True), (False, False, True)],
+)
+def test_key_that_only_the_group_of_a_pod_can_read_gives_no_warning(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    is_own_group: bool,
+    has_others: bool,
+    warns: bool,
+) -> None:
+    path = write(tmp_path / "keys", ONE.text, 0o440)
+    group = path.stat().st_gid
+    other = SimpleNamespace(pw_name="other", pw_uid=os.geteuid() + 1, pw_gid=group + 1)
+    monkeypatch.setattr(os, "getegid", lambda: group + 2)
+    monkeypatch.setattr(os, "getgroups", lambda: [group] * is_own_group)
+    monkeypatch.setattr("pwd.getpwall", lambda: [other])
+    monkeypatch.setattr("grp.getgrgid", lambda _: SimpleNamespace(gr_mem=["other"] * has_others))
+    ring = Keyring.load(path, {})
+    assert ring is not None
+    assert (ring.warning is not None) == warns
 
 
 @pytest.mark.usefixtures("read_only_mount")
