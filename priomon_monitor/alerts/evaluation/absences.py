@@ -23,7 +23,7 @@ from priomon_core.state.messages import State
 from priomon_monitor.alerts import wording
 from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
-from priomon_monitor.alerts.wording import Reason
+from priomon_monitor.alerts.wording import Reason, Statement
 from priomon_node.agent import Agent
 from priomon_node.cluster.diagnosis import NO_ANSWER_CAUSES, find_problems
 from priomon_node.cluster.machines import Machine, Machines
@@ -32,6 +32,7 @@ from priomon_node.network.firewalls import is_blocked, name_lost_hubs
 from priomon_node.settings.rules import AWAY, Rule
 
 RULE_BY_STATE = {State.DEAD: DOWN, State.LEFT: AWAY}  # both rules share the incident `down`
+FIRST_HAND = (Reason.UNREACHABLE, Reason.AGENT_DEAD)
 REFUTATION_NS = 5 * SECOND  # how long a machine that sends again may take to refute its death
 
 
@@ -134,6 +135,10 @@ class Absences:
             # Only the machines that reach it can tell whether the host still responds.
             machine = machine._replace(host_responds=episode.reason == Reason.AGENT_DEAD)
         reason, statement = wording.describe_absence(machine)
+        if reason == Reason.MISSING and episode is not None and episode.reason in FIRST_HAND:
+            # This agent has started since, and knows less than the one that saw the machine fail.
+            predicate = episode.problem.removeprefix(f"{name} ")
+            reason, statement = Reason(episode.reason), Statement("", predicate, episode.details)
         if reason == Reason.AGENT_DEAD and "severity" not in rule.explicit_keys:
             rule = replace(rule, severity="warning")
         since = machine.state_since_ns or 0

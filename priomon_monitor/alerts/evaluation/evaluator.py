@@ -33,7 +33,7 @@ from priomon_monitor.alerts.evaluation.first_readings import StartingMachines
 from priomon_monitor.alerts.evaluation.forecasts import SeriesReader
 from priomon_monitor.alerts.evaluation.lifecycle import Alert, advance_alerts
 from priomon_monitor.alerts.evaluation.metric_rules import MetricRules, filesystem_instrument
-from priomon_monitor.alerts.evaluation.muting import Muting
+from priomon_monitor.alerts.evaluation.muting import MAX_RECHECK_NS, Muting
 from priomon_monitor.alerts.evaluation.observer import Observer
 from priomon_monitor.alerts.evaluation.reboots import rebooting_machines, record_reboot
 from priomon_monitor.alerts.evaluation.rotation import Rotation
@@ -200,7 +200,7 @@ class AlertEvaluator:
         return self.alerts.get(key)
 
     def _follow_clock(self) -> None:
-        """After a clock step, forget pending absences, whose starts may rest on the old time."""
+        """After a clock step, forget the pending absences and windows that rest on the old time."""
         timekeeper = self._agent.node.stores.timekeeper
         if timekeeper is not None and timekeeper.corrections != self._clock_corrections:
             self._clock_corrections = timekeeper.corrections
@@ -209,6 +209,8 @@ class AlertEvaluator:
                 for key, alert in self.alerts.items()
                 if alert.state != "pending" or rule_of(key) != DOWN
             }
+            agent, earlier = self._agent, self._agent.unix_time() - MAX_RECHECK_NS / SECOND
+            self.muting.keep_silences(silences_in_effect(agent.node, agent.now_ns(), earlier))
 
     def _record_shutdown(self) -> None:
         own, registry = self._agent.identity, self._agent.registry

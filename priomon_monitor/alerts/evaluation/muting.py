@@ -72,7 +72,7 @@ class Muting:
         self, silences: Iterable[Silence], rebooting: Iterable[Subject], now: int
     ) -> None:
         """Replace the current mutes, and measure again what those that have ended covered."""
-        current: list[Mute] = [each._replace(seconds=0, reason="") for each in silences]
+        current: list[Mute] = [*map(_as_mute, silences)]
         current += rebooting
         if not current and not self._ends:
             return
@@ -81,6 +81,15 @@ class Muting:
         self._ends = recent | dict.fromkeys(ended, now) | dict.fromkeys(current, NEVER)
         for instrument in self.instruments if ended else ():
             instrument.measure_again(lambda it: any(self._covers(mute, it.key) for mute in ended))
+
+    def keep_silences(self, real: Iterable[Silence]) -> None:
+        """Forget all other silences, which were in effect only by a clock that was wrong."""
+        kept = set(map(_as_mute, real))
+        self._ends = {
+            mute: end
+            for mute, end in self._ends.items()
+            if end != NEVER or isinstance(mute, Subject) or mute in kept
+        }
 
     def update(self, fresh: Mapping[str, Observation], resting: Container[str], now: int) -> None:
         """Find the states of the incidents that have just been observed."""
@@ -149,3 +158,7 @@ class Muting:
         episode = self._ledger.firing.get(key)
         delay = self._ledger.episode_stamp(key).at - end
         return episode is not None and episode.is_due and 0 <= delay < MAX_RECHECK_NS - MAX_SKEW_NS
+
+
+def _as_mute(silence: Silence) -> Silence:
+    return silence._replace(seconds=0, reason="")

@@ -1,8 +1,12 @@
 """Tests the alerts when a silence ends, after a reboot, and about a job on a silenced machine."""
 
+from datetime import UTC, datetime
+from unittest.mock import patch
+
 import pytest
 
 from priomon_core.config import SECOND
+from priomon_core.shared.clock import ClusterClock
 from priomon_monitor.alerts.evaluation import causes
 from priomon_monitor.alerts.evaluation.reboots import rebooting_machines, record_reboot
 from priomon_monitor.checks.scheduler import Scheduler
@@ -13,7 +17,9 @@ from priomon_node.probes.result import Cause
 from tests.monitor.alerts.hosting import HOST
 from tests.monitor.alerts.test_dependencies import cluster as cluster
 from tests.monitor.alerts.test_dependencies import received
+from tests.monitor.checks.checking import CheckingCluster
 from tests.support.lone_node import lone_stores
+from tests.support.programs import START_TIME
 
 
 def fail_until_silence_ends(cluster):
@@ -113,3 +119,25 @@ def test_crash_explains_only_the_jobs_that_its_message_names(cluster, monkeypatc
     cluster.wait(75)
     assert "At risk: job0 and 2 more." in cluster.channel.messages[0]["text"]
     assert received(cluster.channel) == [("firing", HOST), ("firing", "job1", "job2")]
+
+
+@pytest.mark.verify
+def test_window_that_was_open_only_by_a_wrong_clock_ends_with_the_correction():
+    """n2 sees no later result, so an ordinary end of the window would last a minute there."""
+    with CheckingCluster() as cluster:
+        cluster.start("n0", "n1")
+        began = datetime.fromtimestamp(START_TIME - 9000, UTC)  # it ended 90 minutes ago
+        plan = {"nodes": "shop*", "seconds": 3600, "cron": f"{began.minute} {began.hour} * * *"}
+        cluster["n0"].expect("POST", "/v1/silences", plan | {"timezone": "UTC"})
+        cluster.add_check("shop", nodes="n0,n1").failure = Cause.STATUS
+        slow = cluster["n2"]
+        slow.clock_error = -7200
+        with patch.object(ClusterClock, "hear", return_value=False):
+            cluster.start("n2")
+            cluster.wait(50)
+            assert slow.call(slow.checks.row, "shop")["in_maintenance"]
+        slow.agent.node.stores.replicator.catch_up()
+        cluster.until(lambda: slow.agent.cluster_clock.error_seconds, 60)
+        cluster.wait(1)
+        row = slow.call(slow.checks.row, "shop")
+        assert (row["state"], row["in_maintenance"]) == ("down", False)
