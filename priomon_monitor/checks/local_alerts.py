@@ -51,6 +51,8 @@ class LocalCheckAlerts:
             return Holds(Statement(thing, problem))
         if check.changed_at is None or check.obstacle or name in dict(machine.check_failures):
             return Unknown("the check does not pass")
+        if incident.rule == FLAKY and node in view.starting:
+            return Unknown("the check has not run often enough since the agent's start")
         return Clear(Reason.RECOVERED, Statement(thing, _RECOVERIES[incident.rule]))
 
     def subjects(self) -> Iterator[Subject]:

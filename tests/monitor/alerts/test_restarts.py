@@ -103,6 +103,7 @@ PROBLEMS = [
     ("not_measured", MissingFile),
     ("alarm", FailingCheck),
     ("local_certificate_expires", OldCertificate),
+    ("local_check_flaky", FlakyCheck),
     ("container_failing", unhealthy("container")),
     ("unit_failing", unhealthy("unit")),
     ("service_unstable", unhealthy("container", "warning")),

@@ -92,7 +92,7 @@ def test_warning_is_an_alert_that_ends_only_when_the_check_passes(cluster, detai
         active = (key for key, alert in evaluator.alerts.items() if alert.state != "resolved")
         return [key for key in active if key.startswith(rule)]
 
-    cluster.wait(15)
+    cluster.wait(300)  # the check of a machine that has just started cannot recover
     row = report(cluster, 0.0, changed_at=1, **details)
     assert row["state"] == "warning" and row["reason"].endswith(reason)
     assert availability_of(row) == 1
