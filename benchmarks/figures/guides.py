@@ -64,7 +64,7 @@ def sweeps(folder: Path) -> None:
     """Draw the example sweeps."""
     for name in ("fanout-loss", "bounds-saving"):
         results = sweep(name, folder, "--set sweep.seeds=3")
-        publish_picture(results / "plots/sweep.png", f"sweep-{name}")
+        publish_picture(results / "plots/headlines.png", f"sweep-{name}")
 
 
 def tuning(folder: Path) -> None:

@@ -37,6 +37,7 @@ MAX_POINTS = 4000  # a longer line is thinned out
 HEADROOM = 1.03  # keeps the highest point of a line inside the plot area
 WIDTH_PX = 900
 MARGIN_PX = 8
+COLUMN_GAP_PX = 12  # the last tick label of a panel reaches beyond its plot area
 MIN_PANEL_WIDTH_PX = 260
 LINE_HEIGHT_PX = 18
 TICK_LINE_HEIGHT_PX = 13  # in a wrapped label on the y axis
@@ -48,8 +49,13 @@ MIN_TIME_UNITS = 3  # an axis uses the largest unit of which it spans more than 
 
 
 def format_tick(value: float) -> str:
-    """Format an axis value as "2,000", and use an exponent only from a million up."""
-    return f"{value:,.12g}" if abs(value) < 1e6 else f"{value:g}".replace("e+0", "e")
+    """Format an axis value as "2,000", and use an exponent only from ten million up."""
+    return f"{value:,.12g}" if abs(value) < 1e7 else _format_exponent(value)
+
+
+def _format_exponent(value: float) -> str:
+    digits, _, exponent = f"{value:e}".partition("e")
+    return f"{float(digits):g}e{int(exponent)}" if value else "0"
 
 
 def format_percent_tick(share: float) -> str:
@@ -206,9 +212,11 @@ class Axis:
                 step * number
                 for number in range(math.ceil(low / step), math.floor(high / step) + 1)
             ]
-        return [
-            (value * tick_unit, self.formatter(value)) for value in values if low <= value <= high
-        ]
+        values = [value for value in values if low <= value <= high]
+        formatter = self.formatter
+        if formatter is format_tick and any("e" in format_tick(value) for value in values):
+            formatter = _format_exponent  # one notation for the whole axis
+        return [(value * tick_unit, formatter(value)) for value in values]
 
 
 def create_time_axis(start: float = 0.0, end: float | None = None, has_label: bool = True) -> Axis:
@@ -378,7 +386,8 @@ class Panel:
             yield Shape(x, y, GRID, width=1), box
             for row, text in enumerate(lines):
                 baseline = area_top + area_height + 14 + LINE_HEIGHT_PX * row
-                yield Text(float(x[0]), baseline, text, "middle", MUTED)
+                last_centre = left + width + MARGIN_PX - CHARACTER_WIDTH_PX * len(text) / 2
+                yield Text(min(float(x[0]), last_centre), baseline, text, "middle", MUTED)
         for shape in self.shapes:
             if shape.x.size:  # a series without values appears only in the legend
                 yield shape.place(*to_pixels(shape.x, shape.y)), box
@@ -478,7 +487,7 @@ class Chart:
             marks += panel.marks(
                 MARGIN_PX + column * width,
                 top + row * height,
-                width - MARGIN_PX,
+                width - MARGIN_PX - COLUMN_GAP_PX * (columns > 1),
                 height - MARGIN_PX,
             )
         top += height * math.ceil(len(self.panels) / columns) if self.panels else 80

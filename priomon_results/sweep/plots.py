@@ -1,8 +1,9 @@
 """Plots the measures of a sweep against its settings.
 
 One setting goes on the x axis and a second one selects the colour. If both have many values, the
-plot is a heat map. With more than two settings, each gets its own panel, which combines the points
-that share a value. The live points of a live sweep are drawn over its simulated lines.
+plot is a heat map. A third setting with few values gets a column of panels for each. Otherwise,
+each setting gets its own panel, which combines the points that share a value. The live points of a
+live sweep are drawn over its simulated lines.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from itertools import product
 
 import numpy as np
 
+from priomon_core.formatting import format_names
 from priomon_results.formatting import NOT_YET, format_count, format_number, with_unit
 from priomon_results.measure.catalog import resolve_measure_name
 from priomon_results.measure.caveats import CAVEATS, LIVE_CAVEATS, Caveat
@@ -26,6 +28,8 @@ from priomon_results.measure.names import (
     measure_label,
 )
 from priomon_results.plots.chart import (
+    MARGIN_PX,
+    MIN_PANEL_WIDTH_PX,
     PALETTE,
     TEXT,
     Axis,
@@ -60,6 +64,7 @@ from priomon_results.sweep.table import (
 FINISHED_NOTE = "k/n: only k of n runs have a value"
 CAVEAT_MARK = "!"
 MAX_LEAD_PANELS = 4  # more do not fit on a slide
+MAX_COLUMNS = 4  # for the values of a third setting
 THEORY_POINTS = 50
 MAX_LINES = 6  # per panel; more values make a heat map
 MAX_LABELLED_CELLS = 60  # larger heat maps show no numbers
@@ -76,10 +81,10 @@ def plot_overview(table: SweepTable) -> Chart:
 
 
 def plot_headlines(table: SweepTable) -> Chart:
-    """Plot the few measures with which a report leads, in at most `MAX_LEAD_PANELS` panels."""
+    """Plot the few measures with which a report leads, at most `MAX_LEAD_PANELS`."""
     measures = _choose_lead_measures(table)
     paths = _list_dimensions(table)
-    if len(paths) <= 2 or not measures:
+    if len(paths) <= 2 or not measures or _choose_column(table, paths):
         return _plot_measures(table, measures)
     effects = [effect for effect in sensitivities(table) if effect.path in paths]
     strongest = {effect.measure: effect.path for effect in reversed(effects)}
@@ -114,19 +119,64 @@ def _plot_measures(table: SweepTable, measures: Sequence[str]) -> Chart:
     paths = _list_dimensions(table)
     if not measures or not paths:
         return sweep_chart(table, [], reason="No measure varies between complete points.")
+    column = _choose_column(table, paths)
+    paths = [path for path in paths if path != column]
     if len(paths) > 2:
         return plot_lines(
             table, [(path, measure) for measure in measures for path in paths], columns=len(paths)
         )
-    if len(paths) == 2 and min(len(table.levels(path)) for path in paths) > MAX_LINES:
-        return plot_heat_map(table, paths[0], paths[1], measures)
+    if len(paths) == 2 and _needs_heat_map(table, paths):
+        return plot_heat_map(table, paths[0], paths[1], measures, column)
     # Prefer a numeric setting with many values for the x axis. The other one selects the line.
     x, *others = sorted(
         paths,
         key=lambda path: (all(map(is_number, table.levels(path))), len(table.levels(path))),
         reverse=True,
     )
+    if column:
+        return _plot_columns(table, measures, x, others[0], column)
     return plot_lines(table, [(x, measure) for measure in measures], others[0] if others else None)
+
+
+def _needs_heat_map(table: SweepTable, paths: Sequence[str]) -> bool:
+    return min(len(table.levels(path)) for path in paths) > MAX_LINES
+
+
+def _choose_column(table: SweepTable, paths: Sequence[str]) -> str | None:
+    """Return the last of three settings that has few enough values for a column each, if any."""
+    if len(paths) != 3:
+        return None
+    for column in (path for path in reversed(paths) if len(table.levels(path)) <= MAX_COLUMNS):
+        is_sparse = 2 * table.count_points() < math.prod(len(table.levels(each)) for each in paths)
+        # The heat maps of a random sample would be almost empty.
+        if not (is_sparse and _needs_heat_map(table, [path for path in paths if path != column])):
+            return column
+    return None
+
+
+def _plot_columns(
+    table: SweepTable, measures: Sequence[str], x: str, by: str, column: str
+) -> Chart:
+    """Plot a row of panels per measure, with the same axes, and a column per value of a setting."""
+    panels, levels = [], table.levels(column)
+    for measure in measures:
+        rows = table.rows_of(measure)
+        marked = line_panel(table, rows, x, by).headers
+        for level in levels:
+            panel = line_panel(table, [row for row in rows if row.axes.get(column) == level], x, by)
+            panel.y, panel.title = fit_measure_axis(rows), table.legend(column, level)
+            # Equally many lines of marks keep the plot areas level.
+            panel.headers = {colour: panel.headers.get(colour, []) for colour in marked}
+            panels.append(panel)
+    note = describe_points(table) + explain_marks(table, measures)
+    return _widen(sweep_chart(table, panels, note, len(levels)))
+
+
+def _widen(chart: Chart) -> Chart:
+    """Return a chart that is wide enough to keep its columns."""
+    return replace(
+        chart, width=max(chart.width, chart.columns * MIN_PANEL_WIDTH_PX + 2 * MARGIN_PX)
+    )
 
 
 def plot_lines(
@@ -135,11 +185,27 @@ def plot_lines(
     """Plot one panel per (setting, measure), with a colour for each value of the setting `by`."""
     drawn = [line_panel(table, table.rows_of(measure), x, by) for x, measure in panels]
     note = describe_points(table)
-    shown_settings = {panels[0][0], by} - {None, MODE}
-    if len(_list_dimensions(table)) > len(shown_settings):
-        note = "point: median of the points with this value, bar: their quartiles"
+    shown = [*dict.fromkeys(x for x, _ in panels)]
+    others = {path for x in shown for path in list_hidden(table, [x, by])}
+    if hidden := [path for path in table.paths if path in others]:
+        over = f"those of {_join(hidden)} that are not on its axis" if shown[1:] else _join(hidden)
+        note = f"point: median over {over}, bar: their quartiles"
     note += explain_marks(table, [measure for _, measure in panels])
     return sweep_chart(table, drawn, note, columns)
+
+
+def list_hidden(table: SweepTable, shown: Sequence[str | None]) -> list[str]:
+    """Return the settings that differ between points which have the same `shown` settings."""
+    points = {row.point: row.axes for row in table.rows if not row.is_baseline}.values()
+
+    def count_kinds(*paths: str | None) -> int:
+        return len({tuple(axes.get(path or "") for path in (MODE, *paths)) for axes in points})
+
+    return [path for path in table.dimensions() if count_kinds(*shown, path) > count_kinds(*shown)]
+
+
+def _join(paths: Sequence[str]) -> str:
+    return format_names(paths, len(paths))
 
 
 def explain_marks(table: SweepTable, measures: Sequence[str]) -> str:
@@ -238,13 +304,18 @@ def _count_finished(rows: Sequence[SweepRow]) -> str:
     return f"{finished}/{runs}" if finished < runs else ""
 
 
-def plot_heat_map(table: SweepTable, x: str, y: str, measures: Sequence[str]) -> Chart:
-    """Plot one heat map per measure and mode, over the settings `x` and `y`."""
+def plot_heat_map(
+    table: SweepTable, x: str, y: str, measures: Sequence[str], third: str | None = None
+) -> Chart:
+    """Plot one heat map over `x` and `y` per measure, mode, and value of a `third` setting."""
     x_levels, y_levels = table.levels(x), table.levels(y)
     panels, marks = [], mark_points(table)
     modes = (SIMULATED, LIVE) if table.has_modes else (None,)
-    for measure, mode in product(measures, modes):
+    levels: Sequence[Value | None] = table.levels(third) if third else [None]
+    shown = [x, y, *[MODE] * table.has_modes, *filter(None, [third])]
+    for measure, mode, level in product(measures, modes, levels):
         rows = [row for row in table.rows_of(measure) if row.axes.get(MODE) == mode]
+        rows = [row for row in rows if not third or row.axes.get(third) == level]
         marked = {(row.axes.get(x), row.axes.get(y)) for row in rows if marks[row.point]}
         lacking = [row for row in rows if row.median is None and row.missing != NOT_YET]
         never = {(row.axes.get(x), row.axes.get(y)) for row in lacking}
@@ -254,10 +325,12 @@ def plot_heat_map(table: SweepTable, x: str, y: str, measures: Sequence[str]) ->
             _category_axis(table, y, y_levels),
             table.heading(measure) + (f", {mode}" if mode else ""),
         )
+        if third and level is not None:
+            panel.subtitle = table.legend(third, level)
         if finished := _count_finished(rows):
             panel.title += f": {finished} runs have a value"
         values = {key: estimate.median for key, estimate in group_estimates(rows, [x, y]).items()}
-        cells = group_estimates(table.rows_of(measure), [x, y, MODE] if mode else [x, y])
+        cells = group_estimates(table.rows_of(measure), shown)
         known = [cell.median for cell in cells.values() if math.isfinite(cell.median)]
         low, high = min(known, default=0.0), max(known, default=0.0)
         for (x_level, y_level), value in values.items():
@@ -274,10 +347,11 @@ def plot_heat_map(table: SweepTable, x: str, y: str, measures: Sequence[str]) ->
             if note := text * shows_numbers + CAVEAT_MARK * ((x_level, y_level) in marked):
                 panel.notes.append((column - 0.4, row - 0.1, note))
         panels.append(panel)
-    caption = "medians of the seeds; darker is larger"
+    hidden = list_hidden(table, shown)
+    caption = f"medians {f'over {_join(hidden)}' if hidden else 'of the seeds'}; darker is larger"
     if listed := _list_marks(table):
         caption += f" · {CAVEAT_MARK}: {listed}"
-    return sweep_chart(table, panels, caption)
+    return _widen(sweep_chart(table, panels, caption, len(levels) if third else 2))
 
 
 def plot_measure(

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Sequence
 
+from priomon_core.formatting import format_names
 from priomon_results.measure.purposes import MEASURE_PREFIX, NOT_STORED
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.purposes import TITLE, find_height, stack_purposes
 from priomon_results.store import Store
-from priomon_results.sweep.plots import sweep_chart
+from priomon_results.sweep.plots import list_hidden, sweep_chart
 from priomon_results.sweep.store import MODE, SweepError
 from priomon_results.sweep.table import SweepTable
 
@@ -40,8 +41,10 @@ def plot_sweep_purposes(store: Store, table: SweepTable, paths: Sequence[str]) -
             for label, bar in sizes.items()
         }
     )
-    is_mean = table.seeds > 1 or count < len(labels)
-    chart = sweep_chart(table, [panel], "bars: mean of the runs" if is_mean else "")
+    note = "bars: mean of the runs" if table.seeds > 1 else ""
+    if hidden := list_hidden(table, paths):
+        note = f"bars: mean of the runs, over {format_names(hidden, len(hidden))}"
+    chart = sweep_chart(table, [panel], note)
     chart.title, chart.height = f"{chart.title}: {TITLE.lower()}", find_height(panel)
     return chart
 

@@ -185,7 +185,8 @@ def test_setting_with_both_numbers_and_strings_is_exported_as_text(make_sweep: M
         ({"a": [1, 2, 3]}, 1, {""}),
         ({"a": [1, 2, 3], "b": ["x", "y"]}, 1, {"", "b x", "b y"}),
         ({"a": list(range(7)), "b": list(range(7))}, 1, {""}),
-        ({"a": [1, 2], "b": [1, 2], "c": [1, 2]}, 3, {""}),
+        ({"a": [1, 2], "b": [1, 2], "c": [1, 2]}, 2, {"", "b 1", "b 2"}),
+        ({path: [1, 2] for path in "abcd"}, 4, {""}),
     ],
 )
 def test_overview_layout_depends_on_the_settings(
@@ -257,16 +258,14 @@ def test_structured_settings_are_formatted_as_text(make_sweep: MakeSweep) -> Non
     ]
 
 
-def test_overview_has_a_panel_per_setting_for_three_settings(make_sweep: MakeSweep) -> None:
+def test_overview_has_a_panel_per_setting_for_four_settings(make_sweep: MakeSweep) -> None:
     table = read(
-        make_sweep(
-            {"a": [1, 2], "b": [1, 2], "c": [1, 2]}, lambda a, b, c, seed: 100 * a + 10 * b + c
-        )
+        make_sweep({path: [1, 2] for path in "abcd"}, lambda a, b, c, d, seed: 100 * a + 10 * b + c)
     )
     chart = plot_overview(table)
     assert chart.panels[1].shapes[0].y.tolist() == [161.5, 171.5]
     assert chart.caption.endswith(
-        "point: median of the points with this value, bar: their quartiles"
+        "point: median over those of a, b, c and d that are not on its axis, bar: their quartiles"
     )
 
 
