@@ -139,7 +139,9 @@ class SweepComparison:
     """The result of comparing two sweeps.
 
     The fields `points` and `runs` count the parameter combinations and runs that both sweeps have.
-    `true_differences` has the measures against the true values, which do not decide the verdict.
+    `left_out` counts the points that only A has results for, and those that only B has.
+    `true_differences` has the measures that do not decide the verdict: those against the true
+    values, and those that are not comparable.
     `trade` has what differs between the sweeps, and its effect on the headlines, and `by_point`
     the headlines that are better or worse at single points. `corrected` names the measures that a
     release between the sweeps has corrected. `names` has the label of each point.
@@ -156,6 +158,7 @@ class SweepComparison:
     by_point: Sequence[PointRow] = ()
     corrected: Collection[str] = ()
     names: Mapping[str, str] = field(default_factory=dict)
+    left_out: tuple[int, int] = 0, 0
 
     @property
     def significant(self) -> list[Difference]:
@@ -170,6 +173,12 @@ class SweepComparison:
             f"B: {self.b.scenario}, PrioMon {self.b.code_version}",
             f"the sweeps share {format_count(self.points, 'point')} and "
             + format_count(self.runs, "run"),
+            *(
+                f"left out: {format_count(count, 'point')} of {side}, for which {other} has no run "
+                "with the same settings and seed"
+                for count, side, other in zip(self.left_out, "AB", "BA", strict=True)
+                if count
+            ),
             *map(self._state_verdict, DIRECTIONS),
             *self.trade.explain_traffic(),
             *self.trade.notes,
@@ -190,6 +199,7 @@ class SweepComparison:
             "b": {"scenario": self.b.scenario, "code_version": self.b.code_version},
             "points": self.points,
             "runs": self.runs,
+            "left_out": dict(zip("ab", self.left_out, strict=True)),
             "differences": rows,
             "trade": trade.document | {"points": [row.document() for row in self.by_point]},
         }
@@ -251,10 +261,7 @@ class SweepComparison:
         return difference.is_significant or self._effect_on(difference) in ("better", "worse")
 
     def _is_comparable(self, difference: Difference) -> bool:
-        paths = [change.path for change in self.trade.causes.settings]
-        return not (
-            find_redefining(difference.measure, paths) or difference.measure in self.corrected
-        )
+        return _is_comparable(difference.measure, self.trade, self.corrected)
 
     def _sections(self, found: Sequence[Difference]) -> list[Section]:
         """Return tables of the differences that no table of headlines shows, the gains last."""
@@ -311,7 +318,9 @@ def compare_sweeps(
     Raises `CompareError` if they share no runs, `SweepError` or `StoreError`.
     """
     a, b = find_sweep(first, ids[0]), find_sweep(second, ids[1])
-    values_a, values_b = _load_values(first, a.id), _load_values(second, b.id)
+    runs_b = _load_runs(second, b.id)
+    runs_a, aliases = _align_points(_load_runs(first, a.id), runs_b)
+    values_a, values_b = _load_values(first, a.id, aliases), _load_values(second, b.id, {})
     shared = values_a.keys() & values_b.keys()
     if not shared:
         where = first.path if first is second else f"{first.path} and {second.path}"
@@ -327,13 +336,14 @@ def compare_sweeps(
         if key in shared and key[:2] in reached:
             measure, point, _ = key
             pairs[measure][point].append((values_a[key], values_b[key]))
-    runs_a, runs_b = _load_runs(first, a.id), _load_runs(second, b.id)
     summaries = [run.summary for run in runs_a.values()]
     warning = warmup_mismatch_warning(summaries, (run.summary for run in runs_b.values()))
     keys = [key for key in runs_a if key in runs_b]
     keys = [key for key in keys if not runs_a[key].is_baseline] or keys
     metrics = {name: "" for summary in summaries for name in subjects_of([summary]).metrics}
     true = {each.name for each in measures_in(truth_entries_for(metrics))}
+    groups = {name for summary in summaries for name in summary.get("node_groups") or ()}
+    true |= {f"{group}{mark}{name}" for group in groups for mark in (": ", " ") for name in true}
     custom = {each.name for each in measures_in(custom_entries(summaries))}
     true -= custom
     for name in [name for name in pairs if name.startswith(MEASURE_PREFIX) and name not in custom]:
@@ -345,19 +355,30 @@ def compare_sweeps(
     corrections = find_corrections(
         *((side.source.code_version, side.summaries) for side in (before, after))
     )
+    trade = judge_difference(before, after)
+    corrected = {name for name in pairs if any(each.rules_out(name) for each in corrections)}
+    advisory = true | {name for name in pairs if not _is_comparable(name, trade, corrected)}
+    points = {point for _, point, _ in shared}
+    left_a, left_b = (len({point for point, _ in runs} - points) for runs in (runs_a, runs_b))
     return SweepComparison(
         a,
         b,
-        len({key[1] for key in shared}),
+        len(points),
         len({key[1:] for key in shared}),
-        find_differences({name: points for name, points in pairs.items() if name not in true}),
-        judge_difference(before, after),
+        find_differences({name: each for name, each in pairs.items() if name not in advisory}),
+        trade,
         warning,
-        find_differences({name: points for name, points in pairs.items() if name in true}),
+        find_differences({name: each for name, each in pairs.items() if name in advisory}),
         [row for row in by_point if row.effect in DIRECTIONS],
-        {name for name in pairs if any(each.rules_out(name) for each in corrections)},
+        corrected,
         name_points({point: run.values for (point, _), run in runs_a.items()}, a.parameters),
+        (left_a, left_b),
     )
+
+
+def _is_comparable(measure: str, trade: Trade, corrected: Collection[str]) -> bool:
+    paths = [change.path for change in trade.causes.settings]
+    return not (find_redefining(measure, paths) or measure in corrected)
 
 
 def read_side(store: Store) -> Side:
@@ -387,16 +408,18 @@ def find_differences(pairs: Mapping[str, Mapping[str, Sequence[Pair]]]) -> list[
     return sorted(differences, key=lambda difference: difference.point != ALL_POINTS)
 
 
-def _load_values(store: Store, sweep: int) -> dict[tuple[str, str, int], float | None]:
-    """Return a sweep's values, keyed by measure, point and seed."""
+def _load_values(
+    store: Store, sweep: int, aliases: Mapping[str, str]
+) -> dict[tuple[str, str, int], float | None]:
+    """Return a sweep's values, keyed by measure, point (or its alias) and seed."""
     rows = store.query(
         "SELECT measure, axes, seed, value FROM point_measure WHERE sweep = ?"
         " ORDER BY number, seed, measure",
         sweep,
     )
-    return {
-        (measure, json.dumps(parse_axes(axes)), seed): value for measure, axes, seed, value in rows
-    }
+    points = {axes: json.dumps(parse_axes(axes)) for axes in {row[1] for row in rows}}
+    points = {axes: aliases.get(point, point) for axes, point in points.items()}
+    return {(measure, points[axes], seed): value for measure, axes, seed, value in rows}
 
 
 class _SweepRun(NamedTuple):
@@ -419,6 +442,23 @@ def _load_runs(store: Store, sweep: int) -> dict[RunKey, _SweepRun]:
         inputs = written.get(FILE_HASHES_KEY, {})
         runs[json.dumps(plain), seed] = _SweepRun(is_baseline, values, inputs, json.loads(summary))
     return runs
+
+
+def _align_points(
+    runs: Mapping[RunKey, _SweepRun], others: Mapping[RunKey, _SweepRun]
+) -> tuple[dict[RunKey, _SweepRun], dict[str, str]]:
+    """Give each point the key of the other sweep's point that is written alike, if there is one.
+
+    A key has the values as numbers, and releases differ in what they read as a number. Also
+    returns each point's new key, by its old one.
+    """
+
+    def write(run: _SweepRun) -> str:
+        return json.dumps(run.values, sort_keys=True)
+
+    keys = {write(run): point for (point, _), run in others.items()}
+    aliases = {point: keys.get(write(run), point) for (point, _), run in runs.items()}
+    return {(aliases[point], seed): run for (point, seed), run in runs.items()}, aliases
 
 
 def _to_side(sweep: Sweep, runs: Mapping[RunKey, _SweepRun], keys: Sequence[RunKey]) -> Side:

@@ -193,3 +193,35 @@ def test_only_settings_that_the_runs_use_are_named(make_sweep: MakeSweep) -> Non
         for n in (1, 2)
     )
     assert compared(first, second).trade.changes == [("gossip.burst", 1, 2)]
+
+
+def test_points_that_are_written_alike_are_paired_and_others_counted(make_sweep: MakeSweep) -> None:
+    old = make_sweep({"description": ["0%", "20%", "gone"]}, lambda description, seed: 9, name="a")
+    new = make_sweep({"description": ["0%", "20%"]}, lambda description, seed: 9, name="b")
+    with Store(old) as store, store.transaction() as connection:  # as 0.11.0 stored it
+        connection.execute("""UPDATE point SET axes = replace(axes, '"20%"', '0.2')""")
+
+    comparison = compared(old, new)
+
+    assert (comparison.points, comparison.left_out) == (2, (1, 0))
+    assert any(
+        line.startswith("left out: 1 point of A") for line in comparison.findings().sentences
+    )
+
+
+def test_measure_that_a_setting_redefines_does_not_decide(make_sweep: MakeSweep) -> None:
+    first, second = (
+        make_sweep(
+            AXES, noisy(0, 1), name=f"s{bound}", parameters={"metrics": {"cpu": {"bound": bound}}}
+        )
+        for bound in (1, 2)
+    )
+    for path, share in ((first, 0.9), (second, 0.5)):
+        with Store(path) as store, store.transaction() as connection:
+            insert = "INSERT INTO point_value (point, measure, value) SELECT id, ?, ? FROM point"
+            connection.execute(insert, ["within bound", share])
+
+    comparison = compared(first, second)
+
+    assert not comparison.significant
+    assert {each["comparable"] for each in comparison.findings().document["differences"]} == {False}
