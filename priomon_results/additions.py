@@ -9,18 +9,38 @@ from contextlib import closing
 from functools import cache
 from itertools import chain
 
+from priomon_results.renaming import (
+    alter_table,
+    is_same_sql,
+    keeping_triggers,
+    read_views,
+    rename_object,
+)
+from priomon_results.renaming import (
+    quote as quote,
+)
 from priomon_results.schema import MIGRATIONS
 
 Layout = dict[str, dict[str, str]]  # the columns' types by table; views and indexes have none
+Migrations = tuple[tuple[str, ...], ...]
 SUFFIX = "_user"
+DROPPED_VIEW = re.compile(r"DROP VIEW (\w+)")
 
 
 @cache
-def find_own_layout(migrations: tuple[tuple[str, ...], ...]) -> Layout:
+def find_own_layout(migrations: Migrations) -> Layout:
     """Return the layout of a database that has only what these migrations create."""
     with closing(sqlite3.connect(":memory:")) as connection:
         connection.executescript(";".join(chain(*migrations)))
         return _read_layout(connection)
+
+
+@cache
+def find_own_views(migrations: Migrations) -> dict[str, str]:
+    """Return the SQL of each view that these migrations create."""
+    with closing(sqlite3.connect(":memory:")) as connection:
+        connection.executescript(";".join(chain(*migrations)))
+        return read_views(connection)
 
 
 def _read_layout(connection: sqlite3.Connection) -> Layout:
@@ -37,51 +57,49 @@ def _read_layout(connection: sqlite3.Connection) -> Layout:
     }
 
 
-def free_new_names(connection: sqlite3.Connection, version: int) -> Iterator[tuple[str, str]]:
+def free_new_names(
+    connection: sqlite3.Connection, version: int, migrations: Migrations = MIGRATIONS
+) -> Iterator[tuple[str, str]]:
     """Rename the additions whose names an upgrade from `version` needs. Yield (old, new) names."""
-    present, before = _read_layout(connection), find_own_layout(MIGRATIONS[:version])
-    for name, columns in find_own_layout(MIGRATIONS).items():
+    present, before = _read_layout(connection), find_own_layout(migrations[:version])
+    views, own_views = read_views(connection), find_own_views(migrations[:version])
+    replaced = {
+        name.lower() for name in DROPPED_VIEW.findall(";".join(chain(*migrations[version:])))
+    }
+    for name, columns in find_own_layout(migrations).items():
         if name not in present:
             continue
-        if name not in before:
-            yield name, _rename_object(connection, name, present)
+        is_changed = name in replaced and not is_same_sql(views.get(name), own_views.get(name))
+        if name not in before or is_changed:
+            yield name, rename_object(connection, name, _find_free_name(name, present))
             continue
         for column in columns:
             if column in present[name] and column not in before[name]:
                 new = _find_free_name(column, present[name])
-                connection.execute(f"ALTER TABLE {name} RENAME {quote(column)} TO {new}")
+                alter_table(connection, name, f"RENAME {quote(column)} TO {new}")
                 yield f"{name}.{column}", f"{name}.{new}"
 
 
-def _rename_object(connection: sqlite3.Connection, name: str, taken: Container[str]) -> str:
-    new = _find_free_name(name, taken)
-    query = "SELECT type, sql FROM sqlite_master WHERE lower(name) = ? AND type != 'trigger'"
-    [(kind, sql)] = connection.execute(query, [name])
-    if kind == "table":
-        connection.execute(f"ALTER TABLE {quote(name)} RENAME TO {new}")
-        return new
-    # SQLite cannot rename a view or an index.
-    word = re.compile(rf"(?i)\b{name}\b")
-    others = "SELECT sql FROM sqlite_master WHERE sql NOT NULL AND lower(name) != ?"
-    is_used = any(word.search(text) for (text,) in connection.execute(others, [name]).fetchall())
-    connection.execute(f"DROP {kind} {quote(name)}")
-    connection.execute(word.sub(new, sql, count=1))
-    if kind == "view" and is_used:
-        _redirect_readers(connection, name, new)
-    return new
-
-
-def _redirect_readers(connection: sqlite3.Connection, old: str, new: str) -> None:
-    """Make the views and triggers that read the dropped view `old` read its copy `new`.
-
-    SQLite rewrites them only when a table is renamed, so an empty table stands in for the view.
-    """
-    [(sql,)] = connection.execute("SELECT sql FROM sqlite_master WHERE name = ?", [new])
-    connection.execute(f"CREATE TABLE {old} AS SELECT * FROM {new} LIMIT 0")
-    connection.execute(f"DROP VIEW {new}")
-    connection.execute(f"ALTER TABLE {old} RENAME TO {new}")
-    connection.execute(f"DROP TABLE {new}")
-    connection.execute(sql)
+def upgrade(
+    connection: sqlite3.Connection, version: int, migrations: Migrations = MIGRATIONS
+) -> list[tuple[str, str]]:
+    """Apply the migrations after `version`. Return the old and new names of renamed additions."""
+    if version == len(migrations):
+        return []
+    own_views, views = find_own_views(migrations[:version]), read_views(connection)
+    intact = {name for name, sql in own_views.items() if is_same_sql(views.get(name), sql)}
+    renamed = [*free_new_names(connection, version, migrations)] if version else []
+    with keeping_triggers(connection):
+        # A migration expects PrioMon's views, and those must not read a renamed one.
+        present = _read_layout(connection)
+        for name, sql in own_views.items():
+            if name in intact:
+                connection.execute(f"DROP VIEW {name}")
+            if name in intact or name not in present:
+                connection.execute(sql)
+        for statement in chain(*migrations[version:]):
+            connection.execute(statement)
+    return renamed
 
 
 def _find_free_name(name: str, taken: Container[str]) -> str:
@@ -127,8 +145,3 @@ def _copy_columns(
         f" WHERE {run} = :new AND EXISTS ({source})",
         {"old": old, "new": new},
     )
-
-
-def quote(name: str) -> str:
-    """Return the name of a table or column for use in SQL."""
-    return '"{}"'.format(name.replace('"', '""'))

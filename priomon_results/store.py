@@ -39,7 +39,7 @@ from sqlite_utils import Database
 from sqlite_utils.db import Column
 
 from priomon_core.errors import PriomonError
-from priomon_results.additions import find_own_layout, free_new_names, pass_on_additions, quote
+from priomon_results.additions import find_own_layout, pass_on_additions, quote, upgrade
 from priomon_results.schema import (
     APPLICATION_ID,
     MIGRATIONS,
@@ -232,15 +232,10 @@ class Store:
         """Upgrade the database to the newest schema, in one transaction."""
         with self.connection:
             self.connection.execute("BEGIN IMMEDIATE")
-            version = self._pragma("user_version")
-            if 0 < version < len(MIGRATIONS):
-                for old, new in free_new_names(self.connection, version):
-                    if not self.readonly:
-                        text = f"your {old} is now called {new}, because PrioMon needs that name"
-                        warnings.warn(f"{self.path}: {text}", stacklevel=1)
-            for statements in MIGRATIONS[version:]:
-                for statement in statements:
-                    self.connection.execute(statement)
+            for old, new in upgrade(self.connection, self._pragma("user_version"), MIGRATIONS):
+                if not self.readonly:
+                    text = f"your {old} is now called {new}, because PrioMon needs that name"
+                    warnings.warn(f"{self.path}: {text}", stacklevel=1)
             self.connection.execute(f"PRAGMA user_version = {len(MIGRATIONS)}")
             self.connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")
 

@@ -9,6 +9,8 @@ from click.testing import CliRunner
 from sqlite_utils import Database
 
 import priomon_sim as sim
+from priomon_results.additions import find_own_views
+from priomon_results.renaming import read_views
 from priomon_results.schema import APPLICATION_ID, MIGRATIONS
 from priomon_results.store import Store
 from priomon_sim.cli.main import main
@@ -123,3 +125,72 @@ def test_view_keeps_reading_a_view_that_an_upgrade_renames(tmp_path, table):
     with pytest.warns(match="is now called"), Store(tmp_path / "old.db") as store:
         assert store.query("SELECT * FROM mine, traffic_by_purpose_user") == [(8, 8)]
         assert store.query("SELECT * FROM traffic_by_purpose") == []
+
+
+def customise(path, version, script):
+    with closing(sqlite3.connect(path)) as connection:
+        connection.executescript(";".join(chain(*MIGRATIONS[:version])))
+        header = f"PRAGMA user_version = {version}; PRAGMA application_id = {APPLICATION_ID};"
+        connection.executescript(header + script)
+    Store(path, readonly=True).close()
+    return path
+
+
+def read_own_views(path):
+    with closing(sqlite3.connect(path)) as connection:
+        return {name: read_views(connection).get(name) for name in find_own_views(MIGRATIONS)}
+
+
+@pytest.mark.parametrize("version", range(3, len(MIGRATIONS)))
+def test_upgrade_restores_dropped_views(tmp_path, version):
+    drops = "".join(f"DROP VIEW {name};" for name in find_own_views(MIGRATIONS[:version]))
+    Store(path := customise(tmp_path / "old.db", version, drops)).close()
+    assert read_own_views(path) == find_own_views(MIGRATIONS)
+
+
+STALE = "CREATE TABLE gone (a); CREATE VIEW stale AS SELECT a FROM gone; DROP TABLE gone;"
+
+
+@pytest.mark.parametrize("kind", ["TABLE", "VIEW"])
+@pytest.mark.parametrize("name", ["node_parents", "node_groups"])
+def test_users_version_is_renamed_beside_a_stale_view_and_their_function(tmp_path, kind, name):
+    value = "twice(4)" if kind == "VIEW" else "8"
+    script = f"""{STALE} DROP VIEW IF EXISTS {name};
+        CREATE {kind} {name} AS SELECT {value} AS run;
+        CREATE VIEW mine AS SELECT half(run) FROM {name}"""
+    path = customise(tmp_path / "old.db", 14, script)
+
+    with pytest.warns(match=f"your {name} is now called {name}_user"):
+        Store(path).close()
+
+    assert read_own_views(path) == find_own_views(MIGRATIONS)
+    with closing(sqlite3.connect(path)) as connection:
+        connection.create_function("twice", 1, lambda number: 2 * number)
+        connection.create_function("half", 1, lambda number: number // 2)
+        assert connection.execute(f"SELECT * FROM mine, {name}_user").fetchall() == [(4, 8)]
+        assert "stale" in read_views(connection)
+
+
+def test_stale_view_and_column_with_needed_names_are_renamed(tmp_path):
+    script = STALE.replace("stale", "node_parents") + "ALTER TABLE run ADD COLUMN inputs"
+    with pytest.warns(match="is now called") as warned:
+        Store(customise(tmp_path / "old.db", 3, script)).close()
+    assert len(warned) == 2
+
+
+def test_own_view_does_not_read_the_users_version_of_another(tmp_path):
+    changed = find_own_views(MIGRATIONS[:7])["point_measure"] + " LIMIT 5"
+    path = customise(tmp_path / "old.db", 7, f"DROP VIEW point_measure; {changed}")
+    with pytest.warns(match="point_measure_user"):
+        Store(path).close()
+    assert read_own_views(path) == find_own_views(MIGRATIONS)
+
+
+def test_triggers_of_renamed_and_replaced_views_survive(tmp_path):
+    script = """CREATE TABLE log (a); CREATE VIEW node_parents AS SELECT 1 AS run;
+        CREATE TRIGGER a INSTEAD OF INSERT ON node_parents BEGIN INSERT INTO log VALUES (1); END;
+        CREATE TRIGGER b INSTEAD OF INSERT ON node_groups BEGIN INSERT INTO log VALUES (2); END"""
+    with pytest.warns(match="is now called"), Store(customise(tmp_path / "o.db", 14, script)) as s:
+        for view in ("node_parents_user", "node_groups"):
+            s.connection.execute(f"INSERT INTO {view} (run) VALUES (0)")
+        assert s.query("SELECT a FROM log") == [(1,), (2,)]
