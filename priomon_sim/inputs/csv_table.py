@@ -292,7 +292,7 @@ class CsvTable:
         """Yield the line number and the cells of each data row, padded to the header's width."""
         width = len(self.names)
         is_first = self.header_line > 0
-        for line, cells in self.file.records(self.separator):
+        for line, cells in self._records():
             is_comment = cells[0].startswith("#") and (len(cells) != width or not any(cells[1:]))
             is_unit_row = is_first and not any(map(str.isdigit, "".join(cells)))
             is_declaration = line == 1 and cells[0].startswith("sep=")
@@ -300,12 +300,17 @@ class CsvTable:
                 continue
             if cells[0] in ANNOTATIONS or (self.header_line and cells == self.names):
                 continue  # another table begins
-            if len(cells) < width - self.names.count("") or any(cells[width:]):
-                raise self.error(
-                    line, f"found {len(cells)} cells, expected {width} as in the header"
-                )
+            self._check_width(line, cells, self.names)
             is_first = False
             yield line, (cells + [""] * width)[:width]
+
+    def _records(self) -> Iterator[tuple[int, list[str]]]:
+        return self.file.records(self.separator)
+
+    def _check_width(self, line: int, cells: list[str], names: list[str]) -> None:
+        width = len(names)
+        if len(cells) < width - names.count("") or any(cells[width:]):
+            raise self.error(line, f"found {len(cells)} cells, expected {width} as in the header")
 
     def cells(self, index: int) -> Iterator[str]:
         """Yield the cells of one column."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Sequence, Set
 from contextlib import suppress
 from pathlib import Path
@@ -59,9 +59,14 @@ class Line(NamedTuple):
 
 
 def parse_edge_list(path: Path, text: str) -> nx.Graph:
-    """Parse the `text` of an edge list. Raises `TopologyError`."""
+    """Parse the `text` of an edge list. Raises `TopologyError`.
+
+    If rows repeat a pair, its last value of each attribute counts. The graph's own attribute
+    `replaced` has the number of other values that were dropped, by attribute.
+    """
     is_directed = re.match(r"#\s*Directed graph", text)  # the first line of a SNAP data set
     graph = nx.DiGraph() if is_directed else nx.Graph()
+    graph.graph["replaced"] = replaced = Counter[str]()
     lines = _drop_title(_read_lines(text))
     separator, rows = _read_cells(path, lines)
     ends = _find_header(rows)
@@ -101,6 +106,8 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
                 raise TopologyError(
                     f"{where}: expected edge attributes such as {{'latency': '20 ms'}}"
                 ) from None
+        earlier = graph.get_edge_data(cells[source], cells[target], {})
+        replaced.update(key for key, new in attributes.items() if earlier.get(key, new) != new)
         graph.add_edges_from([(cells[source], cells[target], attributes)])
     return graph
 

@@ -72,6 +72,11 @@ def _parse_graphml(path: Path, content: bytes) -> nx.Graph:
             f"{path}:{error.position[0]}: not XML; expected a GraphML file"
         ) from error
     except (nx.NetworkXError, ValueError, KeyError) as error:
+        if re.search(rb"\sdirected\s*=", content) and "directed" in str(error):
+            raise TopologyError(
+                f"{path}: found both directed and undirected links, expected one kind; remove the "
+                'attribute `directed` from the edges, and set edgedefault="undirected"'
+            ) from error
         raise TopologyError(f"{path}: not GraphML; expected node and edge elements") from error
     return graph
 

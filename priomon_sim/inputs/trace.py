@@ -5,6 +5,7 @@ each machine's rows must be sorted by time, in either direction. The steps are:
 
     trace_layout.py                 decides the header and the separator of all files
     trace_table.py, trace_sadf.py   read the rows of one file
+    trace_counters.py               turns counters into rates
     trace_hosts.py                  joins the files of one host
     trace_rows.py                   makes each series regular
     trace_pauses.py                 skips the pauses between the files of a host
@@ -34,6 +35,7 @@ from priomon_sim.inputs.trace_columns import (
     RECORDED_COLUMNS,
     Columns,
 )
+from priomon_sim.inputs.trace_counters import convert_counters
 from priomon_sim.inputs.trace_hosts import join_hosts
 from priomon_sim.inputs.trace_layout import SEPARATOR_SETTINGS, open_tables
 from priomon_sim.inputs.trace_reading import Reading, list_names
@@ -113,6 +115,7 @@ def read_trace(
             _check_percentages(machines, index, metric)
     for rows in machines.values():
         put_oldest_first(rows)
+    convert_counters(machines.values(), reading)
     if join_files and len(files) > 1:
         machines = join_hosts(machines, gaps, reading)
     if False in reading.has_times:  # a clock has only ordered the rows

@@ -107,6 +107,8 @@ EXPORT_COLUMNS = {
         ExportColumns({"used"}, 100.0, total={"total", "size"}),
     ),
 }
+# Telegraf's fields for the percentage of a resource that is not in use.
+UNUSED_SHARES = {"cpu": "usage_idle", "memory": "available_percent"}
 
 Column = tuple[int, str]  # the index and the name of a column
 
@@ -122,6 +124,7 @@ class Formula(NamedTuple):
     idle: Sequence[Column] = ()
     unit: str = ""  # to which the cells are converted; "" if `scale` does that
     advice: str = ""  # for an error in a cell
+    is_unused_share: bool = False  # if so, the metric is 100 minus the column
 
     @property
     def indexes(self) -> set[int]:
@@ -134,6 +137,8 @@ class Formula(NamedTuple):
             text += f" / {_format_sum(self.total)}"
         elif self.rest:
             text += f" / {_format_sum([*self.columns, *self.rest])}"
+        if self.is_unused_share:
+            return f"100 - {text}"
         return text if self.scale == 1 else f"{self.scale:g} x {text}"
 
     def evaluate(self, table: CsvTable, line: int, cells: Sequence[str]) -> float:
@@ -158,7 +163,7 @@ class Formula(NamedTuple):
             value /= value + sum(read(self.rest)) or math.nan
         elif self.idle and math.isclose(value + sum(read(self.idle)), 1, rel_tol=0.05):
             value *= 100
-        return self.scale * value
+        return 100 - value if self.is_unused_share else self.scale * value
 
 
 def _format_sum(columns: Sequence[Column]) -> str:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from priomon_sim.inputs.csv_table import CsvTable
-from priomon_sim.inputs.trace_columns import Formula
+from priomon_sim.inputs.influx_table import is_influx_header
+from priomon_sim.inputs.trace_columns import UNUSED_SHARES, Formula
 from priomon_sim.inputs.trace_reading import Reading, list_names
 from priomon_sim.inputs.trace_rows import NAME_THE_MACHINES
 from priomon_sim.inputs.trace_wide import has_components
@@ -14,7 +15,7 @@ QUERY_COLUMNS = ("", "result", "table", "_start", "_stop")
 
 def list_query_columns(table: CsvTable) -> set[int]:
     """Return the columns that describe InfluxDB's query, or none if another program wrote it."""
-    if not {"_time", "table"} <= {*table.names}:
+    if not is_influx_header(table.names):
         return set()
     return {index for index, name in enumerate(table.names) if name in QUERY_COLUMNS}
 
@@ -22,11 +23,19 @@ def list_query_columns(table: CsvTable) -> set[int]:
 def find_influx_formulas(
     table: CsvTable, node_index: int | None, reading: Reading
 ) -> dict[str, Formula]:
-    """Return the formula of the only metric. Raises `TraceError`.
-
-    The result is empty if the table has another form, or the user has named its columns.
-    """
-    if not list_query_columns(table) or VALUE not in table.names or any(reading.metrics.values()):
+    """Return the formulas that follow from InfluxDB's names, by metric. Raises `TraceError`."""
+    if not is_influx_header(table.names):
+        return {}
+    fields = sorted({*table.cells(table.names.index(FIELD))}) if FIELD in table.names else []
+    reading.fields.update(fields)
+    _warn_of_unused_shares(table, fields, reading)
+    if VALUE not in table.names:  # pivot() has given each field a column
+        return {
+            metric: Formula([(table.names.index(name), name)], is_unused_share=True)
+            for metric, name in UNUSED_SHARES.items()
+            if name in table.names and reading.metrics.get(metric, name) is None
+        }
+    if any(reading.metrics.values()):
         return {}
     metric, *others = reading.metrics
     if others:
@@ -38,19 +47,30 @@ def find_influx_formulas(
             "the fields in workload.columns",
         )
     _check_one_series(table, node_index)
-    if FIELD in table.names:
-        fields = sorted({*table.cells(table.names.index(FIELD))})
-        if len(fields) > 1 or has_components(fields):
-            raise table.error(
-                table.header_line,
-                f"cannot tell how to get {metric} from {list_names(fields, 3)}; export one field "
-                f"with its values, or name the column {VALUE} in workload.columns",
-            )
+    is_unused = fields == [UNUSED_SHARES.get(metric)]
+    if len(fields) > 1 or (has_components(fields) and not is_unused):
+        raise table.error(
+            table.header_line,
+            f"cannot tell how to get {metric} from {list_names(fields, 3)}; export one field "
+            f"with its values, or name the column {VALUE} in workload.columns",
+        )
     # The metric is simply the enabled one, so show what it was given, such as mem used_percent.
     columns = [table.names.index(name) for name in (MEASUREMENT, FIELD) if name in table.names]
     if series := [cell for index in columns for cell in sorted({*table.cells(index)})]:
         reading.notes.append(f"InfluxDB's {' '.join(series)} was read as {metric}")
-    return {metric: Formula([(table.names.index(VALUE), VALUE)], unit=reading.units[metric])}
+    value = table.names.index(VALUE), VALUE
+    return {metric: Formula([value], unit=reading.units[metric], is_unused_share=is_unused)}
+
+
+def _warn_of_unused_shares(table: CsvTable, fields: list[str], reading: Reading) -> None:
+    for metric, name in UNUSED_SHARES.items():
+        given = reading.metrics.get(metric)
+        if given and (name in given.columns or (VALUE in given.columns and name in fields)):
+            reading.warn(
+                table.file,
+                f"{name} is the share that is not in use; remove {metric} from workload.columns "
+                f"to replay 100 - {name}",
+            )
 
 
 def _check_one_series(table: CsvTable, node_index: int | None) -> None:
@@ -65,5 +85,5 @@ def _check_one_series(table: CsvTable, node_index: int | None) -> None:
                 raise table.error(
                     line,
                     f"a machine has several series, which differ in {table.names[index]!r}; "
-                    f"filter the query by that column, or, {NAME_THE_MACHINES}",
+                    f"filter the query by that column or drop() it, or, {NAME_THE_MACHINES}",
                 )

@@ -28,6 +28,7 @@ from priomon_sim.inputs.csv_header import (
     split_rows,
 )
 from priomon_sim.inputs.csv_table import SAMPLE_LINES, CsvFile, CsvTable, SimilarTables, TraceError
+from priomon_sim.inputs.influx_table import InfluxTable, is_influx_header, join_headers
 from priomon_sim.inputs.trace_columns import TIME_COLUMNS, list_column_keys
 from priomon_sim.inputs.trace_order import CLOCK_WORDS
 from priomon_sim.inputs.trace_reading import Reading
@@ -70,8 +71,11 @@ def open_tables(files: Iterable[CsvFile], reading: Reading) -> dict[CsvFile, Csv
             _check_first_row(file, header, has_bare_files, reading)
         if header.is_second_row:
             reading.notes.append("the table has two header rows; the second names the columns")
+        kind = CsvTable
+        if is_influx_header(header.names):
+            header, kind = join_headers(file, header), InfluxTable
         group = groups.setdefault((header.separator, *header.names), SimilarTables())
-        tables[file] = CsvTable(file, header, group)
+        tables[file] = kind(file, header, group)
     return tables
 
 

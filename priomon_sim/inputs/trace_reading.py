@@ -23,6 +23,7 @@ class Reading:
     needs_times: bool
     has_times: set[bool] = field(default_factory=set)  # for any of the files
     sources: list[Mapping[str, object]] = field(default_factory=list)  # for each file, by metric
+    fields: set[str] = field(default_factory=set)  # those in InfluxDB's column of values
     unused: list[str] = field(default_factory=list)  # columns
     notes: list[str] = field(default_factory=list)
     _doubts: dict[str, dict[str, None]] = field(default_factory=dict)  # the files of each warning

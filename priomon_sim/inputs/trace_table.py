@@ -80,10 +80,14 @@ def read_table(table: CsvTable, reading: Reading) -> dict[str, MachineRows]:
             notes.append(f"the column {name!r} was read as spreadsheet dates (days since 1900)")
 
     used = {node_index, *(index for index, _ in time_columns), *list_query_columns(table)}
-    formulas = find_influx_formulas(table, node_index, reading) or {
+    known = find_influx_formulas(table, node_index, reading)
+    formulas = {
         metric: formula
         for metric, columns in metrics.items()
-        if (formula := find_formula(table, metric, reading.units[metric], columns))
+        if (
+            formula := known.get(metric)
+            or find_formula(table, metric, reading.units[metric], columns)
+        )
     }
     used.update(*(formula.indexes for formula in formulas.values()))
     if node_index is None and not formulas:

@@ -116,9 +116,16 @@ def check_connected(graph: Graph, allow: bool) -> None:
     if len(smallest) > 8:
         listed += ", ..."
     noun = "nodes" if len(smallest) > 1 else "node"
+    advice = "add links, use another seed"
+    if nx.number_weakly_connected_components(digraph) < len(components):
+        advice = (
+            "its links are directed, and their directions apply with edge_attributes; if they are "
+            'meant both ways, make the graph undirected (in GraphML: edgedefault="undirected", and '
+            'no directed="true"); otherwise add links'
+        )
     raise TopologyError(
         f"the topology has {len(components)} disconnected parts, and the smallest has only "
-        f"{noun} {listed}; add links, use another seed, or set topology.allow_disconnected: true"
+        f"{noun} {listed}; {advice}, or set topology.allow_disconnected: true"
     )
 
 

@@ -34,7 +34,12 @@ def read_graph(
     """Read a topology from a file. See `import_graph` for the rest. Raises `TopologyError`."""
     from priomon_sim.inputs.graph_files import read_graph_file  # slow, because it loads networkx
 
-    return import_graph(read_graph_file(path), nodes, str(path), attributes, bandwidths)
+    graph = import_graph(read_graph_file(path), nodes, str(path), attributes, bandwidths)
+    if graph.successors is not None:
+        one_way = sum(map(len, graph.neighbours)) - sum(map(len, graph.successors))
+        note = f"the file marks links as directed, so {one_way:,} carry datagrams only one way"
+        graph = replace(graph, notes=[*graph.notes, note]) if one_way else graph
+    return graph
 
 
 def import_graph(
@@ -98,6 +103,12 @@ def import_graph(
     if parallel := len(edges) - len(conditions):
         notes.append(
             f"parallel edges were ignored, and the first of each pair was used: {parallel:,}"
+        )
+    if repeated := max((source.graph.get("replaced", {}).get(name, 0) for name in used), default=0):
+        notes.append(
+            f"pairs of nodes are repeated with other values ({repeated:,} times), and only the "
+            "last row of each pair was used; for a log of pings, keep one row per pair, such as "
+            "its median"
         )
     if any(values.get("latency", 0) >= 1e9 for values in conditions.values()):
         notes.append(

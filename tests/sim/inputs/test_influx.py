@@ -1,5 +1,7 @@
 """Tests the annotated CSV of InfluxDB 2, and CloudWatch's statistics."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from priomon_sim.inputs.trace import TraceError, read_trace
@@ -43,9 +45,9 @@ def test_export_loads_as_it_is(tmp_path, between):
             ["cpu"],
             "usage_system and usage_user",
         ),
-        (series(0, "db", "usage_idle"), ["cpu"], "from usage_idle"),
+        (series(0, "db", "usage_iowait"), ["cpu"], "from usage_iowait"),
     ],
-    ids=["metrics", "tags", "fields", "idle"],
+    ids=["metrics", "tags", "fields", "component"],
 )
 def test_ambiguous_export_is_refused_with_the_cause(tmp_path, rows, metrics, words):
     with pytest.raises(TraceError, match=words):
@@ -55,3 +57,90 @@ def test_ambiguous_export_is_refused_with_the_cause(tmp_path, rows, metrics, wor
 def test_statistics_stay_machines_and_the_note_says_how_to_choose_one(tmp_path):
     trace = read(tmp_path, "Timestamp,Average,Maximum,Unit\n0,2,3,Percent\n60,4,5,Percent\n")
     assert trace.nodes == ["Average", "Maximum"] and "`workload.columns`" in trace.notes[0]
+
+
+def export(host, field, values, **tags):
+    """Return one table of an export, with a row per minute."""
+    header = ",".join([",result,table,_time,_value,_field", *tags, "host"])
+    rows = [
+        ",".join([f",,0,2026-03-01T10:{minute:02}:00Z,{value},{field}", *tags.values(), host])
+        for minute, value in enumerate(values)
+    ]
+    return "\n".join(["#default,_result", header, *rows, "", ""])
+
+
+def pivot(**fields):
+    rows = [
+        ",".join([f",,0,2026-03-01T10:{minute:02}:00Z,db,cpu-total", *map(str, values)])
+        for minute, values in enumerate(zip(*fields.values(), strict=True))
+    ]
+    return "\n".join([",".join([",result,table,_time,host,cpu", *fields]), *rows, ""])
+
+
+def replay(trace):
+    return [rows[:, 0].tolist() for rows in trace.series]
+
+
+TOTALS = [5_000_000_000 + 120_000 * minute for minute in range(8)]
+
+
+@pytest.mark.parametrize(
+    ("values", "rates", "is_counter"),
+    [
+        (TOTALS, [2000] * 8, True),
+        ([*TOTALS, 60_000, 120_000], [2000] * 8 + [1000] * 2, True),
+        ([5, 9, 2, 7, 7, 8, 1, 3], [5, 9, 2, 7, 7, 8, 1, 3], False),
+    ],
+    ids=["counter", "reboot", "derivative"],
+)
+def test_counter_becomes_a_rate(tmp_path, values, rates, is_counter):
+    trace = read(tmp_path, export("db", "bytes_sent", values), ["network"])
+    assert replay(trace) == [rates]
+    assert any("is a counter" in note for note in trace.notes) is is_counter
+
+
+def test_rising_load_without_a_counters_name_stays(tmp_path):
+    assert replay(read(tmp_path, export("db", "rate", TOTALS), ["network"])) == [TOTALS]
+
+
+def test_named_counters_of_a_pivoted_export_become_a_rate(tmp_path):
+    (tmp_path / "a.csv").write_text(pivot(bytes_sent=TOTALS, bytes_recv=TOTALS))
+    both = SimpleNamespace(columns=["bytes_sent", "bytes_recv"], scale=1)
+    assert replay(read_trace(tmp_path / "a.csv", {"network": both}, time="time_s")) == [[4000] * 8]
+
+
+@pytest.mark.parametrize(
+    ("text", "metric"),
+    [
+        (export("db", "usage_idle", [90, 70]), "cpu"),
+        (pivot(usage_idle=[90, 70]), "cpu"),
+        (export("db", "available_percent", [90, 70]), "memory"),
+    ],
+    ids=["idle", "pivoted", "available"],
+)
+def test_unused_share_is_subtracted_from_100(tmp_path, text, metric):
+    trace = read(tmp_path, text, [metric])
+    assert replay(trace) == [[10, 30]]
+    assert any(f"{metric} = 100 - " in note for note in trace.notes)
+
+
+def test_naming_the_idle_share_as_the_load_gets_a_warning(tmp_path):
+    (tmp_path / "a.csv").write_text(export("db", "usage_idle", [90, 70]))
+    named = {"cpu": SimpleNamespace(columns=["_value"], scale=1)}
+    [warning] = read_trace(tmp_path / "a.csv", named, time="time_s").warnings
+    assert "100 - usage_idle" in warning
+
+
+@pytest.mark.parametrize(
+    "tags", [({}, {"rack": "r"}), ({"rack": "r"}, {}), ({"a": "1"}, {"z": "2"})]
+)
+def test_each_table_has_its_own_tags(tmp_path, tags):
+    text = export("db", "used_percent", [1, 2], **tags[0])
+    trace = read(tmp_path, text + export("web", "used_percent", [3, 4], **tags[1]), ["memory"])
+    assert (trace.nodes, replay(trace)) == (["db", "web"], [[1, 2], [3, 4]])
+
+
+def test_tag_of_a_later_table_can_split_a_machine(tmp_path):
+    text = export("db", "used_percent", [1, 2]) + export("db", "used_percent", [3, 4], path="/a")
+    with pytest.raises(TraceError, match="differ in 'path'"):
+        read(tmp_path, text, ["storage"])

@@ -1,0 +1,38 @@
+"""Reads the CSV of InfluxDB 2 as one table, although each of its tables has its own columns."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from priomon_sim.inputs.csv_header import Header
+from priomon_sim.inputs.csv_table import CsvFile, CsvTable
+
+
+def is_influx_header(cells: Sequence[str]) -> bool:
+    """Return whether a row is the header of one of InfluxDB's tables."""
+    return "_time" in cells and "table" in cells
+
+
+def join_headers(file: CsvFile, first: Header) -> Header:
+    """Return the first header, followed by the columns that only later tables have."""
+    names = [*first.names]
+    for _, cells in file.records(first.separator):
+        if is_influx_header(cells):
+            names += [name for name in cells if name and name not in names]
+    return first._replace(names=names)
+
+
+class InfluxTable(CsvTable):
+    """All tables of an export, under the header from `join_headers`. A missing cell is empty."""
+
+    def _records(self) -> Iterator[tuple[int, list[str]]]:
+        own = self.names
+        for line, cells in super()._records():
+            if is_influx_header(cells):
+                own = cells
+            elif own == self.names or line <= self.header_line or cells[0].startswith("#"):
+                yield line, cells
+            else:
+                self._check_width(line, cells, own)
+                by_name = dict(zip(own, cells, strict=False))
+                yield line, [by_name.get(name, "") for name in self.names]
