@@ -88,7 +88,7 @@ def describe_change(journey: Journey) -> str:
     change, metric = journey.change, journey.metric
     what = "left its bound"
     if change.is_alarm and metric.alarm is not None:
-        what = f"crossed its threshold of {_format_value(journey, metric.alarm)}"
+        what = f"crossed the scenario's alarm threshold of {_format_value(journey, metric.alarm)}"
     origin = journey.names[change.node]
     return f"At {_format_time(change.began)}, {origin}'s {metric.name} {what}."
 

@@ -61,9 +61,11 @@ def test_why_explains_the_slowest_alarm_and_draws_it():
     assert (answer["node"], answer["metric"], answer["observer"]) == ("node2", "memory", "node4")
     assert answer["seconds"] == summary["truth"]["alarms"]["reaction_seconds"]["longest"]
     assert sum(answer["parts"].values()) == pytest.approx(answer["seconds"], abs=1e-12)
-    assert "recovering losses" in Path(answer["chart"]).read_text()
+    assert "waiting" in Path(answer["chart"]).read_text()
     screen = invoke("why cut.yaml -o charts/late.svg")
-    assert screen.startswith("At 5.123 s, node2's memory crossed its threshold of 90%. node4 knew")
+    assert screen.startswith(
+        "At 5.123 s, node2's memory crossed the scenario's alarm threshold of 90%."
+    )
     assert screen.endswith("chart: charts/late.svg\n")
 
 
@@ -187,7 +189,12 @@ def test_state_that_isolation_cannot_restore_gets_other_advice(user_folder):
 def test_unheard_node_is_not_an_unknown_one():
     command = "why cut.yaml --set start=cold --by node4 --at 1ns"
     assert invoke(f"{command} node3").startswith("node4 has not heard of node3 at ")
-    assert json.loads(invoke(f"{command} node3 --json")) == {"name": "node3", "state": "unknown"}
+    truth = {"state": "running", "faults": [], "network": []}
+    assert json.loads(invoke(f"{command} node3 --json")) == {
+        "name": "node3",
+        "state": "unknown",
+        "truth": truth,
+    }
     assert "there is no node 'node5'" in invoke(f"{command} node5", exit_code=2)
 
 

@@ -253,7 +253,7 @@ sede: 3
 topology: {kind: random-regular, degree: 16, hop_latency: 3 ms}
 gossip:
   fanuot: 3
-  period: 10 sec
+  period: 10 sek
 network:
   latency: {kind: unifrm, low: 3 s}
   loss: 120%
@@ -279,7 +279,7 @@ start: {warm: 1}
             "for an overlay, set network.latency"
         ),
         "it.yaml:5:3: gossip.fanuot: unknown key 'fanuot'; did you mean 'fanout'?",
-        "it.yaml:6:11: gossip.period: found 10 sec, expected a duration in s, ms, us, ns, min or h",
+        "it.yaml:6:11: gossip.period: found 10 sek, expected a duration in s, ms, us, ns, min or h",
         "it.yaml:8:19: network.latency.kind: unknown kind 'unifrm'; did you mean 'uniform'?",
         "it.yaml:9:9: network.loss: found 120%, expected a percentage from 0% to 100%",
         (
