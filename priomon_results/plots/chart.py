@@ -34,6 +34,9 @@ TEXT = "#222222"
 MUTED = "#666666"
 GRID = "#DDDDDD"
 MAX_POINTS = 4000  # a longer line is thinned out
+HIDING_PX = 2  # a marker hides another one whose centre is closer
+MARKER_GROWTH_PX = 4  # of a marker, for each one that hides it
+MAX_NESTED_MARKERS = 500  # a cloud of more points is read as a whole
 HEADROOM = 1.03  # keeps the highest point of a line inside the plot area
 WIDTH_PX = 900
 MARGIN_PX = 8
@@ -80,19 +83,45 @@ class Shape(NamedTuple):
     marker: tuple[int, int] | None = None
     outline: float = 0.0  # the stroke width of a hollow marker
 
-    def place(self, x: Floats, y: Floats) -> Shape:
-        """Return the shape at the given pixel coordinates, with its markers as polygons."""
+    def place(self, x: Floats, y: Floats, growth: Floats | float = 0.0) -> Shape:
+        """Return the shape at the given pixel coordinates, with its markers as polygons.
+
+        Each marker is wider by its `growth` (px).
+        """
         if self.marker is None:
             if x.ndim == 1 and len(x) > MAX_POINTS:
                 x, y = _thin_out(x, y)
             return self._replace(x=x, y=y)
         corners, rotation = self.marker
         sector = math.tau / corners
-        radius = self.width / 2 * math.sqrt(sector / math.sin(sector))  # gives equal areas
+        widths = np.reshape(self.width + growth, (-1, 1))
+        radius = widths / 2 * math.sqrt(sector / math.sin(sector))  # gives equal areas
         angles = math.radians(rotation) + sector * np.arange(corners + bool(self.outline))
         x_corners = x.reshape(-1, 1) + radius * np.sin(angles)
         y_corners = y.reshape(-1, 1) - radius * np.cos(angles)
         return Shape(x_corners, y_corners, self.colour, self.label, self.outline)
+
+
+def _grow_hidden_markers(placed: Sequence[tuple[Shape, Floats, Floats]]) -> list[Floats | float]:
+    """Return how much wider each shape's markers must be, to show behind those of later series.
+
+    The coordinates are in pixels. Equal results thus become nested markers, which keep their place.
+    """
+    growths: list[Floats | float] = [0.0] * len(placed)
+    points = {
+        index: (x + 1j * y).ravel()
+        for index, (shape, x, y) in enumerate(placed)
+        if shape.marker and not shape.outline
+    }
+    if sum(map(len, points.values())) > MAX_NESTED_MARKERS:
+        return growths
+    for index, own in points.items():
+        covers = np.zeros(len(own))
+        for later, others in points.items():
+            if later > index and placed[later][0].colour != placed[index][0].colour:
+                covers += (np.abs(own[:, None] - others) < HIDING_PX).any(axis=1)
+        growths[index] = MARKER_GROWTH_PX * np.minimum(covers, len(PALETTE) - 1)
+    return growths
 
 
 def _thin_out(x: Floats, y: Floats) -> tuple[Floats, Floats]:
@@ -388,9 +417,10 @@ class Panel:
                 baseline = area_top + area_height + 14 + LINE_HEIGHT_PX * row
                 last_centre = left + width + MARGIN_PX - CHARACTER_WIDTH_PX * len(text) / 2
                 yield Text(min(float(x[0]), last_centre), baseline, text, "middle", MUTED)
-        for shape in self.shapes:
-            if shape.x.size:  # a series without values appears only in the legend
-                yield shape.place(*to_pixels(shape.x, shape.y)), box
+        # A series without values appears only in the legend.
+        placed = [(each, *to_pixels(each.x, each.y)) for each in self.shapes if each.x.size]
+        for (shape, x, y), growth in zip(placed, _grow_hidden_markers(placed), strict=True):
+            yield shape.place(x, y, growth), box
         for note_x, note_y, text in self.notes:
             x, y = to_pixels(note_x, note_y)
             if fits((note_x, note_y, text)):

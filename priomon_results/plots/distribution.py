@@ -8,7 +8,7 @@ median and the 99th percentile are where the curve crosses 50% and 1%.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 from typing import Literal
 
@@ -18,6 +18,7 @@ from priomon_results.formatting import format_percent, format_seconds
 from priomon_results.measure.alarms import FOLLOWED_OUTCOMES
 from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.plots.chart import (
+    HEADROOM,
     MUTED,
     PALETTE,
     TEXT,
@@ -130,25 +131,34 @@ def plot_dissemination(groups: Groups) -> Chart:
         float(np.nanmax(rows[column], initial=0.0)) for rows in runs for column in SHARE_LABELS
     )
     end = longest or 1.0
-    panels = []
-    for column, nodes in SHARE_LABELS.items():
-        heading = f"to {nodes}"
-        if len(groups) == 1:
-            typical = median([quantile(rows[column], 0.5, rows.get("weight")) for rows in runs])
-            heading += f": median {format_seconds(finite_or_none(typical))}"
+
+    def draw(curves: Mapping[str, Sequence[Curve]], heading: str = "") -> Panel:
         panel = Panel(
-            Axis("time since publication (s)", high=end),
-            Axis(high=1.02, formatter=format_percent_tick),
+            Axis("time since publication (s)", high=HEADROOM * end),
+            Axis("share of the updates", high=1.02, formatter=format_percent_tick),
             heading,
         )
-        curves = {
-            label: [cumulative_curve(rows[column], end, rows.get("weight")) for rows in members]
-            for label, members in updates.items()
-        }
         draw_bands(panel, curves)
-        panels.append(panel)
+        return panel
+
+    def list_curves(members: Sequence[Rows], column: str) -> list[Curve]:
+        return [cumulative_curve(rows[column], end, rows.get("weight")) for rows in members]
+
+    def name_with_median(column: str) -> str:
+        typical = median([quantile(rows[column], 0.5, rows.get("weight")) for rows in runs])
+        return f"to {SHARE_LABELS[column]}: median {format_seconds(finite_or_none(typical))}"
+
+    if len(groups) == 1:  # the colours are free to tell the shares of the nodes apart
+        panels = [draw({name_with_median(each): list_curves(runs, each) for each in SHARE_LABELS})]
+    else:
+        panels = [
+            draw(
+                {label: list_curves(each, column) for label, each in updates.items()}, f"to {nodes}"
+            )
+            for column, nodes in SHARE_LABELS.items()
+        ]
     note = "a curve ends below 100% if updates were still spreading at the end"
-    return make_chart(title, groups, panels, note, columns=3, height=260)
+    return make_chart(title, groups, panels, note, columns=len(panels), height=260)
 
 
 def _read_updates(run: RunRows) -> Rows:

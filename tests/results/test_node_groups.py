@@ -172,8 +172,8 @@ def test_plots_give_each_group_one_colour(run):
 
 
 def test_plot_of_dissemination_weighs_the_groups_as_the_summary_does(run):
-    title = plot_dissemination({"": [run._rows]}).panels[0].title
-    assert title.endswith(f"median {run.dissemination_seconds['t50']:.3g} s")
+    label = plot_dissemination({"": [run._rows]}).panels[0].shapes[0].label
+    assert label.endswith(f"median {run.dissemination_seconds['t50']:.3g} s")
 
 
 def test_chart_of_values_can_show_a_member_of_each_group(run):

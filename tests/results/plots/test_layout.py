@@ -283,3 +283,16 @@ def test_plot_of_custom_measures_says_if_it_leaves_some_out(make_run, count):
     chart = plot_custom_measures({"": [run]})
     assert len(chart.panels) == 6
     assert (f"the first 6 of {count} measures" in chart.caption) is (count > 6)
+
+
+def test_series_with_equal_values_do_not_hide_each_other() -> None:
+    panel = Panel(Axis(high=3), Axis(high=3))
+    for index, colour in enumerate(PALETTE[:3]):
+        panel.markers([1, 2], [1, index], colour)
+    shapes = [mark[0] for mark in panel.marks(0, 0, 400, 300) if not isinstance(mark, Text)]
+    # The distance of the corners from the centre, which differs by marker.
+    radii = [
+        np.hypot(*(each - each.mean(axis=1, keepdims=True) for each in (s.x, s.y)))[:, 0]
+        for s in shapes[-3:]
+    ]
+    assert [shared / alone for shared, alone in radii] == pytest.approx([2, 1.5, 1])

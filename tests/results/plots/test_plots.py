@@ -497,14 +497,21 @@ def test_a_wide_tail_of_errors_gets_a_log_axis(
 
 def test_dissemination_plot_counts_undelivered_updates(make_run: MakeRun) -> None:
     run = make_run()
-    half, _, everywhere = plot_dissemination({"fake": [run]}).panels
+    _, _, everywhere = plot_dissemination({"fake": [run], "other": [run]}).panels
     times, shares = curve(everywhere, "fake")
     assert shares[-1] == 0.9  # every tenth fake update is still under way
     assert times[-1] == np.nanmax(run.rows("update_spread")["t100"])
-    assert (
-        half.title
-        == f"to half of the nodes: median {np.median(run.rows('update_spread')['t50']):.3g} s"
-    )
+
+
+def test_dissemination_plot_of_one_scenario_has_its_three_curves_in_one_panel(
+    make_run: MakeRun,
+) -> None:
+    run = make_run()
+    (panel,) = plot_dissemination({"fake": [run]}).panels
+    half, _, everywhere = panel.shapes
+    typical = np.median(run.rows("update_spread")["t50"])
+    assert half.label == f"to half of the nodes: median {typical:.3g} s"
+    assert everywhere.y[-1] == 0.9 and panel.y.label
 
 
 def test_topology_plot_colours_nodes_by_arrival_time_and_marks_unreached_nodes(

@@ -180,10 +180,10 @@ def test_twin_on_a_saturated_line_gives_no_factor(call):
     printed = call(
         metrics={name: {"bound": 50} for name in ("cpu", "memory", "storage")}
         | {"network": {"enabled": False}},
-        sample_every="20 ms",
-        gossip={"period": "100 ms"},
-        duration="10 s",
-        network={"bandwidth": "16 kbit/s"},
+        nodes=12,
+        duration="12 s",
+        gossip={"strategy": "rumor"},
+        network={"bandwidth": "10 kbit/s"},
         start="known",
     )
     assert "Traffic cut - not measured: without the filter, a line is saturated" in printed
