@@ -33,7 +33,7 @@ def demo(folder: Path) -> str:
     assert saving is not None
     change, alarm = (part["reaction_seconds"]["p50"] for part in (run.truth, run.truth["alarms"]))
     return (
-        f"The saving is {format_factor(saving.total)}: {saving.breakdown()}.\n"
+        f"The saving vs. JSON is {format_factor(saving.total)}: {saving.breakdown()}.\n"
         f"The median reaction time is {change:.1f} s for a change, and {alarm:.1f} s for an alarm."
     )
 
@@ -71,7 +71,7 @@ def filter_saving(folder: Path) -> str:
         for name, on, off in zip(WORKLOADS, filtered, baselines, strict=True)
     ]
     headings = ["Machines", "Samples published", "Sent without the filter", "Sent with it"]
-    headings += ["Saving", "Accuracy without the filter", "Accuracy with it"]
+    headings += ["Traffic cut", "Accuracy without the filter", "Accuracy with it"]
     return format_table(headings, rows)
 
 
