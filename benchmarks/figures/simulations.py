@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import priomon_sim as sim
@@ -11,6 +12,7 @@ from benchmarks.figures.pages import publish_picture
 from benchmarks.tables import format_table
 from priomon_results.formatting import format_factor, format_number, format_percent
 from priomon_results.measure.saving import find_saving
+from priomon_results.measure.traffic_cut import read_cut
 from priomon_results.store import Store
 from priomon_results.sweep.table import SweepTable, read_table
 from priomon_results.sweep.tournament import rank_strategies
@@ -27,12 +29,14 @@ def read_sweep(results: Path) -> SweepTable:
 
 
 def demo(folder: Path) -> str:
-    """Return the saving and the reaction times of the demo. `ideal-tree` has its other figures."""
-    run = sim.run(folder / "scenarios/loss20.yaml", quiet=True)
-    saving = find_saving("tree", {("tree", True): run.summary})
-    assert saving is not None
-    change, alarm = (part["reaction_seconds"]["p50"] for part in (run.truth, run.truth["alarms"]))
+    """Return the savings and the reaction times of the demo. `ideal-tree` has its other figures."""
+    summary = json.loads(simulate("scenarios/loss20.yaml --measure-filter --json", folder))
+    cut, saving = read_cut(summary), find_saving("tree", {("tree", True): summary})
+    assert cut is not None and saving is not None
+    truth = summary["truth"]
+    change, alarm = (part["reaction_seconds"]["p50"] for part in (truth, truth["alarms"]))
     return (
+        f"{cut.describe()}.\n"
         f"The saving vs. JSON is {format_factor(saving.total)}: {saving.breakdown()}.\n"
         f"The median reaction time is {change:.1f} s for a change, and {alarm:.1f} s for an alarm."
     )

@@ -213,5 +213,5 @@ def _cut_rows(run: Run) -> list[OverviewRow]:
     if reason := find_obstacle(run.summary) or run.summary.get(CUT_KEY, {}).get("reason"):
         meaning += f": {reason}"
     elif run.mode == "sim":
-        meaning += "; use `run --measure-filter`"
+        meaning += "; see the option --measure-filter"
     return [OverviewRow(TRAFFIC_CUT, PLACEHOLDER, meaning)]

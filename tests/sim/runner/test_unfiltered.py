@@ -156,7 +156,7 @@ def test_large_run_gets_a_costly_twin_only_on_request(
         monkeypatch.setattr(unfiltered, name, value)
     call(*options, duration="10 s", **settings)
     rows = overview_rows(sim.reopen("it.db")._rows.run)
-    assert ("Traffic cut", "-", "not measured; use `run --measure-filter`") in rows
+    assert ("Traffic cut", "-", "not measured; see the option --measure-filter") in rows
     call(*options, "--measure-filter", duration="10 s", **settings)
     cut = sim.reopen("it.db").summary["traffic_cut"]
     assert cut["factor"] > 1 and cut["seconds"] is None
@@ -165,7 +165,7 @@ def test_large_run_gets_a_costly_twin_only_on_request(
 @pytest.mark.parametrize(
     ("options", "settings", "row"),
     [
-        (["--no-measure-filter"], {}, "not measured; use"),
+        (["--no-measure-filter"], {}, "not measured; see"),
         ([], {"filter": "none"}, None),
         ([], {"network": {"loss": "100%"}}, "not measured: most updates never arrive"),
     ],
