@@ -8,6 +8,7 @@ from priomon_node.probes.result import Cause, ProbeResult
 from tests.histories.conditions import CRON_GRACE_SECONDS, CRON_INTERVAL_SECONDS, RULE_WAIT_SECONDS
 from tests.histories.history import (
     CLOCK_ERRORS,
+    DEVICE_BUDGET,
     FILTERS,
     MOUNT_POINTS,
     PHONE_CHANNEL,
@@ -17,6 +18,7 @@ from tests.histories.history import (
 from tests.histories.receivers import Receivers, channel_url
 from tests.support.fake_host import item
 from tests.support.programs import START_TIME, Cluster, Host
+from tests.support.virtual_cluster import NatRouter
 
 MAX_CLOCK_ERROR_SECONDS = 2.0
 SHOP_ADDRESS = "10.9.9.1"  # no socket is ever opened to it
@@ -29,6 +31,12 @@ class HistoryHost(Host):
     """A host whose hardware, clock and settings follow its machine in the truth."""
 
     def __init__(self, cluster, name, address):
+        if name.startswith("device"):
+            number = len(cluster.routers)
+            router = NatRouter(f"127.2.0.{number + 1}", inside=f"127.3.{number}.")
+            address = address._replace(host=f"{router.inside}1")
+            cluster.routers.append(router)
+            cluster.hosts_by_ip[router.host] = self
         super().__init__(cluster, name, address)
         self._usual_clock_error = cluster.random.uniform(-1, 1) * MAX_CLOCK_ERROR_SECONDS
         self._garbled = None
@@ -42,10 +50,12 @@ class HistoryHost(Host):
         machine = self.machine
         tags = [f"location={'b' if self.name.startswith('b') else 'a'}"]
         memory_full = {"above": 80 if machine.has_strict_rule else 95, "for": RULE_WAIT_SECONDS}
+        reachable = [host for host in self.cluster.hosts.values() if not host.machine.is_device]
         return super().default_settings() | {
+            "data": DEVICE_BUDGET if machine.is_device else None,
             "tags": [*tags, "guest=yes"] if machine.is_guest else tags,
             "advertise": str(self.address),
-            "seeds": [str(host.address) for host in self.cluster.hosts.values()],
+            "seeds": [str(host.address) for host in reachable],
             "alerts": {"memory_full": memory_full},
         }
 
@@ -171,8 +181,13 @@ class HistoryCluster(Cluster):
         self._ping_paths = {}
 
     def _is_cut(self, source, target):
-        sender, receiver = self.hosts_by_ip[source.host], self.hosts_by_ip[target.host]
-        return receiver.machine not in sender.machine.contacts
+        sender, receiver = (self.hosts_by_ip[each.host].machine for each in (source, target))
+        is_open = (sender.blocked == "in" or not sender.network) and (
+            receiver.blocked == "out" or not receiver.network
+        )
+        if is_open and (sender.blocked or receiver.blocked):
+            return not (sender.is_running and receiver.is_running)
+        return receiver not in sender.contacts
 
     def set_up(self):
         """Start the first machines, and give the cluster its channels, rules, check and jobs."""

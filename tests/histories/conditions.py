@@ -24,6 +24,7 @@ PROBING_MACHINES = 3
 CLOCK_ERROR_SECONDS = 5
 LAG_ROUNDS = 3  # a sample, a second one that ends the wait, and the way to the peers
 VERDICT_ROUNDS = 15
+LAG_INTERVALS = 4  # in which a machine with a data budget is missed, and cannot refute
 
 
 class Incident(NamedTuple):
@@ -102,6 +103,7 @@ def find_conditions(truth):
         condition.lag += truth.allow_rounds(
             VERDICT_ROUNDS if incident.rule == "down" else LAG_ROUNDS
         )
+        condition.lag += LAG_INTERVALS * truth.send_interval
         if truth.garbled in incident:
             _only(condition, set())
     return {key: _apply_removals(truth, key, each) for key, each in conditions.items()}

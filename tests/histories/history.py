@@ -1,8 +1,9 @@
 """Defines a history, and generates one from a seed.
 
 A machine's name gives its role: `a1` and `b2` are servers at the sites a and b, `laptop1` has its
-`down` rule off, and `guest1` is a guest. A step is a tuple of plain values. It does nothing where
-it makes no sense, so any part of a history is a history too.
+`down` rule off, `guest1` is a guest, and `device1` has a data budget and is behind its own NAT. A
+step is a tuple of plain values. It does nothing where it makes no sense, so any part of a history
+is a history too.
 
     ("wait", SECONDS)
     ("settle",)                      wait until all that is due has arrived, or is overdue
@@ -26,7 +27,8 @@ it makes no sense, so any part of a history is a history too.
                                      can read, as a later release might
     ("ungarble", MACHINE)            undo that
     ("isolate", MACHINE, ...)        give these machines a network of their own
-    ("heal",)                        end all partitions
+    ("block", MACHINE, DIRECTION)    drop only what it sends ("out") or receives ("in")
+    ("heal",)                        end all partitions and blocks
     ("lose_packets", PERCENT)
     ("lose_dns", MACHINE, ...)       exactly these machines cannot look up the check's target
     ("break", CHANNEL, HOW, MACHINE, ...)  it "refuses" connections, "hangs", "denies" access or
@@ -84,6 +86,14 @@ CLUSTERS = {
     "a1 a2 a3 b1 b2 b3": 1,
     "a1 a2 a3 b1 laptop1 guest1": 1,
 }
+CLUSTERS_WITH_DEVICES = (
+    "a1 a2 device1 device2 device3",
+    "a1 a2 a3 device1 device2",
+    "a1 a2 a3 a4 device1 device2 device3",
+)
+DEVICE_BUDGET = "30MB/month"
+DEVICE_INTERVAL_SECONDS = 45  # the send interval of that budget, rounded up
+FIRST_SEED_WITH_DEVICES = 10_000
 PAUSES_SECONDS = (0, 0, 1, 2, 5, 10, 15, 25, 40)
 
 
@@ -104,8 +114,9 @@ class History(NamedTuple):
 
 
 def generate(seed):
-    """Return the history for a seed."""
-    return _Generator(Random(f"history {seed}")).generate()
+    """Return the history for a seed. High seeds have devices, and faults of their lines."""
+    generator = _Generator if seed < FIRST_SEED_WITH_DEVICES else _DeviceGenerator
+    return generator(Random(f"history {seed}")).generate()
 
 
 class _Generator:
@@ -129,16 +140,7 @@ class _Generator:
         kinds += random.choices(changes, k=random.randint(0, 2))
         # Only a history without faults shows that nothing is sent twice.
         kinds += random.choices(faults, k=random.choice((0, 1, 2, 2, 3, 4)))
-        stories = [kind() for kind in kinds]
-        # A story is a list of scenes, each a list of steps. Some stories are left unfinished.
-        stories = [story[:-1] or story if random.random() < 0.25 else story for story in stories]
-        steps = []
-        while stories := [story for story in stories if story]:
-            steps += random.choice(stories).pop(0)
-            if random.random() < 0.08:
-                steps.append(("settle",))
-            elif seconds := random.choice(PAUSES_SECONDS):
-                steps.append(("wait", seconds))
+        steps = self.interleave([kind() for kind in kinds])
         self.insert_filters(steps)
         if random.random() < 0.3:
             self.insert(self.wrong_clock(), steps)
@@ -148,6 +150,20 @@ class _Generator:
             self.insert(self.unreadable_entry(), steps)
         self.insert_quiet_hours(steps)
         return History(self.cluster, steps)
+
+    def interleave(self, stories):
+        """Return the steps of some stories. A story is a list of scenes, each a list of steps."""
+        random = self.random
+        # Some stories are left unfinished.
+        stories = [story[:-1] or story if random.random() < 0.25 else story for story in stories]
+        steps = []
+        while stories := [story for story in stories if story]:
+            steps += random.choice(stories).pop(0)
+            if random.random() < 0.08:
+                steps.append(("settle",))
+            elif seconds := random.choice(PAUSES_SECONDS):
+                steps.append(("wait", seconds))
+        return steps
 
     def insert_filters(self, steps):
         """Change the filter of one channel at random times, and often before the first step."""
@@ -354,3 +370,32 @@ class _Generator:
 
     def sleep(self):
         return [[("sleep", self.pick(700, 4000, 90_000))]]
+
+
+class _DeviceGenerator(_Generator):
+    """Draws faults that last for several send intervals, and at most one other story."""
+
+    def __init__(self, random):
+        self.random = random
+        self.cluster = random.choice(CLUSTERS_WITH_DEVICES)
+        self.machines = self.cluster.split()
+        self.servers = [name for name in self.machines if not name.startswith("device")]
+        self.devices = [name for name in self.machines if name not in self.servers]
+
+    def generate(self):
+        fault = self.pick(self.site, self.site, self.one_way, self.one_way, self.uplink)
+        stories = [[[fault(), ("wait", self.pick(120, 300))], [("heal",)]]]
+        if other := self.pick(None, self.memory, self.crash, self.restart, self.packet_loss):
+            stories.append(other())
+        return History(self.cluster, [("wait", 60), *self.interleave(stories)])
+
+    def site(self):
+        return "isolate", self.pick(*self.servers), self.pick(*self.devices)
+
+    def one_way(self):
+        return "block", self.pick(*self.servers, self.machine()), self.pick("out", "out", "in")
+
+    def uplink(self):
+        """Cut some or all servers off from the devices."""
+        count = self.random.randint(1, len(self.servers))
+        return "isolate", *self.random.sample(self.servers, count)

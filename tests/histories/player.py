@@ -115,7 +115,7 @@ class Player:
         match step:
             case "memory" | "disk" | "container" | "array", name, *_:
                 return state(name) not in ("new", "removed")
-            case "clock", name, _:
+            case "clock" | "block", name, _:
                 return state(name) not in ("new", "removed")
             case "garble", name, entry:
                 has_it = truth.machines.get(name) in truth.configured and entry not in truth.removed
@@ -232,7 +232,8 @@ class Player:
             return
         self._ping_due = self.now + CRON_INTERVAL_SECONDS - TICK_SECONDS
         for machine in truth.running:
-            is_near = machine.is_permanent and machine.network == truth.machines["a1"].network
+            is_server = machine.is_permanent and not machine.is_device
+            is_near = is_server and machine.network == truth.machines["a1"].network
             if is_near and self.cluster.ping(machine.name, "cron"):
                 self._record(("cron_ping", machine.name))
                 self.judge.observe()

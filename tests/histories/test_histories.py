@@ -12,7 +12,7 @@ from priomon_monitor.alerts.delivery.routing import Router
 from priomon_monitor.alerts.evaluation.muting import Muting
 from priomon_node.settings.quiet_hours import QuietHours
 from priomon_node.state.directory import StateDirectory
-from tests.histories.history import History, generate
+from tests.histories.history import FIRST_SEED_WITH_DEVICES, History, generate
 from tests.histories.player import play
 from tests.histories.receivers import Receivers
 
@@ -28,6 +28,12 @@ def test_random_history_keeps_the_invariants(seed):
     violations = play(generate(seed)).violations
     advice = f"run `python -m tests.histories --seeds {seed} --shrink`"
     assert not violations, "\n".join([*map(str, violations), advice])
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("number", [14, 7, 3, 25, 5, 11])
+def test_random_history_with_metered_devices_keeps_the_invariants(number):
+    assert play(generate(FIRST_SEED_WITH_DEVICES + number)).violations == []
 
 
 @pytest.mark.verify

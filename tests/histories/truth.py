@@ -8,7 +8,13 @@ import math
 from dataclasses import dataclass, field
 from itertools import count
 
-from tests.histories.history import MOUNT_POINTS, PERIOD_SECONDS, SETTINGS_CHANNEL, SHARED_CHANNELS
+from tests.histories.history import (
+    DEVICE_INTERVAL_SECONDS,
+    MOUNT_POINTS,
+    PERIOD_SECONDS,
+    SETTINGS_CHANNEL,
+    SHARED_CHANNELS,
+)
 
 SYNC_SECONDS = 45  # for two agents to find each other and to compare their stores
 SYNC_ROUNDS = 4
@@ -35,6 +41,8 @@ class Machine:
     stopped_at: float = -math.inf
     damaged_at: float = -math.inf
     network: int = 0
+    blocked: str = ""
+    """The only direction in which it is cut off, "in" or "out". It has a network of its own."""
     values: dict = field(
         default_factory=lambda: (
             {"memory": 40, "container": "ok", "array": "ok"} | dict.fromkeys(MOUNT_POINTS, 40)
@@ -91,6 +99,10 @@ class Machine:
         return self.name.startswith("laptop")
 
     @property
+    def is_device(self):
+        return self.name.startswith("device")
+
+    @property
     def is_permanent(self):
         return not (self.is_guest or self.is_laptop)
 
@@ -122,10 +134,12 @@ class Truth:
 
     def __init__(self, names, now=0.0, period=PERIOD_SECONDS):
         self.period = period
-        self.sync_seconds = SYNC_SECONDS + self.allow_rounds(SYNC_ROUNDS)
         self.now = now
         self.machines = {name: Machine(name, state="running") for name in names}
         everyone = list(self.machines.values())
+        has_devices = any(each.is_device for each in everyone)
+        self.send_interval = DEVICE_INTERVAL_SECONDS if has_devices else 0
+        self.sync_seconds = SYNC_SECONDS + self.allow_rounds(SYNC_ROUNDS) + 2 * self.send_interval
         [each for each in everyone if each.is_permanent][-1].has_strict_rule = True
         for machine in everyone:
             machine.contacts = dict.fromkeys(everyone, LONG_AGO)
@@ -274,10 +288,12 @@ class Truth:
             case "isolate", *names:
                 network = next(self._networks)
                 for name in machines.keys() & names:
-                    machines[name].network = network
+                    machines[name].network, machines[name].blocked = network, ""
+            case "block", name, direction:
+                machines[name].network, machines[name].blocked = next(self._networks), direction
             case ("heal",):
                 for machine in machines.values():
-                    machine.network = 0
+                    machine.network, machine.blocked = 0, ""
             case "lose_packets", percent:
                 self.packet_loss = percent / 100
             case "lose_dns", *names:
@@ -391,6 +407,8 @@ class Truth:
         running = self.running
         for machine in self.machines.values():
             reached = [each for each in running if each.network == machine.network]
+            if machine in reached and all(each.is_device for each in reached):
+                reached = [machine]  # two NATs need a relay
             machine.contacts = {
                 each: machine.contacts.get(each, self.now) for each in reached if machine.is_running
             }
