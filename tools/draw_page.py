@@ -42,6 +42,7 @@ def demo_cluster(visitor: Visitor, state: str) -> Iterator[None]:
     with TemporaryDirectory() as folder:
         write_key(Path(folder, "key"), key)
         options = ["--http", f"127.0.0.1:{port}", "--key-file", f"{folder}/key", "--show", state]
+        options += ["--advertise", "10.0.0.1:7946"]  # beside the demo machines
         agent = subprocess.Popen(
             [sys.executable, "-m", "tests.support.demo_cluster", "6", *options]
         )

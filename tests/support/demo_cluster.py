@@ -310,6 +310,7 @@ class DemoCluster:
 @click.command()
 @click.argument("count", type=int)
 @click.option("--http", required=True)
+@click.option("--advertise", help="The address that the page shows for the real agent.")
 @click.option("--http-token-file")
 @click.option("--http-command-token-file")
 @click.option("--key-file")
