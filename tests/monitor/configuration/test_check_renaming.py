@@ -164,6 +164,7 @@ def test_check_with_the_name_of_a_removed_one_has_no_past(
             assert describe_past(host, "shop") == (False, 0)
             assert host.checks.row("shop")["uptime"]["1d"] == 1
             assert describe_past(host, "shop~removed") == (True, 1)
+        assert "uptime" in run("history", "shop~removed").stdout
 
 
 @pytest.mark.verify
