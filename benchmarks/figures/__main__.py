@@ -10,6 +10,7 @@ have been measured.
 from __future__ import annotations
 
 import argparse
+import re
 import shlex
 import shutil
 import sys
@@ -41,11 +42,21 @@ def table_from(benchmark: str, **variables: str) -> Part:
     return lambda _: run_python(f"-m benchmarks.{benchmark}", variables=variables)
 
 
-def transcript(arguments: str, exit_codes: tuple[int, ...] = (0,)) -> Part:
-    """Return a part that publishes a command of the simulator, with what it prints."""
+def transcript(arguments: str, exit_codes: tuple[int, ...] = (0,), omit: str = "") -> Part:
+    """Return a part that publishes a command of the simulator, with what it prints.
+
+    Lines that start with `omit` are left out.
+    """
     command = f"-m priomon_sim {arguments}"
     prompt = f"$ python {command}"
-    return lambda folder: f"```console\n{prompt}\n{run_python(command, folder, exit_codes)}```"
+
+    def publish(folder: Path) -> str:
+        output = run_python(command, folder, exit_codes)
+        if omit:
+            output = re.sub(f"(?m)(^{re.escape(omit)}.*\n)+", "...\n", output)
+        return f"```console\n{prompt}\n{output}```"
+
+    return publish
 
 
 def script(module: str) -> Part:
@@ -93,7 +104,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "crash-shares": table_from("failures.crash_shares --seeds 701..702"),
         "crash-networks": table_from("failures.crash_networks --seeds 701..705"),
         "quick-verdicts": table_from("failures.quick_verdicts --seeds 701..702"),
-        "incidents": transcript("incidents --seeds 1..10"),
+        "incidents": transcript("incidents --seeds 1..10", omit="seed "),
     },
     "guides": {
         "examples": guides.examples,
