@@ -6,6 +6,7 @@ from statistics import fmean
 
 import pytest
 
+import priomon_sim as sim
 from priomon_sim.journey.model import Part, Wait
 from priomon_sim.journey.stages import list_stages
 from tests.sim.journey.test_causes import SECOND, follow, spike, tell, time_waiting
@@ -23,9 +24,10 @@ def follow_alarm(*faults, **settings):
 
 
 def measure(reason, journeys):
-    """Return the mean delay of some journeys, and the mean time that `reason` gets (s)."""
+    """Return the mean delay of some journeys, and the mean time of one or a set of reasons (s)."""
+    reasons = reason if isinstance(reason, set) else {reason}
     blamed = [
-        sum(s.end - s.start for s in list_stages(each) if reason in (s.wait, s.part))
+        sum(s.end - s.start for s in list_stages(each) if reasons & {s.wait, s.part})
         for each in journeys
     ]
     return fmean(each.delay for each in journeys) / SECOND, fmean(blamed) / SECOND
@@ -147,3 +149,61 @@ def test_two_faults_at_once_each_get_their_own_time():
     assert time_waiting(both, Wait.NO_PATH) == pytest.approx(saved, rel=0.05)
     assert "as a was paused or down" in tell(both)
     assert Part.RECOVERING not in {stage.part for stage in list_stages(both)}
+
+
+def test_higher_priority_removes_the_time_of_the_filter():
+    def run(seed, priority):
+        steps = spike(60, "5 s", at="15.1 s"), spike(66)
+        metrics = {"memory": {"priority": priority, "bound": 2}}
+        return follow(*steps, of="a", metrics=metrics, duration="90 s", seed=seed)
+
+    check_saving(
+        Part.FILTER, lambda seed: run(seed, "low"), lambda seed: run(seed, "high"), seeds=1
+    )
+
+
+def test_crash_of_an_inner_node_costs_the_time_without_a_link():
+    def run(*faults):
+        ring = {"kind": "graph", "edges": [["a", "b"], ["b", "c"], ["c", "d"], ["d", "a"]]}
+        settings = {"topology": ring, "detection": {"detector": "swim"}}
+        return follow(spike(), *faults, of="a", by="c", **settings)
+
+    inner = run().names[run().hops[0].target]
+    crash = {"kind": "crash", "at": "20 s", "nodes": inner}
+    check_saving(Wait.NO_LINK, lambda seed: run(crash), lambda seed: run(), seeds=1)
+
+
+class Hesitant(sim.Protocol):
+    """Gossips only in every `every`-th round."""
+
+    every: int = sim.parameter(1)
+    rounds = 0
+
+    def begin(self, peers):
+        self.rounds += 1
+        if self.rounds % self.every == 0:
+            self.ask(peers[0])
+
+    def asked(self, peer, known):
+        self.tell(peer, known)
+        self.fetch(peer, known)
+
+
+def test_eager_protocol_removes_the_wait_for_the_protocol():
+    def run(seed, every):
+        gossip = {"strategy": f"{__name__}:Hesitant", "parameters": {"every": every}}
+        return follow(spike(), of="a", by="b", gossip=gossip, seed=seed)
+
+    check_saving(Wait.PROTOCOL, lambda seed: run(seed, 9), lambda seed: run(seed, 1))
+
+
+def test_faster_line_removes_the_waits_for_a_slow_one():
+    def run(seed, **line):
+        settings = {"network": GOOD | line, "workload": {"kind": "synthetic", "every": "1 s"}}
+        return follow(
+            spike(70, at="40.1 s"), of="a", at=40.1, by="d", seed=seed, duration="70 s", **settings
+        )
+
+    check_saving(
+        {Wait.SLOW_LINE, Wait.QUEUE}, lambda seed: run(seed, bandwidth="2 kbit/s"), run, seeds=2
+    )
