@@ -8,7 +8,14 @@ import sys
 from collections import defaultdict
 
 from tests.combinations.alerts import AlertStory
-from tests.combinations.cases import cover_alerts, cover_firewalls, cover_storms, cover_triples
+from tests.combinations.cases import (
+    cover_alerts,
+    cover_firewalls,
+    cover_fleets,
+    cover_storms,
+    cover_triples,
+)
+from tests.combinations.fleets import FleetStory
 from tests.combinations.limits import find_limit
 from tests.combinations.storms import Storm
 from tests.combinations.story import Story
@@ -26,7 +33,7 @@ def main():
     results = defaultdict(list)
     unexpected = []
     kinds = [(Story, cover_triples), (Story, cover_firewalls), (Storm, cover_storms)]
-    kinds.append((AlertStory, cover_alerts))
+    kinds += [(FleetStory, cover_fleets), (AlertStory, cover_alerts)]
     for kind, case in [(kind, case) for kind, cover in kinds for case in cover(options.seed)]:
         label = f"{case}-alerting" if kind is AlertStory else str(case)
         features = set(label.split("-"))

@@ -6,7 +6,9 @@ from typing import NamedTuple
 
 from priomon_sim.invariants.firewalls import SHAPES
 from priomon_sim.invariants.fuzz import FAULT_KINDS
+from tests.combinations.fleets import list_all_fleets
 from tests.combinations.storms import list_all_storms
+from tests.combinations.story import LOSSES
 
 OVERLAYS = ("complete", "ring", "star")
 CANDIDATES = 40  # for each case; the one with the most new triples is taken
@@ -24,9 +26,11 @@ class Case(NamedTuple):
     alarms: bool
     unit: bool  # `suspicion_unit`
     slow: bool
+    loss: int = 0  # in percent
 
     def __str__(self):
         features = [name for name, value in self._asdict().items() if value is True]
+        features += [f"loss{self.loss}"] * bool(self.loss)
         return "-".join([self.fault, self.victim, self.graph, f"{self.period}s", *features])
 
 
@@ -34,7 +38,7 @@ def list_all_cases(graphs=OVERLAYS):
     """Return every combination in which each feature can take effect."""
     faults = [kind for kind in FAULT_KINDS if kind != "one-way"] + ["deaf", "mute"]
     choices = [faults, ["server", "device"], graphs, [1, 10, 60]]
-    cases = map(Case._make, product(*choices, *[[False, True]] * 5))
+    cases = map(Case._make, product(*choices, *[[False, True]] * 5, LOSSES))
     return [case for case in cases if not (case.unit and case.period == 1)]
 
 
@@ -69,6 +73,11 @@ def cover_alerts(seed):
 def cover_storms(seed):
     """Return storms of alarms that contain every pair."""
     return _cover(list_all_storms(), list_pairs, Random(f"{seed} storms"))
+
+
+def cover_fleets(seed):
+    """Return fleets with two victims that contain every triple."""
+    return _cover(list_all_fleets(), list_triples, Random(f"{seed} fleets"))
 
 
 def _cover(cases, list_parts, random):

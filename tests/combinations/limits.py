@@ -3,6 +3,7 @@
 None of them excuses a false death or a late verdict.
 """
 
+from tests.combinations.fleets import FleetCase
 from tests.combinations.storms import StormCase
 
 ALARMS = ("alarm", "polled alarm", "return", "polled return")
@@ -13,7 +14,7 @@ UNSTEADY_FAULTS = ("churn", "degrade", "starve", "flap")
 
 def find_limit(case, promise):
     """Return the known limit that explains a broken promise, or None."""
-    if isinstance(case, StormCase):
+    if isinstance(case, StormCase | FleetCase):
         return None
     if (case.graph, case.fault, case.nat) == ("chain", "partition", True) and promise in WRONG_DOWN:
         return "a node behind NAT and two firewalls can keep a verdict from its time alone"

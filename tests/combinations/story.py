@@ -29,6 +29,7 @@ from tests.support.long_periods import AlarmCluster
 SERVERS = range(4)
 HUB = 0  # it has the smallest key, so it is usually the root too
 UNIT = 3
+LOSSES = (0, 3, 20)  # in percent, on all lines and at all times
 ALARM_SECONDS = 20
 RETURN_SECONDS = 45
 MAX_SPENDING = 1.5  # as a multiple of the budget's rate
@@ -140,7 +141,7 @@ class Story:
         settings = {
             "duration": 10 * self.return_at,
             "topology": nx.relabel_nodes(overlay, lambda node: name_nodes([node])),
-            "network": {"latency": "20 ms"},
+            "network": {"latency": "20 ms", "loss": f"{case.loss}%"},
             "faults": [fault | {"at": self.fault_at, "nodes": name_nodes([self.victim])}],
         }
         if case.budgets:

@@ -6,11 +6,13 @@ from tests.combinations.alerts import AlertStory
 from tests.combinations.cases import (
     cover_alerts,
     cover_firewalls,
+    cover_fleets,
     cover_storms,
     cover_triples,
     list_all_cases,
     list_triples,
 )
+from tests.combinations.fleets import FleetStory
 from tests.combinations.limits import find_limit
 from tests.combinations.storms import Storm
 from tests.combinations.story import Story
@@ -34,6 +36,11 @@ def test_promises_hold(case):
 @pytest.mark.parametrize("case", cover_alerts(SEED), ids=str)
 def test_each_outage_is_one_alert(case):
     check_outcomes(case, AlertStory(case, SEED).run())
+
+
+@pytest.mark.parametrize("case", cover_fleets(SEED), ids=str)
+def test_leaf_is_watched_whoever_fails_with_it(case):
+    check_outcomes(case, FleetStory(case, SEED).run())
 
 
 def check_outcomes(case, outcomes):

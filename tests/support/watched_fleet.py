@@ -1,10 +1,13 @@
 """A simulated fleet of groups with the agents' defaults, in which a test fails nodes by role."""
 
+import networkx as nx
+
 import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_core.data_budget import MONTH
 from priomon_core.events import Died
 from priomon_core.failure.dropouts import NO_ANSWER
+from priomon_sim.invariants.firewalls import find_blocked_pairs
 from priomon_sim.runner.build import build_simulation
 
 FAR = {"latency": "80 ms", "loss": "3%"}
@@ -32,7 +35,10 @@ class WatchedFleet:
         spare = {"kind": "crash", "at": "9 h", "nodes": "all", "back_after": 1}  # for `restart`
         settings["faults"] = [*settings.get("faults", []), spare]
         scenario = sim.load(groups=groups, defaults="agent", seed=seed, duration="10 h", **settings)
-        self.driver = build_simulation(scenario, None, 1).driver
+        simulation = build_simulation(scenario, None, 1)
+        self.driver = simulation.driver
+        self.paths = nx.complete_graph(len(self.driver.generations.labels))
+        self.paths.remove_edges_from(find_blocked_pairs(simulation.plan, False))
         self.run(seconds)
 
     def run(self, seconds):
@@ -65,15 +71,21 @@ class WatchedFleet:
         for node in nodes:
             self.driver.start(node, 2)
 
+    def stall(self, nodes, seconds=12):
+        for node in nodes:
+            self.driver.pause(node)
+        self.run(seconds)
+        for node in nodes:
+            self.driver.resume(node)
+
+    def is_gone(self, node, observers):
+        """Return whether none of the observers considers a node alive."""
+        key, cores = self.key(node), [self.driver.nodes[i] for i in observers]
+        knowing = [core for core in cores if core.replica.known(key) is not None]
+        return all(key in core.detection.membership.departed for core in knowing)
+
     def time_verdict(self, node, most=300):
-        """Return the time until no running node considers a node alive."""
-        key = self.key(node)
-
-        def knows(observer):
-            core = self.driver.nodes[observer]
-            return core.replica.known(key) is None or key in core.detection.membership.departed
-
-        return self.seconds_until(lambda: all(map(knows, self.awake())), most)
+        return self.seconds_until(lambda: self.is_gone(node, self.awake()), most)
 
     def take_deaths(self):
         """Return the nodes that were declared dead, and not just presumed, since the last call."""

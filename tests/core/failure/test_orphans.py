@@ -11,19 +11,11 @@ FLEETS = {
     "only budgets": shops("200 MB", server_data="2 GB", reaches="office"),
     "metered site": site("2 GB", "200 MB", gateways=2),
 }
-
-
-def stall(fleet, node):
-    fleet.driver.pause(node)
-    fleet.run(12)
-    fleet.driver.resume(node)
-
-
 FAULTS = {
     "crash": lambda fleet, node: fleet.driver.stop(node),
     "leave": lambda fleet, node: fleet.driver.stop(node, True),
     "restart": lambda fleet, node: fleet.restart([node]),
-    "stall": stall,
+    "stall": lambda fleet, node: fleet.stall([node]),
 }
 
 
