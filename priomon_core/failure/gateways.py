@@ -14,10 +14,10 @@ cluster, and the false verdicts would cost it more than the work. So:
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 from random import Random
 
+from priomon_core.data_budget import TokenBucket
 from priomon_core.failure.liveness import Membership
 from priomon_core.failure.reach import Reach
 from priomon_core.state.messages import State
@@ -25,6 +25,7 @@ from priomon_core.state.peers import Directory
 from priomon_core.strategy import Strategy
 
 HUB_PERIODS = 90  # a node counts as a hub for this long after it has relayed around a firewall
+BURST = 8  # requests to one metered node; more are earned slowly, as its budget allows
 AMPLE_PERIODS = 2  # a node that may send this often can afford to help with any probe
 
 
@@ -54,35 +55,49 @@ class Gateways:
         self._peers = peers
         self._hold = HUB_PERIODS * strategy.settings.period
         self._ample_pace = AMPLE_PERIODS * strategy.settings.period
+        self._round_at = 0
         self._needed_until: dict[int, int] = {}
         self._told_at: dict[int, int] = {}  # when this node last sent a probe through each gateway
-        self._asked: Counter[int] = Counter()  # how often each node was the last resort
+        self._requests: dict[int, TokenBucket] = {}  # limit how often each node is the last resort
 
-    def choose_last_resort(self, target: int) -> list[int]:
-        """Return a metered node that may be the only way to `target`, or nobody."""
-        replica, heard = self._replica, self._heard()
+    def choose_last_resort(self, target: int, helpers: Container[int], is_early: bool) -> list[int]:
+        """Return the metered nodes to ask besides `helpers`, since one may be the only way.
+
+        `is_early` means that the helpers without a budget have not had their chance yet.
+        """
+        replica, heard, now = self._replica, self._heard(), self._round_at
+        is_shut_in = not any(self._is_alive(key) and not self._may_be_gateway(key) for key in heard)
+        if is_early and (target in heard or not is_shut_in):
+            return []
         keys = [key for key in self._peers() if key is not None and self._can_help(key, target)]
-        if known := [key for key in keys if key in replica.gateways]:
-            return [self._random.choice(known)]
+        keys = [key for key in keys if key not in helpers]
         peer = self._membership.peer_state(target)
         if target in heard and (peer is None or peer.refuted_at <= heard[target]):
             keys = [key for key in keys if replica.pace(key) <= self._ample_pace]  # a likely crash
-        if not keys:
-            return []
-        if self._asked.total() % 2 == 0:  # a firewall may hide most of the others
-            keys = [key for key in keys if key in heard] or keys
+        kept = {key: bucket for key, bucket in self._requests.items() if self._is_alive(key)}
+        self._requests = {key: TokenBucket(BURST) for key in keys} | kept
+        near = [key for key in keys if key in heard]  # a firewall may hide most of the others
+        if is_shut_in and near and target not in heard:
+            first = [self._random.choice(near)]  # this node has no other hope
+        else:
+            first = self._take_turn(near, now)
+        return first + self._take_turn([key for key in keys if key not in first], now)
+
+    def _take_turn(self, keys: list[int], now: int) -> list[int]:
+        """Return the node that has been asked least, unless all have been asked too often."""
+        replica, requests = self._replica, self._requests
         self._random.shuffle(keys)
-        helper = min(keys, key=lambda key: (self._asked[key], replica.values.budget_rank(key)))
-        self._asked = Counter({key: n for key, n in self._asked.items() if self._is_alive(key)})
-        self._asked[helper] += 1
-        return [helper]
+        keys.sort(key=lambda key: (-requests[key].count(replica.pace(key), now), replica.pace(key)))
+        return [key for key in keys[:1] if requests[key].take(replica.pace(key), now)]
 
     def _can_help(self, key: int, target: int) -> bool:
-        replica = self._replica
-        if key == target or not (replica.is_spared(key) or key in replica.gateways):
+        if key == target or not self._may_be_gateway(key) or not self._is_alive(key):
             return False
         is_closed = self._directory.peer_of(key) in self._reach.closed
-        return self._is_alive(key) and not is_closed and self._directory.home(key) is None
+        return not is_closed and self._directory.home(key) is None
+
+    def _may_be_gateway(self, key: int) -> bool:
+        return key in self._replica.gateways or self._replica.is_spared(key)
 
     def _is_alive(self, key: int) -> bool:
         return self._replica.known(key) is not None and self._membership.state(key) == State.ALIVE
@@ -94,6 +109,7 @@ class Gateways:
         already tell a gateway of its role.
         """
         replica, own = self._replica, self._replica.key
+        self._round_at = now
         if not (is_relaying or self._needed_until or self._reach.is_active):
             return []
         routes = self._find_metered_routes()

@@ -36,6 +36,8 @@ FIRST_PROBES = 6  # by a node that has found a firewall, so that the other side 
 PROBES_PER_FAILURE = 2  # the nodes behind a firewall often fail together
 CONFIRMATIONS_PER_ROUND = 2  # by all nodes together, of each relayed suspect
 LEARNING_PERIODS = 15  # by then, all nodes usually know of a firewall
+SEARCH_TESTS = 8  # see `note_refutation`
+SEARCH_PERIODS = 3  # between such searches
 MAX_REPORTED = 16
 MAX_DELAY_PERIODS = 40  # see `delay_verdicts`
 MAX_UNJUDGED_NS = 600 * SECOND  # see `may_accuse`
@@ -75,7 +77,7 @@ class Scout:
         self._surveyed: object = None  # see `_describe_peers`
         self._reported: dict[int, int] = {}  # until when each report of a death counts
         self._owed_probes = 0
-        self._step_at = self._routine_at = 0
+        self._step_at = self._routine_at = self._search_at = 0
 
     def next_deadline(self) -> int:
         """Return the time of the next step, while `Reach.is_active`. It may be in the past."""
@@ -134,6 +136,27 @@ class Scout:
             return 0
         pause = min(STEP_NS * (len(self._list_heard()) - 1), MAX_PROOF_PAUSE_NS)
         return pause // max(self._reach.count_proven_doubts(), 1)
+
+    def note_refutation(self, claim: Claim, source: Peer, now: int) -> None:
+        """Look for a firewall if this node has wrongly accused a node that it has never heard.
+
+        The refutation has come through `source`, which therefore reaches further than this node.
+        The suspect may be too far away even for that neighbour, so other unheard peers are tried
+        too. A hub would otherwise need minutes to probe the right peer with the right helper.
+        """
+        replica, state = self._replica, self._membership.peer_state(claim.key)
+        if state is None or state.suspicion is None or replica.key not in state.suspicion.accusers:
+            return
+        heard = self._list_heard()
+        if claim.key in heard or now < self._search_at or self._reach.is_wary():
+            return
+        self._search_at = now + SEARCH_PERIODS * max(self._period, replica.pace(replica.key))
+        keys = [key for key in replica.values.keys if key not in heard and key != replica.key]
+        keys = [key for key in keys if self._may_probe(key, now)]
+        keys = [claim.key, *self._random.sample(keys, min(len(keys), SEARCH_TESTS))]
+        for peer in map(self._directory.peer_of, dict.fromkeys(keys)):
+            if peer is not None and self._reach.is_present(peer):
+                self._test(source, peer, now)
 
     def may_hide_return(self, key: int, now: int) -> bool:
         """Return whether an unknown firewall may have kept a dead node from refuting."""
@@ -271,7 +294,8 @@ class Scout:
         ]
 
     def _may_probe(self, key: int, now: int) -> bool:
-        is_metered = self._replica.has_budget(key) or self._replica.has_budget(self._replica.key)
+        replica = self._replica
+        is_metered = any(map(replica.has_budget, {key, replica.key} - replica.gateways))
         return not is_metered and self._congestion.has_room_for_extra_ping(key, now)
 
     def note_failure(self, key: int) -> None:

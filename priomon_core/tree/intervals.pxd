@@ -6,11 +6,11 @@ from priomon_core.tree.links cimport Link
 
 cdef class LinkIntervals:
     cdef readonly long long own
-    cdef readonly bint is_tight, is_leaf
+    cdef readonly bint is_tight, is_leaf, may_be_root
     cdef Replica _replica
     cdef readonly frozenset released
     cdef frozenset _gateways
-    cdef long long _period, _roster_checksum
+    cdef long long _period, _roster_checksum, _parents
     cdef Backoff _search_backoff
     cdef object _urgent_times
     cpdef bint refresh(self, dict links) except -1

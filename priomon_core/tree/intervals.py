@@ -19,6 +19,7 @@ class LinkIntervals:
             A node with a larger budget (`Replica.has_budget`) uses its links as if it had none.
         own: The node's own send interval in ns if its budget is tight, and otherwise 0.
         is_leaf: Whether the node must be a leaf, because its budget is tight and others have none.
+        may_be_root: False if the node has any budget, and others have none.
         released: The keys of the gateways that the latest `refresh` found to be no longer needed.
     """
 
@@ -26,11 +27,13 @@ class LinkIntervals:
         self.is_tight = False
         self.own = 0
         self.is_leaf = False
+        self.may_be_root = True
         self.released: frozenset[int] = frozenset()
         self._replica = replica
         self._period = period
         self._roster_checksum = -1  # the roster's checksum when the intervals were computed
         self._gateways = replica.gateways  # likewise
+        self._parents = 0  # the number of nodes that could be a parent then
         self._search_backoff = Backoff(period)
         self._urgent_times: deque[int] = deque(maxlen=LINK_ALARM_BURST)
 
@@ -40,13 +43,17 @@ class LinkIntervals:
         if self._roster_checksum == replica.roster_checksum and self._gateways is replica.gateways:
             return False
         self.released = self._gateways - replica.gateways
+        parents = replica.roster_size - replica.metered + len(replica.gateways)
         self._gateways = replica.gateways
         self._roster_checksum = replica.roster_checksum
         self.own = self._interval_of(replica.key)
         self.is_tight = self.own > 0
         self.is_leaf = self.is_tight and replica.is_spared(replica.key)
-        if self.is_leaf:  # a possible parent may have returned
+        are_all_metered = replica.metered == replica.roster_size
+        self.may_be_root = are_all_metered or not replica.has_budget(replica.key)
+        if self.is_leaf and parents > self._parents:
             self._search_backoff = Backoff(self._period)
+        self._parents = parents
         for link in links.values():
             self.add_link(link)
         return True
