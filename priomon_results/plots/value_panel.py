@@ -320,7 +320,9 @@ class ValuePanel:
         is_other = ~np.isin(rows["who"], [series.node, series.peer])
         stops = np.unique(rows["t"][np.isin(rows["kind"], [*STOP_STYLES]) & is_other])
         if len(stops := stops[(stops >= self._start) & (stops <= self._end)]):
-            x, y = stops[:, None], np.full((len(stops), 1), panel.y.low)
+            margin = self._seconds_for(" ")  # the panel's border would cut the marker
+            x = stops.clip(self._start + margin, self._end - margin)[:, None]
+            y = np.full_like(x, self._at_height(0.03))
             panel.shapes.append(Shape(x, y, TEXT, "another node stops", 9, marker=TRIANGLE))
 
     def _clip(self, spans: list[tuple[float, float]]) -> list[tuple[float, float]]:

@@ -177,3 +177,19 @@ def test_a_zoom_into_a_thinned_run_draws_only_values_that_the_whole_run_has(monk
             is_seen = np.ptp(x, axis=1) > (0 if end == 160 else 4)
             known = series.points(stage).at(x.mean(axis=1)).values
             assert len(y) and np.allclose(abs(y - known)[is_seen], offset)
+
+
+def test_marker_of_another_stop_is_not_cut_by_the_border():
+    crash = {"kind": "crash", "at": "10 s", "nodes": "node2"}
+    run = sim.run(
+        nodes=8,
+        duration="12 s",
+        defaults="agent",
+        faults=[crash],
+        measure={"follow": "node5"},
+        quiet=True,
+    )
+    (panel,) = run.plot("values", node="node5", metric="cpu", x_max=10)._chart.panels
+    marker = shapes_of(panel)["another node stops"]
+    assert 0.98 < panel.x.normalize(marker.x).item() < 0.995
+    assert panel.y.normalize(marker.y).item() > 0.02
