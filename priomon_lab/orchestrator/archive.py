@@ -24,7 +24,7 @@ from priomon_results.comparison.groups import (
 from priomon_results.comparison.live_runs import STRICT
 from priomon_results.comparison.runs import Comparison
 from priomon_results.comparison.trade import Trade, weigh_change
-from priomon_results.measure.headlines import Figure, Headline, read_figures
+from priomon_results.measure.headlines import Figure, Headline, read_leading_figures
 from priomon_results.schema import Run
 from priomon_results.slowdown import name_slowdown, read_slowdown
 from priomon_results.store import Store
@@ -92,8 +92,8 @@ class Results:
         for runs, record in sorted(groups, key=lambda group: group[0][0].started):
             figures, trade = {}, None
             if runs[0].status == "complete":
-                figures = read_figures([run.summary for run in runs])
-                trade = weigh_change(previous, runs) if previous else None
+                figures = read_leading_figures([run.summary for run in runs])
+                trade = weigh_change(previous, runs, is_brief=True) if previous else None
                 if is_conclusive(runs):
                     previous = runs
             rows.append(LiveRunRow(runs, record, figures, trade))

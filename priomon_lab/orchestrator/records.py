@@ -99,7 +99,7 @@ def describe_latest(folder: Path) -> dict[str, Any]:
     try:
         for previous in map(read_record, reversed(earlier)):
             if is_conclusive(previous.runs):
-                found = weigh_change(previous.runs, record.runs)
+                found = weigh_change(previous.runs, record.runs, is_brief=True)
                 trade = found.section()._asdict()
                 effects += [*found.sentences(), *found.explain_traffic()]
                 break
