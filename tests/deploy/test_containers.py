@@ -291,12 +291,12 @@ def ask_for_too_many_nodes(visitor: Visitor) -> None:
 def change_a_priority(visitor: Visitor) -> None:
     until(lambda: visitor.open("/start") or visitor.read("#nodes-help") == "6 agents respond")
     # Without loss and other alarms, everything on the page follows from the buttons.
-    calm = {"gossip.period": "1 s", "network.loss": "0", "workload.cpu.mean": "30"}
-    fill_in(visitor, {"metrics.storage.priority": "critical", "duration": "70 s"} | calm)
+    calm = {"network.loss": "0", "workload.cpu.mean": "30"}
+    fill_in(visitor, {"metrics.temperature.priority": "critical", "duration": "70 s"} | calm)
     visitor.press("Start")
     visitor.until("#answering", "6 of 6")
     visitor.until("#coverage", "100%")
-    visitor.until("#latency .bar:nth-child(2)", "critical storage")  # after the alarms
+    visitor.until("#latency .bar:nth-child(2)", "critical temperature")  # after the alarms
     assert "% skipped" in visitor.read("#samples")
     assert start(3) == 409
 

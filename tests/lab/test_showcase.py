@@ -56,7 +56,7 @@ def test_installed_agents_have_the_same_priorities(runs):
 def test_low_priority_has_enough_changes_to_compare_and_costs_accuracy(runs):
     for run in runs:
         temperature = run.summary["truth"]["metrics"]["temperature"]
-        assert temperature["changes"] - temperature["missed"] >= 10  # or the page's bar is pale
+        assert temperature["changes"] - temperature["missed"] >= 10  # or the page's dot is pale
         assert temperature["beyond_bound"]["filter"] > 0.5
 
 

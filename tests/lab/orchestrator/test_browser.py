@@ -45,6 +45,14 @@ HOLD_RESPONSE_SCRIPT = """{
     return response;
   };
 }"""
+# Shows a state in the two charts of the priorities, and returns the positions on the time axis.
+SHOW_PRIORITIES_SCRIPT = """const [state, done] = arguments;
+import("/static/priorities.js").then(({ showLatencies, showSamples }) => {
+  showLatencies(state);
+  showSamples(state);
+  const bars = [...document.querySelectorAll("#latency .bar")];
+  done(bars.map((bar) => Number(bar.style.getPropertyValue("--share"))));
+});"""
 
 
 @pytest.fixture(scope="module")
@@ -148,6 +156,40 @@ def test_finished_page_shows_the_stored_traffic(user: Visitor, folder: Path) -> 
     user.until("#phase", "Complete")
     assert user.read("#rate") == f"{format_bytes(stored)}/s"
     assert user.read("#rate") in user.read("#overview")
+
+
+@pytest.mark.usefixtures("finished")
+def test_finished_page_keeps_the_priorities_above_its_summary(user: Visitor) -> None:
+    user.open("/")
+    user.until("#phase", "Complete")
+    chart, summary = (user.driver.find_element(By.ID, name) for name in ("latency", "result"))
+    assert chart.rect["y"] < summary.rect["y"]
+    assert not re.search("JSON|redundant", user.read("#run"), re.IGNORECASE)
+
+
+@pytest.mark.usefixtures("finished")
+def test_priorities_have_a_logarithmic_axis_and_show_their_cost(user: Visitor) -> None:
+    def describe(priority: str, seconds: float, lost: float) -> dict[str, Any]:
+        accuracy = {"accuracy": 1 - lost, "beyond_bound": {"filter": lost}}
+        changes = {"changes": 20, "missed": 0, "reaction_seconds": {"p50": seconds}}
+        return {"priority": priority} | accuracy | changes
+
+    metrics = {"cpu": describe("high", 1, 0.25), "heat": describe("low", 10, 0.75)}
+    priorities = {
+        each["priority"]: {"metrics": [name], "sent": 1, "skipped": 9}
+        for name, each in metrics.items()
+    }
+    user.open("/")
+    user.until("#connection", "connected")
+    positions = user.driver.execute_async_script(
+        SHOW_PRIORITIES_SCRIPT, {"truth": {"metrics": metrics}, "priorities": priorities}
+    )
+    assert user.read("#latency-axis").split()[::2] == ["0.1", "1", "10", "100"]
+    assert positions == pytest.approx([1 / 3, 2 / 3])
+    assert "Accuracy: heat 25%" in user.read("#samples")
+    assert user.read("#samples-note") == (
+        "At low priority, the filter costs heat 75 points of accuracy"
+    )
 
 
 @pytest.mark.usefixtures("finished")

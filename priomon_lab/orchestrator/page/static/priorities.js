@@ -1,11 +1,12 @@
-// Draws the bar charts of what each priority gets and costs: its reaction time and its samples.
+// Draws what each priority gets and costs: its reaction time, its samples and its accuracy.
 
 import { byId, create, setText } from "./dom.js";
 import { formatLatency } from "./format.js";
 import { formatCount } from "./replay.js";
 
 const MIN_UPDATES = 10; // as in reports, a median of fewer is too uncertain to compare
-const MAX_BARS_PER_PRIORITY = 4; // the summary has all metrics
+const MAX_METRICS_PER_PRIORITY = 4; // the summary has all metrics
+const AXIS_SECONDS = [0.1, 60]; // the axis always covers these, so that it stays still during a run
 
 const formatNumber = (count) => count.toLocaleString("en");
 
@@ -37,9 +38,12 @@ function splitByPriority([name, result]) {
   ]);
 }
 
+// Return the name and the results of each metric.
+const listMetrics = (truth) => Object.entries(truth?.metrics ?? {}).flatMap(splitByPriority);
+
 // Return the results of alarms and of each metric, the most urgent first.
 function listReactions(truth, priorities) {
-  const results = Object.entries(truth?.metrics ?? {}).flatMap(splitByPriority);
+  const results = listMetrics(truth);
   if (truth?.alarms) {
     const { alarms } = truth;
     results.unshift(["alarms", { ...alarms, priority: "critical", changes: alarms.count }]);
@@ -47,33 +51,47 @@ function listReactions(truth, priorities) {
   return Object.keys(priorities ?? {}).flatMap((priority) =>
     results
       .filter(([, result]) => result.priority === priority)
-      .slice(0, MAX_BARS_PER_PRIORITY)
+      .slice(0, MAX_METRICS_PER_PRIORITY)
       .map(([name, result]) => [name, { ...result, updates: result.changes - result.missed }]),
   );
+}
+
+// Return the powers of ten that enclose the times, and a function that gives a time's position.
+function createLogAxis(times) {
+  const exponents = [...AXIS_SECONDS, ...times].map((time) => Math.log10(time));
+  const [first, last] = [Math.floor(Math.min(...exponents)), Math.ceil(Math.max(...exponents))];
+  return {
+    ticks: Array.from({ length: last - first + 1 }, (_, step) => 10 ** (first + step)),
+    locate: (time) => (Math.log10(time) - first) / (last - first),
+  };
 }
 
 export function showLatencies({ truth, priorities }) {
   const entries = listReactions(truth, priorities);
   // Without a median, most updates are still on their way, and the longest wait is a lower limit.
   const seconds = ({ reaction_seconds: { p50, longest } }) => p50 ?? longest;
-  const slowest = Math.max(...entries.map(([, result]) => seconds(result)));
+  const axis = createLogAxis(entries.map(([, result]) => seconds(result)).filter(Boolean));
   const bars = entries.map(([name, result]) => {
     const time = seconds(result);
     const prefix = result.reaction_seconds.p50 == null ? "over " : "";
-    const isUncertain = result.updates < MIN_UPDATES;
     const bar = createBar({
       priority: result.priority,
       subjects: [name],
-      share: time ? time / slowest : 0,
+      share: time ? axis.locate(time) : 0,
       value: time == null ? "-" : prefix + formatLatency(time),
       detail: result.missed
         ? `${formatNumber(result.missed)} of ${formatNumber(result.changes)} missed`
         : formatCount(result.changes, "change"),
     });
-    bar.classList.toggle("uncertain", isUncertain);
+    bar.classList.toggle("uncertain", result.updates < MIN_UPDATES);
+    bar.classList.toggle("empty", time == null);
     return bar;
   });
   byId("latency").replaceChildren(...bars);
+  byId("latency").style.setProperty("--decades", axis.ticks.length - 1);
+  byId("latency-axis").replaceChildren(
+    ...axis.ticks.map((time) => create("span", "", create("span", "", `${time}\u00a0s`))),
+  );
   setText("latency-note", compareLatencies(entries));
 }
 
@@ -87,23 +105,37 @@ function compareLatencies(entries) {
   return `A ${first} change takes ${formatLatency(firstMedian)}, a ${last} one ${formatLatency(lastMedian)}`;
 }
 
-export function showSamples({ priorities }) {
+export function showSamples({ priorities, truth }) {
   const entries = Object.entries(priorities ?? {}).filter(([, each]) => each.sent + each.skipped);
+  const measured = listMetrics(truth).filter(([, { accuracy }]) => accuracy != null);
   const bars = entries.map(([priority, { metrics, sent, skipped }]) => {
     const share = sent / (sent + skipped);
     const value = `${Math.round(100 * (1 - share))}% skipped`;
     const bar = createBar({ priority, subjects: metrics, share, value, detail: "" });
-    bar.append(
-      create("span", "soft", `${formatNumber(sent)} sent`),
-      create("span", "soft value", `${formatNumber(skipped)} skipped`),
-    );
+    bar.title = `${formatNumber(sent)} samples sent, ${formatNumber(skipped)} skipped`;
+    const own = measured.filter(([, result]) => result.priority === priority);
+    bar.append(create("span", "soft accuracy", describeAccuracy(own)));
     return bar;
   });
   byId("samples").replaceChildren(...bars);
-  const total = (key) => entries.reduce((sum, [, result]) => sum + result[key], 0);
-  const all = total("sent") + total("skipped");
-  setText(
-    "samples-note",
-    all ? `${formatNumber(total("sent"))} of ${formatNumber(all)} samples had to be sent` : "",
-  );
+  setText("samples-note", describeCost(measured));
+}
+
+// List the accuracy of the least accurate metrics.
+function describeAccuracy(metrics) {
+  const parts = metrics
+    .toSorted(([, a], [, b]) => a.accuracy - b.accuracy)
+    .slice(0, MAX_METRICS_PER_PRIORITY)
+    .map(([name, { accuracy }]) => `${name} ${Math.floor(100 * accuracy)}%`);
+  return `Accuracy: ${parts.join(", ") || "-"}`;
+}
+
+// Name the metric that loses the most accuracy to the filter.
+function describeCost(metrics) {
+  const lost = ([, result]) => Math.round(100 * result.beyond_bound.filter);
+  const [worst] = metrics.toSorted((a, b) => lost(b) - lost(a));
+  if (!worst) return "";
+  if (!lost(worst)) return "The filter costs no metric a point of accuracy";
+  const [name, { priority }] = worst;
+  return `At ${priority} priority, the filter costs ${name} ${formatCount(lost(worst), "point")} of accuracy`;
 }
