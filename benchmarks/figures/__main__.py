@@ -27,6 +27,7 @@ from benchmarks.figures import (
     live,
     live_scale,
     questions,
+    readme,
     simulations,
 )
 from benchmarks.figures.commands import run_python
@@ -126,6 +127,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "experiment": guides.experiment,
     },
     "live": {
+        "readme": readme.first_screen,
         "live-alarms": live.alarms,
         "live-sweep": live.sweep,
         "live-verdict": table_from("live.live_verdict"),

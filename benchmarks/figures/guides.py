@@ -41,10 +41,6 @@ def values(folder: Path) -> None:
     """Draw the values of one node of the demo."""
     simulate("scenarios/demo.yaml", folder)
     publish_picture(folder / "results/demo/plots/values.svg", "demo-values")
-    # This node's memory has both routine updates and an alarm.
-    simulate("scenarios/demo.yaml --set measure.follow=node13 --output alarm", folder)
-    simulate("plot alarm/demo.db --metric memory --from 5s --to 35s --output memory", folder)
-    publish_picture(folder / "memory/values-memory-from-5s-to-35s.svg", "demo-memory")
 
 
 def explain_loss(folder: Path) -> str:

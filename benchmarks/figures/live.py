@@ -36,9 +36,7 @@ def compare(name: str, options: str, folder: Path) -> str:
 
 def alarms(folder: Path) -> str:
     """Compare the scenario of docker-compose.yml."""
-    text = compare("live-alarms", "--strict", folder)
-    publish_picture(folder / "compare/reaction.png", "simulated-against-live")
-    return text
+    return compare("live-alarms", "--strict", folder)
 
 
 def sweep(folder: Path) -> str:

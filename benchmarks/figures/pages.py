@@ -24,7 +24,7 @@ DIGEST_KEY = "Chart"  # in the metadata of a published PNG file
 
 def find_places() -> Iterator[tuple[Path, re.Match[str]]]:
     """Yield each place for a part's text, with its page."""
-    for page in [*ROOT.glob("docs/**/*.md"), *ROOT.glob("results/*.md")]:
+    for page in [*ROOT.glob("README.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("results/*.md")]:
         for place in PLACE.finditer(page.read_text("utf-8")):
             yield page, place
 

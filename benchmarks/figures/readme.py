@@ -1,0 +1,106 @@
+"""The part that measures the README's first screen: its picture, three claims and the protocol."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+import priomon_sim as sim
+from benchmarks.figures.commands import VERDICTS, run_python, simulate
+from benchmarks.figures.pages import publish_picture
+from benchmarks.tables import format_table
+from priomon_results.measure.overload import is_overloaded
+from priomon_results.measure.summary import Summary
+from priomon_results.measure.traffic_cut import read_cut
+from priomon_results.stats.quantiles import median
+
+PICTURE = "simulated-against-live"
+SEEDS = range(1, 7)
+CLUSTER: dict[str, Any] = {
+    "nodes": 20,
+    "duration": "60 s",
+    "defaults": "agent",
+    "network": {"latency": "20 ms"},
+    "quiet": True,
+}
+
+
+def first_screen(folder: Path) -> str:
+    """Return the picture of the priorities, the table of claims, and what the tree costs."""
+    live = run_compose_scenario(folder)
+    small, large = (describe_cut(name, folder) for name in ("demo", "loss20"))
+    detection = live["detection"]["seconds"]["t100"]["max"]
+    rows = [
+        ["Alarms arrive first", describe_priorities(live), "`docker compose up`"],
+        ["The filter cuts traffic", f"{small}; {large}", "`make demo`"],
+        ["Crashes are detected", f"by every agent within {detection:.2g} s", "`docker compose up`"],
+    ]
+    return (
+        "![Reaction time by priority, on ten real agents and in their simulation]"
+        f"(docs/pictures/{PICTURE}.png)\n\n"
+        f"{format_table(['Claim', 'Measured', 'Try it'], rows)}\n\n{describe_protocol()}"
+    )
+
+
+def run_compose_scenario(folder: Path) -> Summary:
+    """Run Compose's scenario on local agents, publish its picture, and return the summary."""
+    command = "-m priomon_lab cluster scenarios/live-alarms.yaml --strict --json -o live"
+    [run] = json.loads(run_python(command, folder, VERDICTS))["runs"]
+    live: Summary = run["live"]
+    if is_overloaded(live["timers"]):
+        raise RuntimeError("the host was too busy for the agents; repeat this on an idle machine")
+    publish_picture(folder / "live/compare/reaction.png", PICTURE)
+    return live
+
+
+def describe_priorities(summary: Summary) -> str:
+    """Return the median reaction times of the three tiers."""
+    truth = summary["truth"]
+    alarms, medium, low = (
+        each["reaction_seconds"]["p50"]
+        for each in (truth["alarms"], truth["priorities"]["medium"], truth["priorities"]["low"])
+    )
+    return (
+        f"in {alarms:.2g} s at 30% packet loss; medium priority takes {medium:.2g} s, "
+        f"and low priority {low:.2g} s"
+    )
+
+
+def describe_cut(name: str, folder: Path) -> str:
+    """Simulate a shipped scenario with and without the filter, and return what differs."""
+    summary = json.loads(simulate(f"scenarios/{name}.yaml --measure-filter --json", folder))
+    if (cut := read_cut(summary)) is None:
+        raise RuntimeError(f"the traffic cut of {name} was not measured")
+    return (
+        f"{cut.factor:.1f}x among {summary['nodes']:,} simulated nodes (accuracy "
+        f"{cut.with_filter.accuracy:.0%}, or {cut.without_filter.accuracy:.0%} unfiltered)"
+    )
+
+
+def describe_protocol() -> str:
+    """Return the paragraph about the tree, with medians of several seeds."""
+    tree = [sim.run(seed=seed, **CLUSTER).summary for seed in SEEDS]
+    plain = [
+        sim.run(seed=seed, gossip={"strategy": "scuttlebutt"}, **CLUSTER).summary for seed in SEEDS
+    ]
+    wait = median([measure_lag_without_root(summary) for summary in tree])
+    quick, slow = (
+        median([summary["truth"]["reaction_seconds"]["p50"] for summary in summaries])
+        for summaries in (tree, plain)
+    )
+    return (
+        "The nodes gossip to build a tree, which carries each update to each node once. "
+        "Anti-entropy repairs what it misses, and SWIM detects crashes.\n"
+        f"Any node can be the root. If the root of {CLUSTER['nodes']} nodes crashes, some updates "
+        f"and alarms wait about {wait:.0f} s for a new one.\n"
+        "For plain gossip without a root, set `gossip: {strategy: scuttlebutt}`; "
+        f"a change then takes {slow:.1f} s instead of {quick:.1f} s."
+    )
+
+
+def measure_lag_without_root(summary: Summary) -> float:
+    """Repeat a run with a crash of its root, and return the longest lag (s)."""
+    crash = {"kind": "crash", "at": "30 s", "nodes": summary["tree"]["root"]}
+    run = sim.run(seed=summary["seed"], faults=[crash], **CLUSTER)
+    return float(run.summary["lag_seconds"]["max"])
