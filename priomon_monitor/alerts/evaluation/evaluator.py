@@ -22,6 +22,7 @@ from priomon_core.alerting.ledger import Ledger
 from priomon_core.alerting.recorder import Observations
 from priomon_core.config import NEVER, SECOND
 from priomon_core.formatting import format_names
+from priomon_core.shared.clock import TOLERANCE_NS
 from priomon_core.state.identity import origin_key
 from priomon_monitor.alerts.dependencies import Dependencies
 from priomon_monitor.alerts.evaluation.absences import Absences
@@ -107,6 +108,7 @@ class AlertEvaluator:
             agent, self.ledger, self.outages, self.rulebook, self.causes, self.texts
         )
         self._clock_corrections = 0
+        self._unix_offset = 0  # ns
         self._is_calm = False
         self._rotation = Rotation(self.ledger.firing)
         self._tracker = MachineTracker(agent)
@@ -209,8 +211,13 @@ class AlertEvaluator:
                 for key, alert in self.alerts.items()
                 if alert.state != "pending" or rule_of(key) != DOWN
             }
-            agent, earlier = self._agent, self._agent.unix_time() - MAX_RECHECK_NS / SECOND
-            self.muting.keep_silences(silences_in_effect(agent.node, agent.now_ns(), earlier))
+        # Windows follow `unix_time`, which can jump without the time of the stores.
+        agent, previous = self._agent, self._unix_offset
+        now, unix_now = agent.now_ns(), agent.unix_time()
+        self._unix_offset = round(unix_now * SECOND) - now
+        if abs(self._unix_offset - previous) > TOLERANCE_NS:
+            earlier = unix_now - MAX_RECHECK_NS / SECOND
+            self.muting.keep_silences(silences_in_effect(agent.node, now, earlier))
 
     def _record_shutdown(self) -> None:
         own, registry = self._agent.identity, self._agent.registry

@@ -122,7 +122,8 @@ def test_crash_explains_only_the_jobs_that_its_message_names(cluster, monkeypatc
 
 
 @pytest.mark.verify
-def test_window_that_was_open_only_by_a_wrong_clock_ends_with_the_correction():
+@pytest.mark.parametrize("has_run_before", [False, True])  # its clock is then in doubt
+def test_window_that_was_open_only_by_a_wrong_clock_ends_with_the_correction(has_run_before):
     """n2 sees no later result, so an ordinary end of the window would last a minute there."""
     with CheckingCluster() as cluster:
         cluster.start("n0", "n1")
@@ -131,6 +132,10 @@ def test_window_that_was_open_only_by_a_wrong_clock_ends_with_the_correction():
         cluster["n0"].expect("POST", "/v1/silences", plan | {"timezone": "UTC"})
         cluster.add_check("shop", nodes="n0,n1").failure = Cause.STATUS
         slow = cluster["n2"]
+        if has_run_before:
+            cluster.start("n2")
+            cluster.wait(5)
+            cluster.stop("n2")
         slow.clock_error = -7200
         with patch.object(ClusterClock, "hear", return_value=False):
             cluster.start("n2")
