@@ -19,6 +19,7 @@ RANDOM = "random"
 
 def _read_own_seed() -> str:
     seed = os.environ.get(VARIABLE) or RANDOM
+    seed = str(int(seed)) if seed.isdecimal() else seed
     was_set_late = seed == "0" and sys.flags.hash_randomization  # as in a notebook's first cell
     return RANDOM if was_set_late or sys.flags.ignore_environment else seed
 

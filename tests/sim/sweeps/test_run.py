@@ -6,7 +6,10 @@ import json
 import os
 import re
 import signal
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -307,6 +310,16 @@ def test_local_dask_cluster_gives_the_same_results(
     pool.close()
     assert (counts.done, counts.failed) == (RUNS, 0)
     assert table_columns(read_table(store)) == expected_table
+
+
+@pytest.mark.verify
+@pytest.mark.usefixtures("dask")
+@pytest.mark.parametrize("seed", ["0", "7"])
+def test_local_dask_cluster_keeps_the_users_hash_seed(planned: Plan, monkeypatch, seed) -> None:
+    monkeypatch.setenv("PYTHONHASHSEED", seed)
+    expected = subprocess.check_output([sys.executable, "-c", "print(hash('a'))"])
+    with closing(make_pool(planned.base, "dask", 1)) as pool:
+        assert (pool.hash_seed, *pool._client.run(hash, "a").values()) == (seed, int(expected))
 
 
 @pytest.mark.usefixtures("dask")
