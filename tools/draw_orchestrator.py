@@ -17,10 +17,10 @@ from tests.support.waiting import until
 ROOT = Path(__file__).parents[1]
 PICTURES = ROOT / "docs/pictures"
 SCENARIO = ROOT / "scenarios/live-alarms.yaml"
-# Late in the run, the crash has been detected and an alarm has reached every node.
+# Late in the run, low priority has enough changes, and an alarm has reached every node.
 IS_READY_SCRIPT = """
 const labels = [...document.querySelectorAll("#tree span")];
-return document.getElementById("bar").value > 0.8 && labels.every((label) => label.textContent);
+return document.getElementById("bar").value > 0.92 && labels.every((label) => label.textContent);
 """
 
 
