@@ -31,7 +31,7 @@ def main() -> None:
         orchestrate(Path(folder), str(SCENARIO)) as process,
     ):
         visitor.driver.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
-        visitor.emulate("light", width=1280, height=1000, deviceScaleFactor=1.5, mobile=False)
+        visitor.emulate("light", width=1280, height=1140, deviceScaleFactor=1.5, mobile=False)
         visitor.site = f"http://127.0.0.1:{process.port}"
         visitor.open("/")
         until(lambda: "all peers knew" in visitor.read("#stops"))

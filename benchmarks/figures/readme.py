@@ -34,7 +34,11 @@ def first_screen(folder: Path) -> str:
     rows = [
         ["Alarms arrive first", describe_priorities(live), "`docker compose up`"],
         ["The filter cuts traffic", f"{small}; {large}", "`make demo`"],
-        ["Crashes are detected", f"by every agent within {detection:.2g} s", "`docker compose up`"],
+        [
+            "Crashes are detected",
+            f"by every agent, after {detection:.2g} s in one run",
+            "`docker compose up`",
+        ],
     ]
     return (
         "![Reaction time by priority, on ten real agents and in their simulation]"
