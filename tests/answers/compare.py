@@ -26,7 +26,7 @@ from tests.released.make import ROOT, unpack
 from tests.support.agent_process import UNCOMMON
 
 HERE = Path(__file__).parent
-PROGRAMS = ("simulations", "fleets", "agents")
+PROGRAMS = ("simulations", "fleets", "explanations", "agents")
 TIMEOUT_SECONDS = 900
 MISSING = "(missing)"
 

@@ -1,6 +1,6 @@
 # The answers that each release changes on purpose.
 #
-# agents, fleets, simulations: patterns for the paths that compare.py prints, by program
+# agents, explanations, fleets, simulations: patterns for the paths that compare.py prints, by program
 # changelog: words from the release's entry in CHANGELOG.md
 
 0.12.0:

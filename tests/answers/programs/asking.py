@@ -28,6 +28,11 @@ def run_command(line, exit_code=0):
     return json.loads(done.stdout) if line.endswith("json") else done.stdout
 
 
+def list_keys(value):
+    """Return the keys of a JSON value, at any depth, without the values."""
+    return {key: list_keys(each) for key, each in value.items()} if isinstance(value, dict) else {}
+
+
 def without(keys, value):
     """Return a JSON value without these keys, at any depth."""
     if isinstance(value, dict):

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import own_protocols as own
 import yaml
-from asking import ask, run_command
+from asking import ask, list_keys, run_command
 
 import priomon_sim as sim
 
@@ -40,11 +40,6 @@ def run(strategy="tree", **settings):
 
 def run_steadily(**settings):
     return run(own.PushPull, workload=STEADY, **settings)
-
-
-def list_keys(value):
-    """Return the keys of a JSON value, at any depth, without the values."""
-    return {key: list_keys(each) for key, each in value.items()} if isinstance(value, dict) else {}
 
 
 def read_view(result, view, key):
