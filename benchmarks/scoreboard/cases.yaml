@@ -73,3 +73,21 @@ sweep:
     - {description: churn, network.loss: 2%, faults: [{kind: churn, at: 20 s, lasts: 30 s, per_minute: 12, down: 15 s}]}
     - {description: partition, faults: [{kind: partition, at: 25 s, lasts: 20 s, nodes: 40%}]}
     - {description: starved, faults: [{kind: starve, at: 20 s, nodes: 2, blocked: 3 s, running: 1 s}]}
+    - {description: partition-lossy, nodes: 30, duration: 65 s, faults: [{kind: partition, at: 22 s, lasts: 25 s, nodes: 40%}],
+       network.loss: 20%, network.latency: {kind: uniform, low: 10 ms, high: 100 ms}}
+    # Starts and joins. An alarm threshold makes each node's identity larger.
+    - {description: join-after-outage, start: seed, duration: 55 s,
+       faults: [{kind: partition, at: 20 s, lasts: 20 s, nodes: node1*}, {kind: join, at: 45 s, nodes: "node05, node06, node07"}]}
+    - {description: mass-join, nodes: 50, start: seed, duration: 45 s, network.bandwidth: 64 kbit/s, metrics: &calm {memory: {alarm: 99.5}},
+       groups: {first: {count: 20}, later: {count: 30}}, faults: [{kind: join, at: 21 s, nodes: later}]}
+    - {description: half-distant, nodes: 60, start: cold, duration: 25 s, metrics: *calm,
+       groups: {near: {count: 30}, far: {count: 30, latency: 300 ms}}}
+    - {description: satellite-fleet, nodes: 60, start: cold, gossip.period: 10 s, duration: 100 s, measure.after: 50 s, measure.every: 9 s,
+       metrics: *calm, network.loss: 1%,
+       groups: {core: {count: 4}, ships: {count: 56, latency: 300 ms, bandwidth: 512 kbit/s, upload: 128 kbit/s}}}
+    - {description: sites-start, nodes: 60, start: seed, gossip.period: 5 s, duration: 90 s, measure.after: 50 s, metrics: *calm,
+       network.latency: 1 ms, topology: {kind: sites, remote: [{nodes: 30, latency: 40 ms, loss: 3%, bandwidth: 128 kbit/s}]}}
+    - {description: sites-join, nodes: 60, start: seed, duration: 50 s, metrics: *calm, faults: [{kind: join, at: 21 s, nodes: 50%}],
+       network.latency: 1 ms, topology: {kind: sites, remote: [{nodes: 15, latency: 300 ms, bandwidth: 256 kbit/s}, {nodes: 20, latency: 40 ms, bandwidth: 256 kbit/s}]}}
+    - {description: rejoin-slow, nodes: 30, duration: 110 s, measure.after: 80 s, metrics: {}, network.latency: 2 ms, network.bandwidth: 16 kbit/s,
+       network.queue: 256 kB, faults: [{kind: crash, at: 20 s, nodes: 1, back_after: 30 s}]}
