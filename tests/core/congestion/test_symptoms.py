@@ -27,10 +27,15 @@ def test_many_suspects_mean_a_queue_only_in_a_crowded_start(rounds, suspects, li
 
 
 @pytest.mark.parametrize(
-    ("departed", "reachable", "backs_off"), [(4, 4, True), (3, 40, False), (40, 3, False)]
+    ("departed", "reachable", "was_slow", "backs_off"),
+    [(4, 4, True, True), (3, 40, True, False), (40, 3, True, False), (40, 40, False, False)],
 )
-def test_node_starts_slowly_when_two_sites_meet_again(departed, reachable, backs_off):
+def test_node_starts_slowly_when_two_sites_meet_again_over_a_slow_line(
+    departed, reachable, was_slow, backs_off
+):
     node, timeouts = start_node()
+    if was_slow:
+        node.congestion.controller.paths.note_peak(3 * SECOND, node.now)
     timeouts.note_return(departed, reachable, node.now)
     assert node.congestion.is_backing_off() is backs_off
 
