@@ -117,7 +117,7 @@ def test_turn_follows_the_earliest_pulses_unless_they_stay_late(pulses, delays, 
     assert (pulses.next_turn(now) + lead) % SECOND / MS == pytest.approx(shift, abs=1)
 
 
-@pytest.mark.parametrize(("late", "earlier"), [([50], 50), ([100, 100], 125), ([125], 0)])
+@pytest.mark.parametrize(("late", "earlier"), [([25], 25), ([30, 30], 40), ([40], 0)])
 def test_children_whose_updates_just_missed_the_push_go_earlier_for_a_while(pulses, late, earlier):
     def lead_after(count):
         for _ in range(count):
