@@ -154,7 +154,8 @@ class Controller:
     def note_trouble(self, now: int, is_serious: bool = False) -> None:
         """Start a congestion check after a lost or late datagram, unless one has just ended.
 
-        Set `is_serious` if a node is suspected. This shortens the minimum pause between checks.
+        Set `is_serious` if random loss hardly explains it, as when a node is suspected. This
+        shortens the minimum pause between checks.
         """
         if self.state is not State.OPEN or not self.is_enabled:
             return
@@ -237,7 +238,8 @@ class Controller:
         """Record the round trip of a message other than an echo."""
         self.paths.note_estimate(key, round_trip)
         if round_trip > BURST_DELAY_NS:
-            self.note_overdue(key, now - round_trip, now)
+            is_far = self.paths.may_be_distance(round_trip)
+            self.note_overdue(key, now - round_trip, now, is_far)
         if round_trip > TARGET_DELAY_NS and not self.sharing.explains_delay(key):
             self.paths.note_peak(round_trip, now)
         if round_trip > 2 * TARGET_DELAY_NS and self.paths.is_outlier(key, round_trip):
@@ -251,10 +253,13 @@ class Controller:
         if self.rate and was_alone and self.budget.local:
             self._open(now)  # all late echoes went to other sites, so they proved nothing
 
-    def note_overdue(self, key: int, since: int, now: int) -> None:
-        """Record that the node `key` is running, but has owed an answer since `since`."""
+    def note_overdue(self, key: int, since: int, now: int, is_far: bool = False) -> None:
+        """Record that the node `key` is running, but has owed an answer since `since`.
+
+        If the node `is_far`, that only lengthens the timeouts, and is no sign of a queue.
+        """
         if self.is_enabled:
-            self.paths.note_overdue(key, since, now, self.sharing.explains_delay(key))
+            self.paths.note_overdue(key, since, now, is_far or self.sharing.explains_delay(key))
             self._activity.is_active = True
             self.back_off(self.paths.own_delay(key), now)
 

@@ -244,6 +244,13 @@ class Paths:
         path = self._paths.get(key)
         return path.shortest if path is not None and self._has_base(path) else self._longest_base
 
+    def may_be_distance(self, round_trip: int) -> bool:
+        """Return whether a reply is too quick to prove a long queue.
+
+        Between two satellite lines, it takes twice as long as from the nearest peer.
+        """
+        return round_trip <= MAX_BASE_NS and round_trip < 2 * self._nearby[0] + BURST_DELAY_NS
+
     def is_outlier(self, key: int, round_trip: int) -> bool:
         """Return whether a round trip is too long for both the known distances and jitter."""
         return round_trip > max(OUTLIER_RATIO * self._nearby[0], 2 * self.base_to(key))

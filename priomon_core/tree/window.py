@@ -8,6 +8,11 @@ offer has left, whichever peer it was for. That also proves a rate. The *window*
 the best proven rate sends in a round trip and `QUEUE_NS`. It applies only while answers are late or
 overdue, so a fast line does not wait for it to grow.
 
+A late answer may only come from a distant peer. A queue on the node's line would keep the answers
+in order, so one that was *overtaken* by a quick answer shows a distance, and explains all answers
+that took about as long. On a satellite line, an answer is quick even if it takes twice as long as
+the quickest, because the peer may have such a line too.
+
 Bulk that does not fit is left out, and not kept for later. Anti-entropy fetches what a neighbour
 still lacks, which by then is much less, and often from a peer whose line is idle.
 """
@@ -21,7 +26,7 @@ MIN_WINDOW_BYTES = 4000
 AMPLE_WINDOW_BYTES = 24_000  # a line that proves this much needs no window until an answer is late
 QUEUE_NS = SECOND // 2  # the queue that a full window builds
 LATE_NS = SECOND * 3 // 10  # an answer is late if it takes this much longer than the quickest one
-EXPIRY_NS = SECOND  # after this much longer, bulk counts as gone without an answer
+EXPIRY_NS = SECOND * 7 // 10  # once its answer is this late, bulk counts as gone
 OFFER_PAUSE_NS = SECOND // 16  # several offers fit into `LATE_NS`, because some get lost
 START_NS = 10 * SECOND  # a start lasts this long after the roster has grown quickly
 
@@ -34,13 +39,17 @@ class StartWindow:
         self._sent: list[tuple[int, int]] = []  # time and bytes of unconfirmed datagrams
         self._unconfirmed = 0  # their bytes
         self._base = 0  # the shortest round trip, or 0 before the first answer
-        self._has_queue = False  # whether an answer has been late during this start
+        self._late_after = LATE_NS  # the longest round trip of a quick answer
+        self._cleared_at = -NEVER  # when the last offer with a quick answer was sent
+        self._distance = 0  # the longest round trip of an answer that was overtaken
+        self._longest = 0  # the same for the other late answers during this start
         self._offered_at = -NEVER
         self._ends_at = -NEVER
 
     def note_start(self, now: int) -> None:
         """Record that the roster has grown quickly."""
-        self._has_queue = self._has_queue and now < self._ends_at
+        if now >= self._ends_at:
+            self._longest = self._distance = 0
         self._ends_at = now + START_NS
 
     def end(self) -> None:
@@ -49,7 +58,11 @@ class StartWindow:
 
     def is_active(self, now: int) -> bool:
         """Return whether the cluster is starting, and the line may be too slow for that."""
-        return now < self._ends_at and (self._has_queue or self._size < AMPLE_WINDOW_BYTES)
+        return now < self._ends_at and (self._has_queue() or self._size < AMPLE_WINDOW_BYTES)
+
+    def _has_queue(self) -> bool:
+        """Return whether an answer has been later than any known distance explains."""
+        return self._longest > self._distance + LATE_NS
 
     def has_room(self, now: int) -> bool:
         """Return whether more bulk may be sent."""
@@ -58,7 +71,7 @@ class StartWindow:
         self._expire(now)
         if self._unconfirmed < self._size:
             return True
-        return not self._has_queue and now - self._sent[0][0] <= self._base + LATE_NS
+        return not self._has_queue() and now - self._sent[0][0] <= self._late_after
 
     def spend(self, size: int, now: int) -> None:
         """Count a message of `size` bytes of bulk."""
@@ -68,7 +81,7 @@ class StartWindow:
             self._unconfirmed += size + DATAGRAM_OVERHEAD
 
     def _expire(self, now: int) -> None:
-        while self._sent and now - self._sent[0][0] > self._base + EXPIRY_NS:
+        while self._sent and now - self._sent[0][0] > self._late_after + EXPIRY_NS:
             self._unconfirmed -= self._sent.pop(0)[1]
 
     def try_offer(self, now: int) -> bool:
@@ -83,7 +96,13 @@ class StartWindow:
     def note_answer(self, round_trip: int, now: int) -> None:
         """Confirm the bulk before an offer that was just answered, and widen the window."""
         self._base = min(self._base or round_trip, round_trip)
-        self._has_queue = self._has_queue or round_trip > self._base + LATE_NS
+        self._late_after = self._base + max(LATE_NS, self._base * 9 // 8)
+        if round_trip <= self._late_after:
+            self._cleared_at = max(self._cleared_at, now - round_trip)
+        elif now - round_trip < self._cleared_at:
+            self._distance = max(self._distance, round_trip)
+        else:
+            self._longest = max(self._longest, round_trip)
         confirmed = []
         while self._sent and self._sent[0][0] <= now - round_trip:
             confirmed.append(self._sent.pop(0))

@@ -295,6 +295,18 @@ def test_limit_ends_when_the_node_finds_a_first_peer_on_its_local_network(millis
 
 
 @pytest.mark.parametrize(
+    ("quickest", "reply", "backs_off"),
+    [(200, 1450, True), (600, 2100, False), (600, 2300, True), (1200, 2600, True)],
+)
+def test_reply_over_two_satellite_lines_proves_no_queue(quickest, reply, backs_off):
+    line = Line(base=0)
+    line.congestion.note_reply(2, quickest * SECOND // 1000, 9 * SECOND)
+    line.congestion.note_reply(3, reply * SECOND // 1000, 9 * SECOND)
+    assert line.congestion.is_backing_off() == backs_off
+    assert line.congestion.answer_time(3, 9 * SECOND) >= reply * SECOND // 1000
+
+
+@pytest.mark.parametrize(
     ("was_clear", "lost", "is_jammed", "is_loss_likely"),
     [
         (False, 3, False, False),

@@ -17,7 +17,7 @@ DATAGRAM = 1000  # bytes on the wire
 def starting(round_trip=100 * MS):
     window = StartWindow()
     window.note_start(0)
-    window.note_answer(round_trip, 0)
+    window.note_answer(round_trip, -SECOND)
     return window
 
 
@@ -30,14 +30,14 @@ def fill(window, now, most=100):
     return most
 
 
-@pytest.mark.parametrize("round_trip", [MS, 100 * MS, 1200 * MS])
-def test_bulk_waits_only_while_its_confirmation_is_overdue(round_trip):
-    window = starting(round_trip)
+@pytest.mark.parametrize(("round_trip", "late"), [(1, 301), (100, 400), (600, 1275)])
+def test_bulk_waits_only_while_its_confirmation_is_overdue(round_trip, late):
+    window = starting(round_trip * MS)
     assert fill(window, 0) == 100
-    assert window.has_room(round_trip + 300 * MS)
-    assert not window.has_room(round_trip + 301 * MS)
-    assert not window.has_room(round_trip + 1000 * MS)
-    assert window.has_room(round_trip + 1001 * MS)  # every offer may have been lost
+    assert window.has_room(late * MS)
+    assert not window.has_room((late + 1) * MS)
+    assert not window.has_room((late + 700) * MS)
+    assert window.has_room((late + 701) * MS)  # every offer may have been lost
 
 
 def test_line_that_has_proven_fast_needs_no_window_until_an_answer_is_late():
@@ -54,6 +54,17 @@ def test_after_a_late_answer_the_window_is_what_the_line_has_proven():
     fill(window, 0, 20)
     window.note_answer(SECOND, SECOND)  # 20 kB/s, for 0.1 s and 0.5 s
     assert fill(window, SECOND) == 12
+
+
+@pytest.mark.parametrize(
+    ("quick_at", "first", "room"), [(1050, 700, 4), (1200, 700, 100), (1200, 1000, 4)]
+)
+def test_answer_that_a_quick_one_has_overtaken_explains_those_as_late(quick_at, first, room):
+    window = starting()
+    window.note_answer(first * MS, 1000 * MS)
+    window.note_answer(100 * MS, quick_at * MS)
+    window.note_answer(600 * MS, 1600 * MS)
+    assert fill(window, 2 * SECOND) == room
 
 
 def test_answer_confirms_only_the_bulk_before_its_offer():
