@@ -56,6 +56,8 @@ def fits_budget(controller: Controller, peer: Peer, message: Message, now: int) 
     size = message.size + DATAGRAM_OVERHEAD
     kind = request_kind(message)
     if kind is None:
+        if peer == sharing.newcomer and isinstance(message, Delta):
+            return True  # a seed answers all newcomers, which its share of the budget cannot pay
         # Without a tree, anti-entropy is the only way for updates.
         if sharing.neighbours and not is_linked and isinstance(message, _REPAIRS):
             return budget.admit(Kind.REPAIR, key, size, now)
@@ -86,4 +88,5 @@ def admit(controller: Controller, messages: Outbox, answers_probe: bool, now: in
             kept.append((peer, message))
             if isinstance(message, Push):
                 sharing.demands.count(sharing.key_at(peer), message.size + DATAGRAM_OVERHEAD)
+    sharing.newcomer = None
     return kept

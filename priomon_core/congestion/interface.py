@@ -40,7 +40,7 @@ class Congestion(Activity):
     # Signs of trouble
 
     def note_trouble(self, now: int, is_serious: bool = False) -> None:
-        """Report a lost or late datagram. Set `is_serious` if a node is suspected."""
+        """Report a lost or late datagram. Set `is_serious` if random loss hardly explains it."""
         self.controller.note_trouble(now, is_serious)
 
     def note_reply(self, key: int, round_trip: int, now: int) -> None:
@@ -120,6 +120,10 @@ class Congestion(Activity):
     def has_room(self, peer: Peer | None, now: int) -> bool:
         """Return whether the node's line, and that of any `peer`, have room for anti-entropy."""
         return not self.is_active or self.controller.has_room(peer, now)
+
+    def make_room_for_newcomer(self, peer: Peer) -> None:
+        """Exempt the answer to a joining node, which is in the outbox, from the control budget."""
+        self._sharing.newcomer = peer
 
     def has_room_to_gossip(self, key: int) -> bool:
         """Return whether the budget for control traffic allows an exchange with a node."""

@@ -67,6 +67,7 @@ class RateSharing:
         demands: What the tree links with a limit need of it.
         neighbours: The keys of the nodes that share the rate. The strategy sets them.
         linked_peers: The addresses of those nodes, which are current even while nothing is limited.
+        newcomer: The address of a joining node whose answer is in the outbox, or None.
         key_at: Maps a peer's address to its node key. `GossipNode` sets it.
     """
 
@@ -79,6 +80,7 @@ class RateSharing:
         self.demands = Demands()
         self.neighbours: list[int] = []
         self.linked_peers: Container[Any] = ()
+        self.newcomer: Any = None
         self.key_at: Callable[[Any], int | None] = _no_key
         self._replica = replica
         self._budget = budget

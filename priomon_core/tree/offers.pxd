@@ -16,6 +16,7 @@ from priomon_core.tree.sites cimport Sites
 cdef int NO_FREE_LINK_HOPS
 
 cdef class Offers:
+    cdef readonly list surveyed
     cdef Strategy _strategy
     cdef Activity _congestion
     cdef Neighbours _neighbours
@@ -28,7 +29,7 @@ cdef class Offers:
 
     @cython.locals(replica=Replica)
     cdef send(self, object peers, bint forced, long long now)
-    @cython.locals(forced=bint)
+    @cython.locals(neighbours=Neighbours, forced=bint)
     cdef send_and_repair(self, object peers, long long now)
     @cython.locals(replica=Replica, admission=Admission, own=Pulse, offered=Pulse, is_newer=bint, outbox=list)
     cdef answer(self, Summary offer, object peer)

@@ -12,8 +12,10 @@ cdef class Replies:
     cdef list deltas
     cdef int requests, digests, selections
 
-@cython.locals(repair=Repair, nearest=Link, start=cython.Py_ssize_t, index=int, replies=Replies, is_needed=bint, sent=list)
+@cython.locals(repair=Repair, nearest=Link, start=cython.Py_ssize_t, index=int, replies=Replies, sent=list)
 cpdef receive_comparison(Neighbours neighbours, Message message, object source, Link link, long long now)
+@cython.locals(repair=Repair, start=cython.Py_ssize_t)
+cdef _answer_greeting(Neighbours neighbours, Digest greeting, object source, long long now)
 @cython.locals(kept=list, reply=Message)
 cdef list _fit_window(list replies, StartWindow window, long long now)
 @cython.locals(parent=Link)

@@ -82,6 +82,14 @@ def test_requests_to_unknown_nodes_count_against_the_budget(node):
     assert len(node.outbox) == 2
 
 
+def test_spent_budget_lets_one_answer_reach_a_newcomer(node):
+    node.congestion.share_among([node.keys[1]], {node.peer(node.keys[1])})
+    exhaust_budget(node, 4)
+    node.congestion.make_room_for_newcomer(node.peer(node.keys[0]))
+    assert admitted(node, ["introductions", "digest"]) == ["introductions"]
+    assert admitted(node, ["introductions"]) == []
+
+
 def test_spent_budget_keeps_the_updates_of_a_node_without_a_tree(node):
     exhaust_budget(node, 5)
     assert admitted(node, ["probing digest", "delta"]) == ["delta"]

@@ -2,8 +2,11 @@
 
 import pytest
 
-from priomon_core.state.messages import DIGEST_HEADER_BYTES, Digest
-from priomon_core.state.table import zero_row
+from priomon_core.config import SECOND
+from priomon_core.state.messages import DIGEST_HEADER_BYTES, Delta, Digest
+from priomon_core.state.table import Row, zero_row
+from priomon_core.tree.greetings import CROWD_BYTES, CROWD_TIMEOUT_NS
+from tests.support.lone_node import MS
 from tests.support.lone_tree import LoneTree
 
 
@@ -44,3 +47,75 @@ def test_new_child_gets_everything():
 @pytest.mark.parametrize(("peers", "greets"), [(1, True), (2, False)])
 def test_node_greets_while_it_knows_only_its_seed(peers, greets):
     assert any(isinstance(message, Digest) for _, _, message in LoneTree(peers).log) == greets
+
+
+def reply(seed, sender):
+    seed.receive(sender, Delta(seed.keys[sender], 0, 0, 0, Row(0), Row(0), 0, 0, 0, 30))
+
+
+def start_crowd():
+    """Return a seed whose answers to the peers 0 to 19 have not been confirmed."""
+    seed, sent = LoneTree(60), 0
+    for sender in range(20):
+        assert list_introduced(seed, sender)
+        sent += sum(message.size for _, _, message in seed.log)
+    assert sent > 2 * CROWD_BYTES
+    return seed
+
+
+def test_lone_newcomer_gets_an_answer_to_each_repeat():
+    seed = LoneTree(20)
+    assert list_introduced(seed, 0) == list_introduced(seed, 0) != set()
+
+
+def test_repeat_in_a_crowd_is_answered_once_a_later_answer_has_arrived():
+    seed = start_crowd()
+    seed.now += 300 * MS
+    assert not list_introduced(seed, 2)
+    reply(seed, 1)
+    assert not list_introduced(seed, 2)
+    reply(seed, 3)
+    assert list_introduced(seed, 2)
+    assert not list_introduced(seed, 4)
+
+
+def test_answers_count_as_lost_when_the_replies_stop():
+    seed = start_crowd()
+    for sender in range(3):
+        seed.now += CROWD_TIMEOUT_NS
+        reply(seed, sender)
+        assert not list_introduced(seed, 19)
+    seed.now += CROWD_TIMEOUT_NS + 1
+    assert list_introduced(seed, 19)
+
+
+@pytest.mark.parametrize("has_other_site", [False, True])
+def test_local_reply_confirms_earlier_answers_only_in_a_single_site(has_other_site):
+    seed = start_crowd()
+    seed.now += 100 * MS
+    if has_other_site:
+        reply(seed, 0)
+    list_introduced(seed, 30)
+    seed.now += MS
+    reply(seed, 30)
+    assert bool(list_introduced(seed, 5)) != has_other_site
+
+
+def test_stranger_in_a_crowd_first_gets_only_the_seed():
+    seed = start_crowd()
+    row = zero_row(len(seed.replica.versions))
+    seed.log.clear()
+    seed.receive(40, Digest(12345, 0, len(row), row, None, DIGEST_HEADER_BYTES + 6))
+    assert [message.introductions for _, _, message in seed.log] == [1]
+
+
+def test_newcomer_is_introduced_to_those_at_a_similar_distance():
+    seed, near, far = LoneTree(200), range(4), range(4, 8)
+    for site, round_trip in ((near, 2 * MS), (far, SECOND)):
+        for sender in site:
+            list_introduced(seed, sender)
+            seed.now += round_trip
+            reply(seed, sender)
+    for first, *others in (near, far):
+        slots = {seed.replica.known(seed.keys[other]) for other in others}
+        assert slots < list_introduced(seed, first)

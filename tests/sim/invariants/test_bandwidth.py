@@ -144,6 +144,11 @@ def test_two_sites_catch_up_soon_after_an_outage(network):
 
 
 @pytest.mark.verify
+def test_node_whose_resends_fill_its_deep_queue_notices_that():
+    assert find_collapse(146027) is None
+
+
+@pytest.mark.verify
 def test_jitter_is_not_taken_for_a_queue():
     assert networks.measure(networks.scenario_of("jitter", 2)).lag <= 4.5
 
