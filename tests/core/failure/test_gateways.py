@@ -27,7 +27,7 @@ def test_only_path_joins_the_fleet_although_it_has_a_budget(data, leaf_data):
 
 
 def test_gateway_is_found_among_shops_with_larger_budgets():
-    fleet = WatchedFleet(site("200 MB") | {"shop": group(6, "2 GB", reaches="office")})
+    fleet = WatchedFleet(site("200 MB") | {"shop": group(6, "2 GB", reaches="office")}, seed=4)
     assert fleet.take_deaths() == set()
     assert list_gateways(fleet) == fleet.members("gateway")
 
