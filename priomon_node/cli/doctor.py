@@ -27,6 +27,7 @@ from priomon_node.client.http_client import Client, UnreachableError
 from priomon_node.client.nodes import host_of
 from priomon_node.client.overview import fetch_overview
 from priomon_node.cluster import releases, slow_lines
+from priomon_node.cluster.gateway_warning import GATEWAY_ADVICE, GATEWAY_REASON
 from priomon_node.features import features_in_output_order, load
 from priomon_node.network.tokens import load_local_keys, sign_ticket
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
@@ -158,6 +159,9 @@ def _check_agent(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
         flag = f"--data {format_megabytes(required_bytes)}/month"
         advice = f"give it at least {flag}, or its values will be out of date"
         yield Finding(False, f"The data budget is too small for {status['nodes']} machines", advice)
+    if status.get("data", {}).get("gateway"):
+        text = f"The data budget may be exceeded, because {GATEWAY_REASON}"
+        yield Finding(None, text, GATEWAY_ADVICE)
     if status["namesake"]:
         text = f"The machine at {status['namesake']} has the same name"
         yield Finding(False, text, "rename one of the two with --name")

@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
 from priomon_core.data_budget import budget_for, throttle_factor
 from priomon_node.agent import Agent
+from priomon_node.cluster.gateway_warning import GATEWAY_ADVICE, GATEWAY_REASON
 from priomon_node.platform.processes import process_memory
 from priomon_node.settings.values import format_megabytes
 from priomon_node.state.directory import SavedFile, Stored, unchanged
@@ -70,7 +71,7 @@ class DataUsage:
         # The current month, followed by any months that a clock jump interrupted. Add
         # `agent.interface_bytes` to a month's `spent_bytes` to get its total.
         self._months = [Month(_month_name(clock()), clock(), 0)]
-        self._has_warned = False
+        self._has_warned = self._was_gateway = False
 
     def set_budget(self, budget: int) -> None:
         """Set the monthly data budget in bytes, and stop throttling until the next `update`."""
@@ -90,8 +91,13 @@ class DataUsage:
             return None
         return budget_for(MAX_VALUE_AGE_NS, replica.roster_size, replica.metered)
 
+    @property
+    def is_gateway(self) -> bool:
+        """Whether the agent carries others' traffic despite its budget, as their only path."""
+        return self._agent.replica.key in self._agent.replica.gateways
+
     def status(self) -> dict[str, Any]:
-        """Return {spent_bytes, budget_bytes, smallest_bytes} for the current month.
+        """Return {spent_bytes, budget_bytes, smallest_bytes, gateway} for the current month.
 
         `budget_bytes` is None if there is no budget. `smallest_bytes` is `required_budget`, which
         is None if the current budget is enough.
@@ -100,6 +106,7 @@ class DataUsage:
             "spent_bytes": self.spent_bytes,
             "budget_bytes": self.budget or None,
             "smallest_bytes": self.required_budget,
+            "gateway": self.is_gateway,
         }
 
     def restore(self, saved: list[Month] | None) -> None:
@@ -166,6 +173,11 @@ class DataUsage:
                 ),
             )
         self._has_warned = required is not None
+        if self.is_gateway and not self._was_gateway:
+            self._report(
+                "data budget may be exceeded", reason=GATEWAY_REASON, advice=GATEWAY_ADVICE
+            )
+        self._was_gateway = self.is_gateway
 
 
 def _month_name(now: float) -> str:

@@ -49,13 +49,20 @@ def name_lost_hubs(agent: AgentView) -> list[str]:
     if reach.closed:
         direct, relays = list(reach.open), reach.list_relays()
     elif own_group is not None and set(groups.values()) - {None, own_group}:
-        direct = relays = [peer for peer, group in groups.items() if group is None]
+        direct = [peer for peer, group in groups.items() if group is None]
+        relays = [peer for peer in direct if not _is_spared(agent, peer)]
     else:
         return []
     if any(reach.is_alive(peer) and reach.can_relay(peer) for peer in relays):
         return []
     lost = (peer for peer in direct if reach.can_relay(peer) and not reach.is_alive(peer))
-    return _name_peers(agent, lost)
+    return _name_peers(agent, (peer for peer in lost if not _is_spared(agent, peer)))
+
+
+def _is_spared(agent: AgentView, peer: Address) -> bool:
+    """Return whether a machine does not relay, because it has a budget and is no gateway."""
+    key = agent.replica.key_at(peer)
+    return key is not None and agent.replica.has_budget(key) and key not in agent.replica.gateways
 
 
 def _name_peers(agent: AgentView, peers: Iterable[Address]) -> list[str]:

@@ -165,6 +165,7 @@ EVENTS = {
     "another node has this node's name": WARNING,
     "bound to another address": EventStyle(),
     "data budget is too small": WARNING,
+    "data budget may be exceeded": WARNING,
     "datagram dropped": EventStyle(),
     "description changed": EventStyle(),
     "members changed": EventStyle(),

@@ -18,6 +18,7 @@ from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkModel
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.network.routes import ActiveFault, Pair
 from priomon_sim.planning.crash_notes import note_forwarding_vertices, note_undetected_crashes
+from priomon_sim.planning.gateway_notes import note_metered_gateways
 from priomon_sim.planning.join_notes import note_leftover_nodes
 from priomon_sim.planning.network_plan import NetworkPlan, Rule
 from priomon_sim.planning.sampling import note_frequent_refreshes, note_idle_checks
@@ -35,6 +36,7 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
     can_detect = scenario.level == "replica" and not _uses_tcp(scenario)
     return [
         *network.notes,
+        *note_metered_gateways(scenario, network.names),
         *_note_replaced_conditions(scenario, network),
         *_note_idle_conditions(scenario, network, timeline),
         *_note_idle_tcp(scenario),

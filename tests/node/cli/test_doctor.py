@@ -341,6 +341,10 @@ def test_answers_ping_helper_distinguishes_open_from_closed_ports(
             {"nodes": 30, "data": {"smallest_bytes": 12_000_000}},
             [(False, "The data budget is too small for 30 machines → give it at least --data 12")],
         ),
+        (
+            {"data": {"gateway": True}},
+            [(None, "The data budget may be exceeded, because this machine is the only way")],
+        ),
     ],
 )
 def test_missing_sources_are_doubts_and_a_small_budget_is_a_failure(run_doctor, status, findings):

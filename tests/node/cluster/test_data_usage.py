@@ -29,6 +29,7 @@ class Agent:
         self.node = SimpleNamespace(strategy=SimpleNamespace(_core_throttle_factor=1))
         self.replica = SimpleNamespace(
             key=1,
+            gateways=frozenset(),
             roster_size=nodes,
             metered=nodes,
             pace=lambda _: send_interval(budget, nodes, nodes) if budget else 0,
@@ -75,6 +76,7 @@ def test_data_usage_survives_a_restart_and_resets_each_month(tmp_path: Path) -> 
         "spent_bytes": 4 * MB,
         "budget_bytes": 10 * MB,
         "smallest_bytes": None,
+        "gateway": False,
     }
     second.now = JUNE + 30 * DAY + 1
     second.agent.interface_bytes += 7
@@ -151,11 +153,21 @@ def test_too_small_budget_is_reported_once_with_a_suggestion(tmp_path: Path) -> 
     assert Scenario(tmp_path, JUNE, budget=smallest).live().reported == []
 
 
+def test_gateway_with_a_budget_is_reported_each_time_that_it_becomes_one(tmp_path: Path) -> None:
+    scenario = Scenario(tmp_path, JUNE, budget=500 * MB).live()
+    for gateways in ({2}, {1}, {1}, set(), {1}):
+        scenario.agent.replica.gateways = gateways
+        scenario.spending.update()
+        assert scenario.spending.status()["gateway"] == (1 in gateways)
+    assert ["only way" in each["reason"] for each in scenario.reported] == [True, True]
+
+
 def test_agent_without_a_budget_is_never_throttled(tmp_path: Path) -> None:
     scenario = Scenario(tmp_path, JUNE, budget=0).live(DAY, 500 * MB)
     assert scenario.spending.status() == {
         "spent_bytes": 500 * MB,
         "budget_bytes": None,
         "smallest_bytes": None,
+        "gateway": False,
     }
     assert scenario.agent.node.strategy._core_throttle_factor == 1

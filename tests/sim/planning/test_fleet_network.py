@@ -203,6 +203,27 @@ def test_several_joins_by_share_say_how_many_members_run_from_the_start(joins, l
         assert f"starts with {left} of those 20" in notes[0] and "`5 of workers`" in notes[0]
 
 
+METERED = {"count": 2, "data": "2 GB/month"}
+BEHIND_GATEWAY = {"count": 3, "reaches": ["gateway", "wired"]}
+
+
+@pytest.mark.parametrize(
+    ("site", "wired", "is_noted"),
+    [
+        (BEHIND_GATEWAY, 0, True),
+        (BEHIND_GATEWAY | METERED, 0, True),
+        (BEHIND_GATEWAY, 1, False),
+        (METERED | {"reaches": "office"}, 0, False),
+    ],
+)
+def test_a_gateway_with_a_budget_is_noted_if_it_is_the_only_way(site, wired, is_noted) -> None:
+    groups = {"office": {"count": 3}, "gateway": METERED, "wired": {"count": wired}, "site": site}
+    notes = [note for note in plan_fleet(groups).notes if "budget" in note]
+
+    assert len(notes) == is_noted
+    assert all("gateway has a data budget, but is the only way to site," in each for each in notes)
+
+
 def test_an_empty_group_selects_nothing_with_a_note() -> None:
     faults = [{"kind": kind, "at": 1, "nodes": "1 of cloud"} for kind in ("crash", "partition")]
     plan = plan_fleet(OFFICE_AND_SHOPS | {"cloud": {"count": 0}}, faults=faults)
