@@ -115,6 +115,25 @@ class Relays:
             self._cache[key] = self._find_relays(key)
         return self._cache[key]
 
+    def list_metered_relays(self) -> list[int]:
+        """Return the nodes that must relay despite their data budget; see failure/gateways.py.
+
+        There are some only if all nodes without a budget are behind NAT.
+        """
+        replica, values = self._replica, self._replica.values
+        if not 0 < replica.metered < replica.roster_size:
+            return []
+        present = replica.present()
+        public: list[int] = []
+        for slot, key in enumerate(values.keys):
+            if present[slot] and self._directory.home(key) is None:
+                if not values.budget[slot]:
+                    return []
+                if replica.format_with(key) >= RELAY_FORMAT:
+                    public.append(key)
+        ranked = sorted([(replica.rank(key), key) for key in public])
+        return [key for _, key in ranked[:RELAYS_PER_NODE]]
+
     def _find_relays(self, key: int) -> list[int]:
         values = self._replica.values
         present = self._replica.present()
@@ -133,4 +152,4 @@ class Relays:
                 relays.append(candidate)
                 if len(relays) == RELAYS_PER_NODE:
                     break
-        return relays
+        return relays or self.list_metered_relays()

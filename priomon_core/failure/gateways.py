@@ -10,6 +10,9 @@ cluster, and the false verdicts would cost it more than the work. So:
 3. The gateway learns of its role when it relays a datagram, and keeps it while it has children.
 4. scout.py keeps looking for a route without a budget. Once all routes have one, or the firewall
    has opened, the gateway is spared again, and its children leave it.
+
+If all nodes without a budget are behind NAT, everybody knows the gateways from the start: they are
+the metered nodes that serve as relays (relays.py).
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ from random import Random
 from priomon_core.data_budget import TokenBucket
 from priomon_core.failure.liveness import Membership
 from priomon_core.failure.reach import Reach
+from priomon_core.relays import Relays
 from priomon_core.state.messages import State
 from priomon_core.state.peers import Directory
 from priomon_core.strategy import Strategy
@@ -39,6 +43,7 @@ class Gateways:
         self,
         membership: Membership,
         reach: Reach,
+        relays: Relays,
         strategy: Strategy,
         directory: Directory,
         random: Random,
@@ -48,6 +53,7 @@ class Gateways:
         self._membership = membership
         self._replica = membership.replica
         self._reach = reach
+        self._relays = relays
         self._strategy = strategy
         self._directory = directory
         self._random = random
@@ -56,6 +62,8 @@ class Gateways:
         self._hold = HUB_PERIODS * strategy.settings.period
         self._ample_pace = AMPLE_PERIODS * strategy.settings.period
         self._round_at = 0
+        self._nat_relays: list[int] = []
+        self._roster: object = None  # for which those were listed
         self._needed_until: dict[int, int] = {}
         self._told_at: dict[int, int] = {}  # when this node last sent a probe through each gateway
         self._requests: dict[int, TokenBucket] = {}  # limit how often each node is the last resort
@@ -110,15 +118,18 @@ class Gateways:
         """
         replica, own = self._replica, self._replica.key
         self._round_at = now
-        if not (is_relaying or self._needed_until or self._reach.is_active):
+        if self._roster != replica.roster:
+            self._roster, self._nat_relays = replica.roster, self._relays.list_metered_relays()
+        if not (is_relaying or self._needed_until or self._nat_relays or self._reach.is_active):
             return []
         routes = self._find_metered_routes()
         needed = {key: end for key, end in self._needed_until.items() if now < end}
+        needed |= dict.fromkeys(self._nat_relays, now)  # until the next round
         needed |= dict.fromkeys(routes, now + self._hold)
         neighbours = set(self._strategy._core_list_neighbours())
         has_children = own in replica.gateways and len(neighbours) > 1
         if replica.has_budget(own) and (is_relaying or has_children):
-            needed[own] = now  # until the next round
+            needed[own] = now
         self._needed_until = needed
         if replica.gateways != needed.keys():  # the tree compares them by identity
             replica.gateways = frozenset(needed)

@@ -60,6 +60,8 @@ class Orphans:
         """Return the wards that have owed a sign of life for too long. Call once per round."""
         if self._is_disturbed():
             self._owed_since = dict.fromkeys(self._list_wards(), now) | self._owed_since
+        if self._membership.has_presumed and self._membership.changed_at >= self._checked_at:
+            self._owed_since |= dict.fromkeys(self._list_unseen(), now)
         self._checked_at = now
         targets = []
         for key, since in list(self._owed_since.items()):
@@ -105,6 +107,16 @@ class Orphans:
             for key, peer in membership.peer_states.items()
         )
 
+    def _list_unseen(self) -> list[int]:
+        """Return the nodes whose presumed death (dropouts.py) was taken back in this round.
+
+        This node has missed the verdict if one of them has really died meanwhile.
+        """
+        if self._replica.has_budget(self._replica.key):
+            return []  # its parent repeats the departures; see budgets.py
+        states = self._membership.peer_states.items()
+        return [key for key, peer in states if peer.was_presumed and peer.since >= self._checked_at]
+
     def _may_be_parent(self, key: int) -> bool:
         """Return whether a node may have children. Only its neighbours know a metered gateway."""
         return not (self._replica.has_budget(key) and self._relays.is_behind_nat(key))
@@ -115,7 +127,8 @@ class Orphans:
         slots = len(replica.versions)
         before = [(replica.own - step) % slots for step in range(1, slots)]
         keys = [values.keys[slot] for slot in before if replica.versions[slot]]
-        best_rank = min(map(values.budget_rank, [replica.key, *keys])) if replica.metered else 0
+        public = [key for key in (replica.key, *keys) if not self._relays.is_behind_nat(key)]
+        best_rank = min(map(values.budget_rank, public), default=0)
 
         def can_guard(key: int) -> bool:
             return values.budget_rank(key) == best_rank and not self._relays.is_behind_nat(key)

@@ -152,8 +152,9 @@ class Scout:
             return
         self._search_at = now + SEARCH_PERIODS * max(self._period, replica.pace(replica.key))
         keys = [key for key in replica.values.keys if key not in heard and key != replica.key]
-        keys = [key for key in keys if self._may_probe(key, now)]
-        keys = [claim.key, *self._random.sample(keys, min(len(keys), SEARCH_TESTS))]
+        keys = [key for key in keys if self._congestion.has_room_for_extra_ping(key, now)]
+        count = 0 if replica.is_spared(replica.key) else min(len(keys), SEARCH_TESTS)
+        keys = [claim.key, *self._random.sample(keys, count)]
         for peer in map(self._directory.peer_of, dict.fromkeys(keys)):
             if peer is not None and self._reach.is_present(peer):
                 self._test(source, peer, now)
@@ -379,11 +380,15 @@ class Scout:
         neighbours ends the wait.
         """
         reach, period = self._reach, self._membership.period
+        replica = self._replica  # accusations cross metered links only once per send interval
+        has_slow_links = replica.key in replica.gateways or replica.is_spared(replica.key)
         for key, suspicion in self._list_suspicions():
             if suspicion.deadline > now or suspicion.wait >= MAX_DELAY_PERIODS * period:
                 continue
             peer = self._directory.peer_of(key)
-            is_distant = peer not in reach.routes and (reach.doubts or reach.needs_relay(peer))
+            is_beyond = has_slow_links and key not in self._list_heard()
+            may_be_hidden = is_beyond or reach.doubts or reach.needs_relay(peer)
+            is_distant = peer not in reach.routes and may_be_hidden
             if is_distant or self._runs_unheard(key, suspicion.began, now):
                 suspicion.wait_for(suspicion.wait + period)
                 suspicion.deadline = max(suspicion.deadline, now + period)

@@ -1,4 +1,4 @@
-"""Finds the groups that have a data budget, but are the only way across a firewall."""
+"""Finds the groups that have a data budget, but are the only way across a firewall or NAT."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from priomon_sim.scenario.model import Scenario
 def note_metered_gateways(scenario: Scenario, names: Sequence[str]) -> Iterator[str]:
     """Yield a note on each metered group that must carry the traffic of other machines."""
     groups = scenario.groups
-    if not any(group.reaches is not None for group in groups.values()):
+    if not any(group.reaches is not None or group.nat != "none" for group in groups.values()):
         return
     budgets = scenario.assign_budgets(names)
     # Two members with a budget and two without stand for a group of any size.
@@ -28,11 +28,12 @@ def note_metered_gateways(scenario: Scenario, names: Sequence[str]) -> Iterator[
         return
     import networkx as nx
 
+    routers = scenario.assign_routers(names) or [0] * len(names)
     graph: nx.Graph[int] = nx.empty_graph(group_of)
-    pairs = combinations(group_of, 2)
-    graph.add_edges_from(
-        (a, b) for a, b in pairs if are_connected(groups, group_of[a], group_of[b])
-    )
+    for a, b in combinations(group_of, 2):
+        are_behind_two_routers = routers[a] and routers[b] and routers[a] != routers[b]
+        if are_connected(groups, group_of[a], group_of[b]) and not are_behind_two_routers:
+            graph.add_edge(a, b)
     paths = nx.single_source_dijkstra_path(
         graph, unmetered[0], weight=lambda _, node, __: int(budgets[node] > 0)
     )

@@ -195,9 +195,11 @@ class Story:
         self._run_to(self.crash_at)
         allowed = self.budget * (self.crash_at - self.settled_at) * SECOND / MONTH
         rates = {node: (spent(node) - earlier) / allowed for node, earlier in before.items()}
+        tries = (1 - self.case.loss / 100) ** -2  # until a poll and its answer both arrive
         if self.victim in rates:
-            self.outcomes.append(Outcome("own spending", rates.pop(self.victim), MAX_OWN_SPENDING))
-        self.outcomes.append(Outcome("spending", max(rates.values()), MAX_SPENDING))
+            own_rate = rates.pop(self.victim)
+            self.outcomes.append(Outcome("own spending", own_rate, MAX_OWN_SPENDING * tries))
+        self.outcomes.append(Outcome("spending", max(rates.values()), MAX_SPENDING * tries))
 
     def _crash_bystander(self):
         self._collect_false_deaths()

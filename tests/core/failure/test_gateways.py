@@ -26,6 +26,16 @@ def test_only_path_joins_the_fleet_although_it_has_a_budget(data, leaf_data):
     assert fleet.key(gateway) in fleet.driver.nodes[gateway].replica.gateways
 
 
+@pytest.mark.parametrize("data", ["2 GB", "200 MB"])
+def test_only_public_machine_joins_those_behind_nat_although_it_has_a_budget(data):
+    fleet = WatchedFleet({"hub": group(1, data), "leaf": group(4, nat="each")})
+    assert (list_gateways(fleet), count_roots(fleet)) == (fleet.members("hub"), 1)
+    leaf = fleet.members("leaf")[0]
+    fleet.driver.stop(leaf)
+    assert fleet.time_verdict(leaf) <= 60
+    assert fleet.take_deaths() == {leaf}
+
+
 def test_gateway_is_found_among_shops_with_larger_budgets():
     fleet = WatchedFleet(site("200 MB") | {"shop": group(6, "2 GB", reaches="office")}, seed=4)
     assert fleet.take_deaths() == set()

@@ -224,6 +224,12 @@ def test_a_gateway_with_a_budget_is_noted_if_it_is_the_only_way(site, wired, is_
     assert all("gateway has a data budget, but is the only way to site," in each for each in notes)
 
 
+def test_a_budget_is_noted_on_the_only_machines_that_are_not_behind_nat() -> None:
+    plan = plan_fleet({"cloud": METERED, "homes": {"count": 3, "nat": "each"}})
+
+    assert any("cloud has a data budget, but is the only way to homes" in n for n in plan.notes)
+
+
 def test_an_empty_group_selects_nothing_with_a_note() -> None:
     faults = [{"kind": kind, "at": 1, "nodes": "1 of cloud"} for kind in ("crash", "partition")]
     plan = plan_fleet(OFFICE_AND_SHOPS | {"cloud": {"count": 0}}, faults=faults)
