@@ -58,7 +58,8 @@ A scenario is a YAML mapping, and unknown keys are refused. Each heading below i
 file, where NAME stands for a name of your choice. There is also a
 [tutorial](../getting-started/simulator.md).
 
-A quantity is a number with a unit, such as `250 ms`:
+A quantity is a number with a unit, such as `250 ms`. An agent's spellings work too, such as `1h30m`
+and `2 GB per month`.
 """
 METRICS = """\
 ## Built-in metrics
