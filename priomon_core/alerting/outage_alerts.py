@@ -116,7 +116,7 @@ def _observation(
         return None
     rule = rule_of(incident)
     if not fires:
-        return Cleared("recovered", evidence=evidence, needs_majority=rule == DOWN)
+        return Cleared("recovered", evidence=evidence, needs_majority=rule in (DOWN, CUT_OFF))
     is_due = rule != CUT_OFF  # what a node without a majority believed is no news once it is back
     episode = Episode(
         severity="critical", since=unix_now, is_due=is_due, evidence=evidence, problem=incident

@@ -37,6 +37,15 @@ def test_random_history_with_metered_devices_keeps_the_invariants(number):
 
 
 @pytest.mark.verify
+def test_device_that_is_cut_off_with_a_server_does_not_end_its_alert():
+    steps = [("wait", 60), ("isolate", "a2", "device2"), ("wait", 240)]
+    judge = play(History("a1 a2 device1 device2 device3", steps))
+    alerts = [each for message in judge.messages["chat"] for each in message["alerts"]]
+    states = [each["state"] for each in alerts if each["rule"] == "cut-off"]
+    assert (states, judge.violations) == (["firing", "resolved"], [])
+
+
+@pytest.mark.verify
 @pytest.mark.parametrize(("seed", "period"), [(2011, 60), (2009, 60), (2000, 10), (2001, 10)])
 def test_random_history_keeps_the_invariants_at_a_long_period(seed, period):
     assert play(generate(seed)._replace(period=period)).violations == []

@@ -163,7 +163,8 @@ class EpisodeWriter:
             # The end of a rule or of a subject does not come from newer data.
             seen.evidence if seen.reason == Reason.RECOVERED else opened.evidence,
             max((at for at in held_at if at is not None), default=None),
-            view.has_majority and _needs_majority(incident, seen),
+            # A metered machine may not have noticed yet that it is cut off too.
+            view.has_majority and (incident.rule == CUT_OFF or _needs_majority(incident, seen)),
         )
 
 
