@@ -158,6 +158,7 @@ class Hop:
         period: The time between two rounds of `source`.
         has_fixed_peers: Whether `source` sends along a tree, and so chooses no peers.
         other_sends: The times at which `source` sent the update to other nodes meanwhile.
+        passed_over: When `source` first chose other peers, or else `NEVER`.
         reached: The number of nodes, except the origin, that got the update before `target`.
     """
 
@@ -172,6 +173,7 @@ class Hop:
     period: int
     has_fixed_peers: bool
     other_sends: Sequence[int]
+    passed_over: int
     reached: int
 
 

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
+from priomon_core.config import NEVER
 from priomon_core.metrics import ABSENT, Priority
 from priomon_core.purposes import Purpose
 from priomon_core.state.messages import Delta, Push
@@ -23,6 +24,8 @@ from priomon_sim.journey.waits import WaitReader
 from priomon_sim.protocol import ValuesMessage
 from priomon_sim.runner.build import Simulation
 from priomon_sim.strategies.demon import Counters
+
+ROUNDING_NS = 1000  # of a time that is converted from a node's own clock
 
 
 def _is_request(message: Any, purpose: int) -> bool:
@@ -40,10 +43,14 @@ class _Tagged(NamedTuple):
 
 
 class _Holder(NamedTuple):
-    """A generation of `node` that has had the update `since` then. `waits` is by tree neighbour."""
+    """A generation of `node` that has had the update `since` then.
+
+    `next_round` is the time of its first round with the update. `waits` is by tree neighbour.
+    """
 
     node: int
     since: int
+    next_round: int
     delivery: Datagram | None
     waits: dict[int, Wait]
 
@@ -94,7 +101,7 @@ class UpdateRecorder:
             self.awaited_count = len(self._awaited)
         else:
             self._awaited = {self._observer}
-        self._holders[change.slot] = origin = _Holder(change.node, driver.now, None, {})
+        origin = self._add_holder(change.slot, change.node, None)
         driver.clock.call_at(driver.now, lambda event: self._note_waits(origin))
         for at, action in self._simulation.plan.timeline.actions:
             if at > driver.now:
@@ -235,6 +242,11 @@ class UpdateRecorder:
             return self._waits.read(holding.node, target, holding.since)
         return wait
 
+    def _add_holder(self, slot: int, node: int, delivery: Datagram | None) -> _Holder:
+        next_round = self._waits.find_next_round(node)
+        self._holders[slot] = _Holder(node, self._driver.now, next_round, delivery, {})
+        return self._holders[slot]
+
     def _note_waits(self, holding: _Holder) -> None:
         for peer in self._waits.list_links(holding.node) or ():
             holding.waits[peer] = self._waits.read(holding.node, peer, holding.since)
@@ -255,8 +267,7 @@ class UpdateRecorder:
             delivery.has_update, delivery.wait = True, Wait.PROTOCOL
             self._attempts[node].append(delivery)
         delivery.is_useless = False
-        self._holders[slot] = holding = _Holder(node, driver.now, delivery, {})
-        self._note_waits(holding)
+        self._note_waits(self._add_holder(slot, node, delivery))
         if node in self._awaited:
             outcome = Outcome.OVERTAKEN if self._is_overtaken(slot) else Outcome.ARRIVED
             self._end([node], Ending(node, driver.now, outcome, slot))
@@ -346,12 +357,13 @@ class UpdateRecorder:
         ]
         is_direct = all(each.relay is None for each in requests + attempts)
         own = (each.wait for each in attempts if each.source == source.node)
+        wait = next(own, wait or Wait.ROUND)
         return Hop(
             source=source.node,
             target=target,
             since=source.since,
             until=until,
-            wait=next(own, wait or Wait.ROUND),
+            wait=wait,
             datagrams=sorted(requests + attempts, key=lambda each: each.sent),
             delivery=delivery,
             outages=self._waits.list_outages(source.node, target, is_direct),
@@ -362,5 +374,17 @@ class UpdateRecorder:
                 for each in self._sends[source.node]
                 if each.has_update and each.target != target and source.since <= each.sent <= last
             ],
+            passed_over=self._find_passing_over(source, target, wait),
             reached=self.count_reached(max(until - 1, source.since)),
         )
+
+    def _find_passing_over(self, source: _Holder, target: int, wait: Wait) -> int:
+        """Return when a holder first chose other peers than `target`, or else `NEVER`."""
+        sends = [each for each in self._sends[source.node] if each.sent >= source.since]
+        choices = [each for each in sends if each.has_update and each.target != target]
+        if wait is not Wait.ROUND:
+            return min((each.sent for each in choices), default=NEVER)
+        repair = self._driver.transport.ledger.labels[Purpose.REPAIR]  # which only answers a peer
+        times = [each.sent for each in choices if each.purpose != repair]
+        in_round = (d.target for d in sends if abs(d.sent - source.next_round) < ROUNDING_NS)
+        return min([*times, NEVER if target in in_round else source.next_round])

@@ -96,8 +96,8 @@ def _end_round(stage: Stage, hop: Hop) -> Iterator[Stage]:
     end = stage.end
     if stage.wait is Wait.ROUND:
         end = min(end, stage.start + hop.period)
-    if stage.wait in UNHINDERED and hop.other_sends and not hop.has_fixed_peers:
-        end = min(end, max(hop.other_sends[0], stage.start))
+    if stage.wait in UNHINDERED and not hop.has_fixed_peers:
+        end = min(end, max(hop.passed_over, stage.start))
     yield stage._replace(end=end)
     yield stage._replace(
         start=end, wait=Wait.LATE_ROUND if hop.has_fixed_peers else Wait.NOT_CHOSEN

@@ -53,6 +53,12 @@ class WaitReader:
         driver = self._driver
         return round(driver.nodes[node].strategy.settings.period / driver.clocks.rate(node))
 
+    def find_next_round(self, node: int) -> int:
+        """Return when a node's next round is due, in the simulation's time (ns)."""
+        driver = self._driver
+        left = driver.nodes[node].round_due - driver.clocks.to_local(node, driver.now)
+        return driver.now + round(left / driver.clocks.rate(node))
+
     def list_outages(self, source: int, target: int, is_direct: bool) -> list[Outage]:
         """Return the times in which a fault kept two nodes apart."""
         return [

@@ -70,7 +70,7 @@ def test_alarm_on_a_good_network_only_waits_for_a_reading_and_flies():
 
 
 def test_routine_update_waits_for_a_round():
-    journey = follow(spike(70), of="a", gossip={"strategy": "scuttlebutt"})
+    journey = follow(spike(70), of="a", by="b", gossip={"strategy": "scuttlebutt"})
 
     assert not journey.change.is_alarm
     assert time_waiting(journey, Wait.ROUND) == split_delay(journey)[Part.WAITING] > 0

@@ -101,6 +101,16 @@ def test_fanout_removes_the_time_of_not_being_chosen():
     )
 
 
+def test_wait_for_a_round_ends_with_the_nodes_own_round_and_not_with_its_answers():
+    def run(seed, fanout):
+        gossip = {"strategy": "scuttlebutt", "fanout": fanout}
+        settings = {"nodes": 10, "topology": COMPLETE, "duration": "28 s", "alarm_every": "50 ms"}
+        return follow(spike(node="node0"), of="node0", seed=seed, gossip=gossip, **settings)
+
+    assert [time_waiting(run(seed, 9), Wait.NOT_CHOSEN) for seed in range(3)] == [0, 0, 0]
+    assert time_waiting(run(0, 1), Wait.NOT_CHOSEN) > 0
+
+
 def test_node_that_was_not_chosen_is_named_with_the_sends_to_others():
     journeys = [follow_gossip(seed, "rumor", fanout=1) for seed in range(3)]
 
