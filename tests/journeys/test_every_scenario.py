@@ -32,7 +32,7 @@ ANSWERS = {
     "sim incidents": r"seed \d+: [\d,]+ messages?, .* Shared state",
     "sim play": r"results/\S+/play\.html",
     "sim run": r"nodes gossiped for .* Traffic [\d.]+ \w?B/s .* report: ",
-    "sim saving": r"(than the baseline|saturated line|never arrive).* report: ",
+    "sim saving": r"(The saving vs\. JSON is|saturated line|never arrive).* report: ",
     "sim sweep": r"runs: [1-9]\d* completed .*report: ",
     "sim tournament": r"(wins|winner).* runs: [1-9]\d* completed .*report: ",
     "sim tune": r"chosen: .* wrote \S+-tuned\.yaml",

@@ -71,7 +71,7 @@ def test_fault_costs_the_time_of_its_reason(cause, reason):
             {"alarm_every": "10 ms"},
             0.5,
         ),
-        (Part.RECOVERING, {"network": GOOD | {"loss": "40%"}}, {}, 0.1),
+        (Part.RECOVERING, {"network": GOOD | {"loss": "60%"}}, {}, 0.1),
         (Wait.QUEUE, {"network": GOOD | {"bandwidth": "16 kbit/s"}}, {}, 0.1),
     ],
     ids=["sampling", "loss", "queue"],
