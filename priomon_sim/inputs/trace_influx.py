@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from priomon_sim.inputs.csv_table import CsvTable
 from priomon_sim.inputs.influx_table import is_influx_header
-from priomon_sim.inputs.trace_columns import UNUSED_SHARES, Formula
+from priomon_sim.inputs.trace_columns import UNUSED_SHARES, Formula, find_formula
 from priomon_sim.inputs.trace_reading import Reading, list_names
 from priomon_sim.inputs.trace_rows import NAME_THE_MACHINES
 from priomon_sim.inputs.trace_wide import has_components
@@ -33,7 +33,9 @@ def find_influx_formulas(
         return {
             metric: Formula([(table.names.index(name), name)], is_unused_share=True)
             for metric, name in UNUSED_SHARES.items()
-            if name in table.names and reading.metrics.get(metric, name) is None
+            if name in table.names
+            and reading.metrics.get(metric, name) is None
+            and not _has_load(table, metric, reading.units[metric])
         }
     if any(reading.metrics.values()):
         return {}
@@ -60,6 +62,13 @@ def find_influx_formulas(
         reading.notes.append(f"InfluxDB's {' '.join(series)} was read as {metric}")
     value = table.names.index(VALUE), VALUE
     return {metric: Formula([value], unit=reading.units[metric], is_unused_share=is_unused)}
+
+
+def _has_load(table: CsvTable, metric: str, unit: str) -> bool:
+    """Return whether other columns give a metric. Telegraf's `cpu` only names a processor."""
+    formula = find_formula(table, metric, unit, None)
+    indexes = formula.indexes if formula else ()
+    return any(cell[:1].isdigit() for index in indexes for cell in table.cells(index))
 
 
 def _warn_of_unused_shares(table: CsvTable, fields: list[str], reading: Reading) -> None:

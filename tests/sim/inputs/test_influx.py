@@ -124,6 +124,14 @@ def test_unused_share_is_subtracted_from_100(tmp_path, text, metric):
     assert any(f"{metric} = 100 - " in note for note in trace.notes)
 
 
+@pytest.mark.parametrize(
+    "fields", [{"memory": [20, 25]}, {"used": [200, 250], "total": [1000, 1000]}], ids=str
+)
+def test_column_with_the_load_is_preferred_to_the_unused_share(tmp_path, fields):
+    text = pivot(available_percent=[90, 70], **fields)
+    assert replay(read(tmp_path, text, ["memory"])) == [[20, 25]]
+
+
 def test_naming_the_idle_share_as_the_load_gets_a_warning(tmp_path):
     (tmp_path / "a.csv").write_text(export("db", "usage_idle", [90, 70]))
     named = {"cpu": SimpleNamespace(columns=["_value"], scale=1)}
