@@ -71,8 +71,9 @@ exist only in agents, which [detect them](metric-definitions.md#detected-metrics
 STORED = """\
 # Result tables
 
-A results database has these tables and views. Read them with `priomon sim export`, `run.table(...)`
-or `run.db`. Times are seconds since the start of the run. A node's number is not the one in its
+A results database has these tables and views. Read them with `run.table(...)` or `run.db`, or write
+them as CSV, JSON or Parquet with [`priomon sim export`](sim-commands.md#priomon-sim-export).
+Times are seconds since the start of the run. A node's number is not the one in its
 name: join it with the table `node`, or use `export`, which adds columns such as `node_name`.
 """
 AGENTS = """\
