@@ -6,7 +6,6 @@ drop packets, as behind a broken IPv6 router, hide one that works.
 
 from __future__ import annotations
 
-import os
 import selectors
 import socket
 import time
@@ -15,6 +14,8 @@ from contextlib import suppress
 from itertools import chain, zip_longest
 from math import inf
 from typing import Any
+
+from priomon_node.platform.processes import describe_errno
 
 ATTEMPT_DELAY_SECONDS = 0.25  # the head start that each address of a name gets over the next one
 
@@ -104,5 +105,5 @@ def _await_attempt(attempts: selectors.BaseSelector, seconds: float) -> socket.s
     attempt: socket.socket = attempts.unregister(ended[0][0].fileobj).data
     if number := attempt.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
         attempt.close()
-        raise OSError(number, os.strerror(number))
+        raise OSError(number, describe_errno(number))
     return attempt
