@@ -2,8 +2,8 @@
 
 After a short partition, this agent or that machine refutes an accusation. That alone proves
 nothing, because a machine that was cut off accuses all others. Nor does a late update, which every
-repair of the tree causes. A gap needs both at about the same time. Over a metered line, updates are
-always late, so only a death opens a gap. Times are in ns.
+repair of the tree causes. A gap needs both at about the same time. Over a metered line, an update
+is late only after several send intervals. Times are in ns.
 """
 
 from __future__ import annotations
@@ -45,11 +45,13 @@ class Interruptions:
             silent_since = sampled_at if last is None else last.sampled_at
             self._streams[name] = _Stream(identity.key, version, sampled_at, silent_since)
             return
-        now, late = agent.now_ns(), LATE_PERIODS * agent.period
+        # Each metered line on the way can hold an update back for a send interval.
+        pace = agent.replica.pace(identity.key) + agent.replica.pace(agent.identity.key)
+        now, late = agent.now_ns(), LATE_PERIODS * (agent.period + pace)
         # One round carries only the last of its samples.
-        has_skipped = version - last.version > max(agent.period // agent.sample_every, 1)
-        is_metered = identity.budget or agent.identity.budget
-        if not is_metered and now - (last.sampled_at if has_skipped else sampled_at) > late:
+        round_length = agent.period + LATE_PERIODS * pace
+        has_skipped = version - last.version > max(round_length // agent.sample_every, 1)
+        if now - (last.sampled_at if has_skipped else sampled_at) > late:
             self._streams[name] = _Stream(last.key, version, sampled_at, last.sampled_at, now)
             self._check(name)
         else:

@@ -165,15 +165,37 @@ def test_gap_of_a_dead_machine_with_a_data_budget_promises_no_fetch():
 
 
 @pytest.mark.parametrize(
-    ("own_budget", "budget", "gaps"), [(0, 0, ["db"]), (0, 40, []), (40, 0, [])]
+    ("own_pace", "pace", "gaps"), [(0, 0, ["db"]), (0, 2, ["db"]), (0, 40, []), (40, 0, [])]
 )
-def test_late_update_over_a_metered_line_is_no_gap(own_budget, budget, gaps):
+def test_update_over_a_metered_line_is_late_only_after_some_send_intervals(own_pace, pace, gaps):
     opened = []
-    own = SimpleNamespace(name="web", budget=own_budget)
-    agent = SimpleNamespace(identity=own, period=1, sample_every=1, now_ns=lambda: 100)
+    agent = SimpleNamespace(period=1, sample_every=1, now_ns=lambda: 100)
+    agent.identity = SimpleNamespace(name="web", key=0)
+    agent.replica = SimpleNamespace(pace=[own_pace, pace].__getitem__)
     interruptions = Interruptions(agent, lambda name, _: opened.append(name))
-    peer = SimpleNamespace(name="db", key=1, budget=budget)
+    peer = SimpleNamespace(name="db", key=1)
     interruptions.note_update(peer, 1, 10)
     interruptions.note_refutation("web")  # a third machine was cut off, and has accused all
-    interruptions.note_update(peer, 2, 60)
+    interruptions.note_update(peer, 41, 60)
     assert opened == gaps
+
+
+@pytest.mark.verify
+def test_short_dropout_of_a_metered_line_is_a_gap_of_that_machine_alone():
+    with RecordedCluster(("history",)) as cluster:
+
+        def work(seconds):
+            for second in range(seconds):
+                cluster.cpu.update(dict.fromkeys(cluster.agents, 10 + second % 4 * 20))
+                cluster.wait(1)
+
+        cluster.start("web", "nas")
+        cluster.start("shop", data="5GB/month")
+        cluster.start("kiosk", data="100MB/month")
+        work(70)
+        cluster.isolate("shop")
+        work(5)
+        cluster.isolate()
+        work(70)
+        assert not any("died" in line for line in cluster.logged)
+        assert [gap["node"] for gap in cluster["web"].history.gaps.describe()] == ["shop"]
