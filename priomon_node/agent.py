@@ -193,6 +193,7 @@ class Agent(asyncio.DatagramProtocol):
         )
         self.datagram_errors = self._sender.errors
         self.ledger = self._sender.ledger
+        self.closed_ports = self._sender.closed_ports
         """All bytes that the gossip socket has sent, by purpose."""
         self.routes: Routes = Routes(
             self.replica, self.counters, self._sender.send_challenge, lambda: self.now_ns(), report
@@ -453,7 +454,7 @@ class Agent(asyncio.DatagramProtocol):
         peer = self.routes.paths.peer_at(exc.filename)
         if peer is None or (self.detection is not None and self.detection.reach.is_in_doubt(peer)):
             return
-        self._sender.closed_ports.add(peer)
+        self.closed_ports.add(peer)
         # If only one side is on loopback, the error may come from a machine other than the peer.
         own_host = ip_address(self.identity.address.host)
         is_same_scope = ip_address(peer.host).is_loopback == own_host.is_loopback
@@ -463,7 +464,7 @@ class Agent(asyncio.DatagramProtocol):
 
     def is_port_closed(self, address: str) -> bool:
         """Return whether the machine at `address` is up but reports that no agent listens there."""
-        return address in self._sender.closed_ports
+        return address in self.closed_ports
 
     def datagram_received(self, data: bytes, addr: tuple[Any, ...]) -> None:
         """Decrypt and decode a datagram, pass it to the node, and send the node's replies."""
@@ -775,7 +776,7 @@ class Agent(asyncio.DatagramProtocol):
         identity = self.replica.latest.current(event.name)
         if identity is not None and isinstance(event, Joined | Restarted | Refuted):
             # The agent is running again, so an earlier "port unreachable" error no longer applies.
-            self._sender.closed_ports.discard(identity.address)
+            self.closed_ports.discard(identity.address)
         self._report(f"node {logged_event_name(event, identity)}", **event_fields(event))
         for tracer in self.tracers:
             tracer.on_event(event)

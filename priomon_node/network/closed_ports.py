@@ -38,6 +38,17 @@ class ClosedPorts:
         """Record an ICMP "port unreachable" error from `address`."""
         self._refusals[str(address)] = 0, self._clock()
 
+    def presume(self, address: Address) -> bool:
+        """Believe another agent that `address` refuses datagrams, until own ones go unanswered.
+
+        Return whether that is still believed. Time alone does not end it, because an agent rarely
+        sends to a machine that it has not seen running.
+        """
+        tries, _ = self._refusals.get(str(address), (0, 0))
+        if tries < MAX_UNANSWERED_TRIES and str(address) not in self:
+            self._refusals[str(address)] = tries, self._clock()
+        return str(address) in self
+
     def discard(self, address: Address) -> None:
         """Record that an agent listens at `address` again."""
         self._refusals.pop(str(address), None)

@@ -32,7 +32,6 @@ from priomon_node.network.firewalls import is_blocked, name_lost_hubs
 from priomon_node.settings.rules import AWAY, Rule
 
 RULE_BY_STATE = {State.DEAD: DOWN, State.LEFT: AWAY}  # both rules share the incident `down`
-FIRST_HAND = (Reason.UNREACHABLE, Reason.AGENT_DEAD)
 REFUTATION_NS = 5 * SECOND  # how long a machine that sends again may take to refute its death
 
 
@@ -134,11 +133,14 @@ class Absences:
         if episode is not None and is_blocked(self._agent, machine.address):
             # Only the machines that reach it can tell whether the host still responds.
             machine = machine._replace(host_responds=episode.reason == Reason.AGENT_DEAD)
+        elif episode is not None and episode.reason == Reason.AGENT_DEAD:
+            is_closed = self._agent.closed_ports.presume(machine.address)
+            machine = machine._replace(host_responds=is_closed)
         reason, statement = wording.describe_absence(machine)
-        if reason == Reason.MISSING and episode is not None and episode.reason in FIRST_HAND:
+        if reason == Reason.MISSING and episode and episode.reason == Reason.UNREACHABLE:
             # This agent has started since, and knows less than the one that saw the machine fail.
             predicate = episode.problem.removeprefix(f"{name} ")
-            reason, statement = Reason(episode.reason), Statement("", predicate, episode.details)
+            reason, statement = Reason.UNREACHABLE, Statement("", predicate, episode.details)
         if reason == Reason.AGENT_DEAD and "severity" not in rule.explicit_keys:
             rule = replace(rule, severity="warning")
         since = machine.state_since_ns or 0
