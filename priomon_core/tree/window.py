@@ -9,9 +9,9 @@ the best proven rate sends in a round trip and `QUEUE_NS`. It applies only while
 overdue, so a fast line does not wait for it to grow.
 
 A late answer may only come from a distant peer. A queue on the node's line would keep the answers
-in order, so one that was *overtaken* by a quick answer shows a distance, and explains all answers
-that took about as long. On a satellite line, an answer is quick even if it takes twice as long as
-the quickest, because the peer may have such a line too.
+in order, so on a fast line, one that was *overtaken* by a quick answer shows a distance, and
+explains all answers that took about as long. On a satellite line, an answer is quick even if it
+takes twice as long as the quickest, because the peer may have such a line too.
 
 Bulk that does not fit is left out, and not kept for later. Anti-entropy fetches what a neighbour
 still lacks, which by then is much less, and often from a peer whose line is idle.
@@ -26,6 +26,7 @@ MIN_WINDOW_BYTES = 4000
 AMPLE_WINDOW_BYTES = 24_000  # a line that proves this much needs no window until an answer is late
 QUEUE_NS = SECOND // 2  # the queue that a full window builds
 LATE_NS = SECOND * 3 // 10  # an answer is late if it takes this much longer than the quickest one
+MAX_DISTANCE_NS = SECOND * 7 // 10  # adds a satellite line; more is a queue at the peer
 EXPIRY_NS = SECOND * 7 // 10  # once its answer is this late, bulk counts as gone
 OFFER_PAUSE_NS = SECOND // 16  # several offers fit into `LATE_NS`, because some get lost
 START_NS = 10 * SECOND  # a start lasts this long after the roster has grown quickly
@@ -62,7 +63,9 @@ class StartWindow:
 
     def _has_queue(self) -> bool:
         """Return whether an answer has been later than any known distance explains."""
-        return self._longest > self._distance + LATE_NS
+        if self._size < AMPLE_WINDOW_BYTES:  # the peers' lines may be slow too, and have queues
+            return self._longest + self._distance > 0
+        return self._longest > self._distance * 9 // 8
 
     def has_room(self, now: int) -> bool:
         """Return whether more bulk may be sent."""
@@ -99,7 +102,7 @@ class StartWindow:
         self._late_after = self._base + max(LATE_NS, self._base * 9 // 8)
         if round_trip <= self._late_after:
             self._cleared_at = max(self._cleared_at, now - round_trip)
-        elif now - round_trip < self._cleared_at:
+        elif now - round_trip < self._cleared_at and round_trip <= self._base + MAX_DISTANCE_NS:
             self._distance = max(self._distance, round_trip)
         else:
             self._longest = max(self._longest, round_trip)

@@ -57,14 +57,23 @@ def test_after_a_late_answer_the_window_is_what_the_line_has_proven():
 
 
 @pytest.mark.parametrize(
-    ("quick_at", "first", "room"), [(1050, 700, 4), (1200, 700, 100), (1200, 1000, 4)]
+    ("proven", "first", "quick_at", "second", "is_active"),
+    [
+        pytest.param(5, 650, 1200, 600, False, id="distance"),
+        pytest.param(5, 650, 1050, 600, True, id="not overtaken"),
+        pytest.param(5, 700, 1200, 600, True, id="later than the distance"),
+        pytest.param(5, 650, 1200, 850, True, id="too late for a distance"),
+        pytest.param(1, 100, 1200, 600, True, id="slow line"),
+    ],
 )
-def test_answer_that_a_quick_one_has_overtaken_explains_those_as_late(quick_at, first, room):
+def test_overtaken_answer_explains_others_as_late(proven, first, quick_at, second, is_active):
     window = starting()
+    fill(window, 0, proven)
+    window.note_answer(100 * MS, 100 * MS)
     window.note_answer(first * MS, 1000 * MS)
     window.note_answer(100 * MS, quick_at * MS)
-    window.note_answer(600 * MS, 1600 * MS)
-    assert fill(window, 2 * SECOND) == room
+    window.note_answer(second * MS, (1000 + second) * MS)
+    assert (fill(window, 2 * SECOND) < 100) == is_active
 
 
 def test_answer_confirms_only_the_bulk_before_its_offer():
