@@ -65,12 +65,17 @@ class Orphans:
         self._checked_at = now
         targets = []
         for key, since in list(self._owed_since.items()):
-            patience = self._replica.pace(key) * 3 // 2 + PATIENCE_PERIODS * self._period
             if not self._is_silent(key, since, now):
                 del self._owed_since[key]
-            elif now - since >= patience:
+            elif now - since >= self._choose_patience(key):
                 targets.append(key)
         return targets
+
+    def _choose_patience(self, key: int) -> int:
+        """Return how long to wait for a sign of life. A node presumed dead has lost no parent."""
+        peer = self._membership.peer_state(key)
+        periods = 1 if peer is not None and peer.was_presumed else PATIENCE_PERIODS
+        return self._replica.pace(key) * 3 // 2 + periods * self._period
 
     def note_probe(self, key: int) -> None:
         """Record that a ward has been probed."""

@@ -21,12 +21,12 @@ def find_limit(case, promise):
         return None
     if (case.graph, case.fault, case.nat) == ("chain", "partition", True) and promise in WRONG_DOWN:
         return "a node behind NAT and two firewalls can keep a verdict from its time alone"
-    if case.fault == "mute" and promise in ("false alerts", "duplicates"):
-        return "a node that only receives passes its roll calls, and cannot share its receipts"
+    if case.fault == "mute" and promise == "duplicates":
+        return "a node that only receives cannot share its receipts"
+    if (case.graph, case.budgets, case.loss, promise) == ("star", True, 20, "views"):
+        return "after an outage of the only hub, nobody confirms its suspicion of a metered node"
     if case.fault in UNSTEADY_FAULTS and promise == "own spending":
-        return (
-            "a metered node overspends if it keeps restarting or stalling, or loses most datagrams"
-        )
+        return "an unsteady metered node overspends"
     if case.budgets and case.fault in UNSTEADY_FAULTS and promise == "spending":
         return "an unsteady peer makes a metered node overspend"
     if case.budgets and case.period > 1 and promise in ALARMS:

@@ -11,7 +11,8 @@ from priomon_core.congestion.echoes import Echo
 from priomon_core.data_budget import MONTH
 from priomon_core.events import Died, Suspected
 from priomon_core.tree.links import IDLE_PULSE_PERIODS
-from tests.combinations.story import name_nodes
+from tests.combinations.cases import Case
+from tests.combinations.story import Story, name_nodes
 from tests.support.long_periods import AlarmCluster
 
 DEVICES = range(2, 6)
@@ -207,3 +208,25 @@ def test_follow_ups_leave_tokens_to_alarms_beside_a_critical_metric():
             assert known >= driver.publications.last_crossing(
                 server, driver.versions[server, server]
             )
+
+
+@pytest.mark.parametrize("fault", ["crash", "leave"])
+def test_metered_node_backs_off_while_its_only_hub_is_down(fault):
+    star = nx.star_graph([name_nodes([node]) for node in range(6)])
+    data = {"budget": "10 MB/month", "nodes": name_nodes([4, 5])}
+    faults = [{"kind": fault, "at": 300, "nodes": name_nodes([0]), "back_after": 2000}]
+    settings = {"topology": star, "data": data, "faults": faults, "duration": 4000}
+    cluster = AlarmCluster(6, 1, rounds=300, is_idle=True, **settings)
+    driver = cluster.driver
+    driver.on_send = None
+    before = driver.traffic.budget_spent(4)
+    cluster.run(2000)
+    assert driver.traffic.budget_spent(4) - before <= 2 * BUDGET * 2000 * SECOND / MONTH
+    device = driver.nodes[4]
+    limit = 2 * device.replica.pace(device.replica.key) // SECOND
+    assert cluster.seconds_until(lambda: device.strategy._core_parent() == 0, limit) < limit
+
+
+def test_node_behind_nat_learns_of_a_death_that_it_has_missed_in_a_partition():
+    case = Case("partition", "device", "complete", 10, False, True, True, True, False)
+    assert [str(outcome) for outcome in Story(case, 1).run() if outcome.is_broken] == []

@@ -36,8 +36,9 @@ def test_only_public_machine_joins_those_behind_nat_although_it_has_a_budget(dat
     assert fleet.take_deaths() == {leaf}
 
 
-def test_gateway_is_found_among_shops_with_larger_budgets():
-    fleet = WatchedFleet(site("200 MB") | {"shop": group(6, "2 GB", reaches="office")}, seed=4)
+@pytest.mark.parametrize("seed", [2, 3])
+def test_gateway_is_found_among_shops_with_larger_budgets(seed):
+    fleet = WatchedFleet(site("200 MB") | {"shop": group(6, "2 GB", reaches="office")}, seed)
     assert fleet.take_deaths() == set()
     assert list_gateways(fleet) == fleet.members("gateway")
 
