@@ -19,6 +19,9 @@ A second row follows if the incident had a cause, or was silenced throughout.
 
     kind   context KEY
     text   maintenance|unplanned CAUSE
+
+Pairing the events "fired" and "resolved" instead would have to parse their text, and each agent has
+its own times for them. Incidents from before 0.4.0 have no episode, and so no duration.
 """
 
 from __future__ import annotations

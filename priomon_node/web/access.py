@@ -10,6 +10,9 @@ proxies add, and those of an unconfigured nginx by its use of HTTP/1.0.
 Other websites run in browsers that hold the cookie. Their requests are recognized by headers that
 browsers set and scripts cannot change. Requests without a token must also have a loopback name in
 the Host header, which defeats DNS rebinding.
+
+The paths that need no password are all listed here, even the monitor's, so that they can be
+reviewed in one place. Only the status page is middleware in front of that list.
 """
 
 from __future__ import annotations

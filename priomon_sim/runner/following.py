@@ -2,6 +2,10 @@
 
 The choice depends on the workload and the faults, but not on the protocol's settings, so runs that
 compare those settings follow the same nodes.
+
+One peer is enough for a real example, and the measures cover all observers. The views of all nodes
+would multiply the stored values by the cluster's size, and their median is a value that no node
+had.
 """
 
 from __future__ import annotations

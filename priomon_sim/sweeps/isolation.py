@@ -2,6 +2,9 @@
 
 A worker imports the user's code once, and forks for each run. Where that is impossible or unwanted,
 the runs share a process, which restores what it can between them.
+
+A serial sweep does not fork, because that would copy the buffers of open files, and lose the
+caller's threads. The cost is that a library's own state is not restored.
 """
 
 from __future__ import annotations

@@ -10,6 +10,10 @@
 
 Each metric is a family whose name ends in its base unit, such as priomon_node_cpu_ratio. Series
 that were renamed are also exported under their old names, at the end.
+
+prometheus_client is not used, because it builds the whole response in memory. For 116,000 series,
+that takes 80 MB more and over three times the CPU time of streaming them. Its process metrics also
+exist only on Linux. The tests parse the output with that library.
 """
 
 from __future__ import annotations

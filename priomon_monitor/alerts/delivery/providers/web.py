@@ -1,4 +1,9 @@
-"""The channels that post JSON over HTTP: webhooks, ntfy and Alertmanager."""
+"""The channels that post JSON over HTTP: webhooks, ntfy and Alertmanager.
+
+They use urllib, because each message is sent by a process of its own, to which aiohttp would add
+0.3 s of CPU time and 17 MB. It would replace only the handlers that refuse redirects and cancel an
+outdated message.
+"""
 
 from __future__ import annotations
 
