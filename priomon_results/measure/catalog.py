@@ -311,10 +311,11 @@ def _match_identifier(text: str, names: Sequence[str]) -> list[str]:
     wanted = measure_identifier(text)
     wanted = measure_identifier(NAME_ALIASES.get(wanted, wanted))
     relations = set(text) & set("<=>≤≥")  # "delay < 1 s" never means "delay > 1 s"
+    renamed = measure_identifier(FORMER_LABELS.get(wanted, wanted))
     names = [name for name in names if relations <= set(name + measure_label(name))]
     return (
         [name for name in names if measure_identifier(name) == wanted]
         or [name for name in names if measure_identifier(name) == f"{wanted}_last"]
         or [name for name in names if measure_identifier(measure_label(name)) == wanted]
-        or [name for name in names if name == FORMER_LABELS.get(wanted)]
+        or [name for name in names if measure_identifier(name) == renamed]
     )
