@@ -13,6 +13,7 @@ from tests.support.wire_recount import BY_KIND, WireRecount
 
 NAMES = ("n0", "n1", "n2", "n3")
 GOSSIP_KINDS = {*BY_KIND, 0x42, 0x50, 0x52, 0x60}
+MAX_SECONDS = 300  # agents relay only once a random choice has paired the two behind the firewall
 
 
 @pytest.fixture(scope="module")
@@ -38,7 +39,9 @@ def cluster():
         cluster.latency = lambda source, target: cluster.random.uniform(0.01, 0.03)
         cluster.cut = lambda *ends: {end.host for end in ends} == {"10.0.0.3", "10.0.0.4"}
         cluster.start(*NAMES)
-        for step in range(30):
+        for step in range(MAX_SECONDS):
+            if step >= 30 and any(each.bytes.get("relaying") for each in cluster.recounts.values()):
+                break
             cluster[NAMES[step % 4]].hardware.set_memory(10 + 15 * (step % 5))
             cluster.wait(1)
         yield cluster

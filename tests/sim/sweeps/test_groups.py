@@ -128,9 +128,9 @@ def test_range_of_budgets(file):
 def test_spellings_that_can_mean_only_one_unit(file):
     for text in ("10 Mbps", "10mbps", "10000 Kbps", "0,01 Gbps", "10 MBit/s", "1e7 bps"):
         assert RATE.parse(text) == 1_250_000
-    for text in ("2GB/mo", "2 GB/Month", "2 GB / month", "2000 MB per month"):
+    for text in ("2GB/mo", "2 GB/Month", "2 gb/mo", "2 GB / month", "2000 MB per month"):
         assert BUDGET.parse(text) == 2 * 10**9
-    for quantity, text in ((RATE, "10 Mb/s"), (RATE, "10 MBPS"), (BUDGET, "2 gb/mo")):
+    for quantity, text in ((RATE, "10 Mb/s"), (RATE, "10 MBPS"), (BUDGET, "2 Gbit/mo")):
         with pytest.raises(SettingError):
             quantity.parse(text)
     both = {"description": ["1 Mbps", "2 Mbps"], "groups.shops.bandwidth": ["1 Mbps", "2 Mbps"]}
