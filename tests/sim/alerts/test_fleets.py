@@ -191,3 +191,10 @@ def test_chaos_on_a_fleet_reports_most_outages_once(groups):
     assert result.counts["lost"] <= reported / 8, result.findings
     assert result.counts["twice"] + result.counts["end twice"] <= 1, result.findings
     assert not result.counts["false"], result.findings
+
+
+@pytest.mark.parametrize("seed", seeds(2))
+def test_metered_shops_report_a_short_outage_of_their_only_hub(seed):
+    fleet = AlertingFleet(star(1, 4, "50 MB"), outage("hub", 150), seed=seed)
+    fleet.run_to(170)
+    assert [change[:2] for change in fleet.list_changes()] == [("down hub-0", True)]
