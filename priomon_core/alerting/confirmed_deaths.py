@@ -49,10 +49,12 @@ class ConfirmedDeaths:
         if now < self._call_at:
             return
         if self._confirm_majority(self._call_at, now):
-            self._call_at, self._pause = None, 0
             texts = {f"{PREFIX}{key}": str(number) for key, number in incarnations.items()}
             with suppress(StoreFullError):  # the page shows that
                 node.stores.incidents.put(texts, now, LIFETIME_NS)
-        elif now - self._call_at >= ROLL_CALL_NS:
-            self._pause = min(max(2 * self._pause, MIN_PAUSE_NS), MAX_PAUSE_NS)
-            self._call_at = now + self._pause
+                self._call_at, self._pause = None, 0
+                return
+        elif now - self._call_at < ROLL_CALL_NS:
+            return
+        self._pause = min(max(2 * self._pause, MIN_PAUSE_NS), MAX_PAUSE_NS)
+        self._call_at = now + self._pause
