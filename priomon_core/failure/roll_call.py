@@ -15,6 +15,9 @@ A *witness* is a node that has been heard since the trouble began. During a *rol
 Behind a queue or under heavy packet loss, running nodes are silent too, and more probes would do
 harm. So there is no roll call while a queue is likely or while suspects are coming back, and a node
 adds probes only while its witnesses answer reliably.
+
+A minority's verdict gets a *retrial* when the majority is back, and another node has that suspect.
+Its holder confirms no suspicion of the dead, but may be the only neighbour that can judge.
 """
 
 from __future__ import annotations
@@ -25,11 +28,11 @@ from random import Random
 from priomon_core.config import NEVER
 from priomon_core.congestion import Congestion
 from priomon_core.congestion.symptoms import DetectionTimeouts
-from priomon_core.failure.liveness import Membership
+from priomon_core.failure.liveness import SELF_DOUBT_PERIODS, Membership
 from priomon_core.failure.partners import MANY_SUSPECTS, Partners
 from priomon_core.failure.suspicion import MAX_CONFIRMATIONS
 from priomon_core.failure.swim import Awareness
-from priomon_core.state.messages import State
+from priomon_core.state.messages import Claim, State
 
 PROBES_PER_FAILURE = 1 + MAX_CONFIRMATIONS  # as many as a suspect needs accusers
 MAX_PROBES = 8  # per round, of nodes that have not been heard
@@ -63,6 +66,7 @@ class RollCall:
         self._failed_at = -NEVER
         self._owed = 0  # the probes that failed probes have earned
         self._reported: dict[int, None] = {}  # an ordered set; see `note_report`
+        self._retrials: dict[int, int] = {}  # when each began
 
     def note_failure(self, now: int) -> None:
         """Record that one of this node's probes has failed."""
@@ -76,6 +80,38 @@ class RollCall:
         has_room = self._membership.is_active and len(self._reported) < MAX_PROBES
         if has_room and self._is_live_peer(key) and self._is_safe(now):
             self._reported[key] = None
+
+    def open_retrial(self, suspicion: Claim, now: int) -> bool:
+        """Return whether to probe a dead node, given another node's credible suspicion of it."""
+        membership, key = self._membership, suspicion.key
+        self._retrials = {k: at for k, at in self._retrials.items() if self._is_open(at, now)}
+        if key in self._retrials or len(self._retrials) == MAX_PROBES:
+            return False
+        if suspicion.accuser == membership.replica.key or not self._may_uphold(key, now):
+            return False
+        if suspicion.incarnation != membership.peer_states[key].incarnation:
+            return False
+        self._retrials[key] = now
+        return True
+
+    def close_retrial(self, key: int, now: int) -> None:
+        """Uphold the verdict on a node whose probe has failed, if that was its retrial."""
+        if self._is_open(self._retrials.pop(key, -NEVER), now) and self._may_uphold(key, now):
+            self._membership.uphold_death(key, now)
+
+    def _is_open(self, began_at: int, now: int) -> bool:
+        return now - began_at < WITNESS_PERIODS * self._membership.period
+
+    def _may_uphold(self, key: int, now: int) -> bool:
+        """Return whether a minority's verdict is old, and this node is fit to judge again."""
+        membership, peer = self._membership, self._membership.peer_state(key)
+        if peer is None or peer.state != State.DEAD or not peer.is_minority_view:
+            return False
+        if now - peer.since < SELF_DOUBT_PERIODS * membership.period or key in membership.presumed:
+            return False
+        if membership.time_to_reach(key) or membership.replica.is_spared(membership.replica.key):
+            return False
+        return not membership.doubts_itself and membership.sees_majority(now) and self._is_safe(now)
 
     def is_recent(self, heard_at: int) -> bool:
         """Return whether a message from that time makes its sender a witness."""

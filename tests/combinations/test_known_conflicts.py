@@ -230,3 +230,11 @@ def test_metered_node_backs_off_while_its_only_hub_is_down(fault):
 def test_node_behind_nat_learns_of_a_death_that_it_has_missed_in_a_partition():
     case = Case("partition", "device", "complete", 10, False, True, True, True, False)
     assert [str(outcome) for outcome in Story(case, 1).run() if outcome.is_broken] == []
+
+
+@pytest.mark.parametrize("seed", [31, 44])
+def test_spokes_learn_of_a_death_that_their_hub_has_seen_while_it_was_deaf(seed):
+    case = Case("deaf", "server", "hub", 10, False, True, False, False, True)
+    outcomes = {outcome.promise: outcome.value for outcome in Story(case, seed).run()}
+    assert outcomes["deaths"] == 0
+    assert outcomes["views"] <= 20 * case.period  # ten of self-doubt, and a probe in poor health
