@@ -21,7 +21,7 @@ from priomon_core.config import NEVER, SECOND
 from priomon_core.data_budget import CONTACT_BURST, TokenBucket, call_interval
 from priomon_core.failure.liveness import Membership
 from priomon_core.relays import Relays
-from priomon_core.state.messages import ACCUSATIONS, Claim, Digest, Message, State
+from priomon_core.state.messages import ACCUSATIONS, Call, Claim, Digest, Message, State, Summary
 
 MAX_SILENCE_NS = 24 * 3600 * SECOND  # caps the waits for a node with a tiny data budget
 IDLE_PERIODS = 5  # even with a large budget, a node in an idle tree may send only this often
@@ -164,6 +164,24 @@ class BudgetRules:
                 self._membership.rebroadcast(key)
 
     # Restoring the contact
+
+    def leads_to_strangers(self, message: Message) -> bool:
+        """Return whether a message shows a cluster beyond the known nodes, which are all metered.
+
+        Gossip would hardly find it: a gateway with a small budget is spared by both sides, and
+        assumes that an unknown root has no larger budget than its own.
+        """
+        replica = self._replica
+        if replica.roster_size == 1:
+            return False  # a newcomer asks anyway
+        if isinstance(message, Call) and replica.is_spared(message.sender):
+            return not all(map(self._is_known, {message.requester, message.target} - {0}))
+        if not isinstance(message, Summary) or message.forced or message.pulse is None:
+            return False
+        return message.pulse.number > 0 and not self._is_known(message.pulse.root)
+
+    def _is_known(self, key: int) -> bool:
+        return self._replica.known(key) is not None
 
     def may_call(self, now: int) -> bool:
         """Return whether this node may test its line with another ping, and if so, count that."""

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.combinations.fleets import FleetCase, FleetStory
 from tests.support.watched_fleet import WatchedFleet, group, shops, site
 
 
@@ -68,3 +69,14 @@ def test_shops_behind_a_firewall_are_no_gateways():
     fleet.driver.stop(fleet.members("office")[0])
     fleet.run(60)
     assert list_gateways(fleet) == []
+
+
+@pytest.mark.parametrize(
+    ("layout", "seed"), [("site", 32), ("site", 59), ("levels", 15), ("levels", 35)]
+)
+def test_site_with_larger_budgets_than_its_gateways_joins_under_heavy_loss(layout, seed):
+    case = FleetCase(layout, "parent", "restart", "tight", "ample", 1, 20, False)
+    fleet = FleetStory(case, seed).fleet
+    fleet.run(60)
+    nodes = fleet.driver.nodes
+    assert {node.replica.roster_size for node in nodes} == {len(nodes)}
