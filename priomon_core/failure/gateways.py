@@ -93,10 +93,11 @@ class Gateways:
 
     def _take_turn(self, keys: list[int], now: int) -> list[int]:
         """Return the node that has been asked least, unless all have been asked too often."""
-        replica, requests = self._replica, self._requests
+        requests = self._requests
+        paces = {key: max(self._replica.pace(key), 1) for key in keys}  # 0 if its budget has gone
         self._random.shuffle(keys)
-        keys.sort(key=lambda key: (-requests[key].count(replica.pace(key), now), replica.pace(key)))
-        return [key for key in keys[:1] if requests[key].take(replica.pace(key), now)]
+        keys.sort(key=lambda key: (-requests[key].count(paces[key], now), paces[key]))
+        return [key for key in keys[:1] if requests[key].take(paces[key], now)]
 
     def _can_help(self, key: int, target: int) -> bool:
         if key == target or not self._may_be_gateway(key) or not self._is_alive(key):
