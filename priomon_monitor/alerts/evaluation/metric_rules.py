@@ -206,7 +206,7 @@ class MetricRules:
             return observation._replace(rule=rule)
         if isinstance(observation, Unknown) or not (is_open or key in view.active):
             return observation
-        if machine.name in view.starting and lacks_reading(machine, rule):
+        if filesystem is None and machine.name in view.starting and lacks_reading(machine, rule):
             return Unknown("the machine has not taken its first reading yet")
         return self._name_changed_threshold(observation, rule, incident, machine)
 
