@@ -185,7 +185,7 @@ def test_machines_that_cannot_record_are_named_and_the_rest_is_written(cluster):
     result = export(cluster, "15s")
     assert result["recorded"] == ["a-port", "a1"]
     reasons = {
-        "a-stopped": "not running",
+        "a-stopped": "is stopped or cannot be reached",
         "a-restarted": "may have restarted",
         "a-old": r"older release \(0.5.0\)",
         "b-closed": "check its setting `http`",

@@ -181,7 +181,7 @@ def test_report_has_the_verdict_all_entries_and_the_plots(
         "PrioMon tournament",
     ):
         assert part in html, part
-    assert html.count("<figure><svg") == 4
+    assert html.count("<figure><svg") == len(names) // 2
 
 
 def test_frontier_plot_has_a_panel_per_setting_with_the_reference_cost_and_the_goal(

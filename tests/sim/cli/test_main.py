@@ -582,7 +582,7 @@ from priomon_sim.runner import progress
 from priomon_sim.cli.main import main
 
 @contextmanager
-def run_progress(scenario, quiet):
+def run_progress(scenario, quiet, doing):
     yield lambda now: print("probe", flush=True)
 
 progress.run_progress = run_progress

@@ -204,11 +204,11 @@ def limit(place, bandwidth):
 @pytest.mark.parametrize("place", ["every node", "a site", "the last third"])
 def test_saving_is_given_on_a_fast_line_but_not_on_a_choked_one(place):
     fast, slow = (sim.run(**RESTLESS, **limit(place, rate)) for rate in ("1 Mbit/s", "400 bit/s"))
-    assert "times less" in repr(fast) and "bottleneck" not in repr(fast)
+    assert "Saving vs. JSON" in fast.plot("saving")._repr_svg_() and "bottleneck" not in repr(fast)
     assert "baseline is computed, and the warm-up is left out" in fast.plot("saving")._repr_svg_()
     assert "bottleneck" in repr(slow) and "400 bit/s" in repr(slow)
     for text in (slow._repr_html_(), slow.plot("saving")._repr_svg_()):
-        assert "times less" not in text and "encoding" not in text
+        assert "vs. JSON" not in text and "times less" not in text and "encoding" not in text
 
 
 @pytest.mark.verify
