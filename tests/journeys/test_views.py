@@ -11,6 +11,8 @@ from tests.journeys.reader import read_report, run
 
 pytestmark = pytest.mark.journeys
 
+# With more loss, the advice on a late alarm can take the place of the summary's table of metrics.
+SCENARIO = "scenarios/live-alarms.yaml --set network.loss=10%"
 CHANGES = {"nodes": "12", "gossip.period": "1 s", "metrics.cpu.priority": "low"}
 # Where a summary shows each figure.
 SUMMARY = {
@@ -31,9 +33,9 @@ def read_summary(text):
 
 
 def test_every_view_has_the_same_figures(empty_folder):
-    run("priomon sim scenarios/live-alarms.yaml -o . --set gossip.period=500ms")
+    run(f"priomon sim {SCENARIO} -o . --set gossip.period=250ms")
     options = " ".join(f"--set '{path}={value}'" for path, value in CHANGES.items())
-    summary = run(f"priomon sim scenarios/live-alarms.yaml -o . {options}")
+    summary = run(f"priomon sim {SCENARIO} -o . {options}")
     with closing(sqlite3.connect("live-alarms.db")) as database:
         stored = dict(database.execute("SELECT measure, value FROM headlines WHERE run = 2"))
         settings = database.execute("SELECT setting, value FROM changed_settings WHERE run = 2")
@@ -52,7 +54,7 @@ def test_every_view_has_the_same_figures(empty_folder):
 
     grid = ", ".join(f"{path}: [{value}]" for path, value in CHANGES.items())
     sweep = f"--set 'sweep={{seeds: 1, grid: {{{grid}}}}}'"
-    run(f"priomon sim sweep scenarios/live-alarms.yaml -o . --on serial {sweep}")
+    run(f"priomon sim sweep {SCENARIO} -o . --on serial {sweep}")
     html = Path("sweep.html").read_text("utf-8")
     cells = dict(re.findall(r'data-head="([^"]*) \([^"]*">([\d.]+)', html))
     assert {name: float(cells[name]) for name in SUMMARY} == figures
