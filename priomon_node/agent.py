@@ -193,8 +193,8 @@ class Agent(asyncio.DatagramProtocol):
         )
         self.datagram_errors = self._sender.errors
         self.ledger = self._sender.ledger
-        self.closed_ports = self._sender.closed_ports
         """All bytes that the gossip socket has sent, by purpose."""
+        self.closed_ports = self._sender.closed_ports
         self.routes: Routes = Routes(
             self.replica, self.counters, self._sender.send_challenge, lambda: self.now_ns(), report
         )

@@ -77,6 +77,7 @@ class FakeAgent:
         self.counters = {"datagrams_sent": 3, "dropped_forged": 1, "dropped_unknown_key": 2}
         self.now = 0
         self.refused: set[str] = set()  # addresses whose UDP port is closed
+        self.closed_ports = SimpleNamespace(presume=lambda address: str(address) in self.refused)
         self.node: Any = FakeNode(self)
         self.registry = MemberRegistry(self.node)
 
