@@ -3,6 +3,19 @@
 # agents, explanations, fleets, simulations: patterns for the paths that compare.py prints, by program
 # changelog: words from the release's entry in CHANGELOG.md
 
+0.13.0:
+  - simulations: [strategy rumor.*]
+    reason: Without a detector, rumor sent empty probes that nothing read.
+    changelog: sends no probes without a failure detector
+
+  - simulations: [strategy tree.*, own filter.*]
+    reason: These runs use the tree, whose starts and pushes have another timing.
+    changelog: The protocol's timing has changed
+
+  - simulations: [healed partition.agreement.seconds, healed partition.detection.cut_off_deaths.*]
+    reason: Failure detection probes differently, and this partition of 4 s ends near a timeout.
+    changelog: The protocol's timing has changed
+
 0.12.0:
   - simulations: [strategy tree.*, own filter.*, run.start_up.bytes_per_node]
     reason: These runs use the tree under loss, whose new links and requests now survive a lost datagram.
