@@ -268,25 +268,41 @@ def nothing(*_: object) -> int:
 
 # For each heuristic, a name in priomon_core and the replacement that switches the heuristic off.
 HEURISTICS: dict[str, tuple[str, Any]] = {
+    # Limits the cluster's control traffic; see `branches`.
     "budget": ("congestion.budget.ControlBudget.note_delay", nothing),
+    # Limit the catching up after an outage; see `late-outage`.
     "slow-start": ("congestion.symptoms.DetectionTimeouts._start_slowly", nothing),
     "few-links": ("congestion.interface.PAIRS_PER_LINK", 1),
-    "path-limits": ("congestion.path_limits.rate_at", lambda delay: 10**9),
-    "blocking": ("congestion.controller.Controller.is_jammed", nothing),
+    # Nearly stops the tree links behind a long queue; see `crowded-start`.
     "draining": ("congestion.budget.ControlBudget.drain_rate", nothing),
-    "jitter-test": ("congestion.controller.MAX_JITTER_NS", 0),
+    # Assumes a queue if many nodes are suspected at the start; see `deep-start`.
+    "early-budget": ("congestion.symptoms.DetectionTimeouts._is_crowded_start", nothing),
+    # Lets a restarted node look for a near parent first; see `power-cuts`.
+    "local-first": ("tree.sites.NEW_ROUNDS", 0),
+    # Links each site to a nearby one; see `long-chain`.
+    "nearer-sites": ("tree.sites.NEARER_FACTOR", math.inf),
+    # Slows the tree links that cross a queue; see `overloaded`.
+    "path-limits": ("congestion.path_limits.rate_at", lambda delay: 10**9),
+    # Keeps timeouts long while a queue comes and goes; see `overloaded`.
+    "peak-delay": ("congestion.paths.Paths.peak_delay", nothing),
+    # Finds a line's speed, and stays below it; see `symmetric`.
     "capacity": ("congestion.capacity.Capacity._downlink", 10**9),
+    # Limit a nearly full line before it drops updates; see `nodes-32k`.
     "full-link": ("congestion.controller.Controller._is_full", nothing),
     "early-checks": ("congestion.controller.Controller._is_queue_likely", nothing),
-    "harmless-rate": ("congestion.controller.HARMLESS_BYTES", 0),
+    # Measures a slow uplink; see `asymmetric`.
     "trains": ("congestion.capacity.Capacity.needs_train", nothing),
+    # Find the speed of a line that allows bursts; see `token-buckets`.
     "shapers": ("congestion.capacity.Capacity.note_queue", nothing),
-    "hearsay": ("congestion.timeouts.note_slow_suspect", nothing),
-    "peak-delay": ("congestion.paths.Paths.peak_delay", nothing),
-    "early-budget": ("congestion.symptoms.DetectionTimeouts._is_crowded_start", nothing),
-    "local-first": ("tree.sites.NEW_ROUNDS", 0),
-    "nearer-sites": ("tree.sites.NEARER_FACTOR", math.inf),
+    "harmless-rate": ("congestion.controller.HARMLESS_BYTES", 0),
+    # Tells jitter from a queue; see `jitter`.
+    "jitter-test": ("congestion.controller.MAX_JITTER_NS", 0),
+    # Relieves a slow node; see `slow-minority`.
     "stepping-down": ("congestion.Congestion.is_slower_than_peers", nothing),
+    # Keep a slow node from being declared dead; see `deep-queues`.
+    "blocking": ("congestion.controller.Controller.is_jammed", nothing),
+    "hearsay": ("congestion.timeouts.note_slow_suspect", nothing),
+    # Stops copies that keep a queue full; see `short-queues`.
     "copy-breaker": ("tree.redundancy.CRITICAL_FAILURE_RATE", 1),
 }
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
+from collections.abc import Mapping
 from pathlib import Path
 
 from benchmarks.figures.commands import sweep
@@ -11,6 +12,7 @@ from benchmarks.figures.pages import ROOT, publish_picture
 from benchmarks.figures.simulations import read_sweep
 from benchmarks.tables import format_table
 from priomon_results.measure.names import DETECTION_TIME
+from priomon_results.sweep.table import Value
 
 NEZHA_DAY = "2023-01-29"
 # The variable NEZHA can name another file.
@@ -21,6 +23,9 @@ MEASURES = {
     "cpu: true error p99": "Error p99 (points)",
     DETECTION_TIME: "Detection time (s)",
 }
+# The pictures of filters.yaml have all points, and its tables only these.
+TABULATED_SECONDS = (2, 10)
+TABULATED_BOUNDS = (5, 40)
 
 
 def workstation(folder: Path) -> str:
@@ -51,6 +56,16 @@ def nezha(folder: Path) -> str | None:
     return _publish(sweep("filters", folder, options), "filters-nezha")
 
 
+def _is_tabulated(axes: Mapping[str, Value]) -> bool:
+    if "sample_every" not in axes:
+        return True
+    if axes["filter"] != "none":
+        return axes["metrics.cpu.bound"] in TABULATED_BOUNDS
+    if axes["sample_every"] == "period":
+        return axes["gossip.period"] in (1, *TABULATED_SECONDS)
+    return axes["sample_every"] in TABULATED_SECONDS
+
+
 def _publish(results: Path, picture: str) -> str:
     publish_picture(results / "plots/sweep-error.svg", picture)
     rows = []
@@ -60,6 +75,8 @@ def _publish(results: Path, picture: str) -> str:
         table.points(), key=lambda each: curves.index(each["bytes per node"].axes["description"])
     ):
         axes = point["bytes per node"].axes
+        if not _is_tabulated(axes):
+            continue
         if "sample_every" not in axes:
             setting = f"`{axes['filter']}`, period {axes['gossip.period']:g} s"
         elif axes["filter"] == "none" and axes["sample_every"] == "period":

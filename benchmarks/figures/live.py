@@ -15,7 +15,7 @@ from priomon_results.sweep.live import compare_modes
 from priomon_results.sweep.table import read_table
 
 SEEDS = "--seeds 601..603"  # do not tune the protocol or the model on these
-HEADINGS = ("Measure", "Simulated", "Live", "Difference", "Accepted", "Verdict")
+HEADINGS = ("Measure", "Simulated", "Live", "Difference")  # the verdict names any that is outside
 
 
 def compare(name: str, options: str, folder: Path) -> str:
@@ -30,7 +30,7 @@ def compare(name: str, options: str, folder: Path) -> str:
         examination = run["live"].get("examination")
         if examination and examination["finding"]:
             verdict += f" Checkers, seed {run['live']['seed']}: {examination['verdict']}."
-    table = format_table(HEADINGS, [row.cells() for row in comparison.judged])
+    table = format_table(HEADINGS, [row.cells()[: len(HEADINGS)] for row in comparison.judged])
     return f"```console\n$ python {command}\n```\n\n{table}\n\n{verdict}"
 
 

@@ -14,12 +14,11 @@ from priomon_results.formatting import format_factor, format_number, format_perc
 from priomon_results.measure.saving import find_saving
 from priomon_results.measure.traffic_cut import read_cut
 from priomon_results.store import Store
-from priomon_results.sweep.table import SweepTable, read_table
-from priomon_results.sweep.tournament import rank_strategies
+from priomon_results.sweep.table import SweepTable, format_level, read_table
+from priomon_results.sweep.tournament import Tournament, rank_strategies
 from priomon_sim.sweeps.plan import load_plan
 
 WORKLOADS = ("idle", "typical", "busy", "recorded")  # in the order of filter-saving.yaml
-TOURNAMENT_COLUMNS = 8  # the settings, the verdict, the saving, the traffic and the lag
 
 
 def read_sweep(results: Path) -> SweepTable:
@@ -85,15 +84,29 @@ def tournament(folder: Path) -> str:
     simulate(f"tournament {scenario} --set sweep.seeds=1 --on serial --quiet", folder)
     publish_picture(results / "plots/growth.png", "tournament-growth")
     goals = load_plan(folder / scenario, []).goals
-    findings = rank_strategies(read_sweep(results), goals).findings()
+    ranking = rank_strategies(read_sweep(results), goals)
+    findings = ranking.findings()
+    standings, _ = findings.sections
     notes = " ".join(section.note for section in findings.sections)
-    paragraphs = ["\n".join(sentence for sentence in findings.sentences if sentence not in notes)]
-    for section in findings.sections:
-        columns = [*zip(section.headings, *section.rows, strict=True)][:TOURNAMENT_COLUMNS]
-        filled = [column for column in columns if set(column[1:]) != {"-"}]
-        headings, *rows = zip(*filled, strict=True)
-        paragraphs += [f"**{section.title}**", format_table(headings, rows)]
-    return "\n\n".join(paragraphs)
+    verdict = "\n".join(sentence for sentence in findings.sentences if sentence not in notes)
+    totals = format_table(standings.headings, standings.rows)
+    return f"{verdict}\n\n{totals}\n\n{_tabulate_configurations(ranking)}"
+
+
+def _tabulate_configurations(ranking: Tournament) -> str:
+    """Return a row for each configuration, with each strategy's traffic and lag."""
+    strategies = [standing.strategy for standing in ranking.standings()]
+    cells = {}
+    for entry in ranking.entries:
+        cell = f"{entry.figures['bytes per node']} ({entry.figures['lag p99']})"
+        wins = entry is ranking.winner(entry.setting)
+        cells[entry.setting, entry.strategy] = f"**{cell}**" if wins else cell
+    rows = [
+        (*map(format_level, setting), *(cells[setting, strategy] for strategy in strategies))
+        for setting in ranking.settings
+    ]
+    legend = "Each cell has the traffic in B/s and (lag p99) in seconds. The winner is bold."
+    return f"{legend}\n\n{format_table((*ranking.paths, *strategies), rows)}"
 
 
 def detectors(folder: Path) -> None:
