@@ -32,3 +32,11 @@ sweep:
     metrics.storage.bound: [0.2, 0.4, 1, 2, 4, 8]
   baseline: {filter: none}
   seeds: 6
+
+plots:
+  bounds:
+    x: metrics.cpu.bound
+    y: bytes per node
+    beside: ["memory: mean error", "cpu: mean error"]
+    title: Traffic and error when all four error bounds change together
+    x_label: the CPU's bound (points)

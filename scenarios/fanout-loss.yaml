@@ -24,3 +24,12 @@ sweep:
     gossip.fanout: [1, 2, 3, 4]
     network.loss: {from: 0%, to: 40%, points: 5}
   seeds: 6
+
+plots:
+  fanout:
+    x: network.loss
+    y: bytes per node
+    beside: [reaction time p50]
+    by: gossip.fanout
+    title: What more peers per round cost and gain
+    x_label: packet loss

@@ -33,6 +33,7 @@ from priomon_core.failure.swim import Awareness
 from priomon_core.state.identity import Address
 from priomon_core.state.messages import Claim, Message
 from priomon_core.strategy import Outbox
+from priomon_results.measure.caveats import UNNOTICED
 from priomon_results.measure.names import DETECTION_TIME
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.render import save_chart
@@ -406,6 +407,11 @@ def detectors(database: Path = SWEEP) -> None:
     """Draw a panel for each measure and setting, with a line for each detector."""
     with Store(database, readonly=True) as store:
         table = read_table(store)
+    # Mark only what no panel shows: the unnoticed crashes behind a detection time.
+    marked = [
+        replace(row, caveats=[UNNOTICED] if UNNOTICED in row.caveats else []) for row in table.rows
+    ]
+    table = replace(table, rows=marked)
     panels = []
     for measure, label in MEASURES.items():
         for path in BASELINE:
@@ -425,6 +431,8 @@ def detectors(database: Path = SWEEP) -> None:
             panel = line_panel(table, rows, path, "detection.detector")
             panel.x = replace(panel.x, label=SETTING_LABELS[path])
             panel.y = replace(panel.y, label=label)
+            if measure != DETECTION_TIME:
+                panel.headers.clear()
             panels.append(panel)
     note = (
         "50 nodes, 10% loss, no starved nodes, unless the axis says otherwise; medians of the seeds"

@@ -58,9 +58,9 @@ def explain_loss(folder: Path) -> str:
 
 def sweeps(folder: Path) -> None:
     """Draw the example sweeps."""
-    for name in ("fanout-loss", "bounds-saving"):
+    for name, plot in (("fanout-loss", "fanout"), ("bounds-saving", "bounds")):
         results = sweep(name, folder, "--set sweep.seeds=3")
-        publish_picture(results / "plots/headlines.png", f"sweep-{name}")
+        publish_picture(results / f"plots/sweep-{plot}.png", f"sweep-{name}")
 
 
 def tuning(folder: Path) -> None:
