@@ -98,8 +98,10 @@ def test_reference_lists_every_command_and_option(title: str, command: click.Com
     _, heading, rest = reference("*-commands").partition(f"## {title}\n")
     assert heading
     section = rest.partition("\n## ")[0]
-    if "#connection-options)" in section:
-        section += reference("agent-commands").partition("## Connection options")[2]
+    shared = reference("agent-commands").split("## Connection options")[1].split("\n## ")[0]
+    offline, _, options = shared.partition("A command that takes them")
+    if title.split()[1:2] not in (["sim"], ["lab"]):
+        section += "" if f"`{title.removeprefix('priomon ')}`" in offline else options
     if "(agent-settings.md)" in section:
         section += reference("agent-settings")
     for parameter in command.params:
@@ -120,7 +122,8 @@ def test_reference_lists_every_scenario_setting() -> None:
         for name in part.get("properties", {})
     }
     assert "fanout" in names
-    assert {name for name in names - {*TAG_KEYS} if f"\n| `{name}` |" not in page} == set()
+    described_keys = re.findall(r"^[|-] `(\w+)` [|(]", page, re.MULTILINE)
+    assert {name for name in names - {*TAG_KEYS} if name not in described_keys} == set()
     for shape in described["$defs"].values():
         for tag in {*TAG_KEYS} & shape.get("properties", {}).keys():
             assert f", {tag}: {shape['properties'][tag]['const']}\n" in page
@@ -171,10 +174,12 @@ def test_docs_list_every_route_and_every_metric_key() -> None:
         for route in fake_app(fake_program(FakeAgent())).routes
     } - {*deprecated.PATHS}
     assert "/v1/nodes" in paths
+    short_entries = page.split("### Other endpoints")[1].split("\n#")[0]
     assert {
         path
         for path in paths
         if not re.search(rf"^\| `(GET|POST|DELETE) {re.escape(path)}` \|", page, re.MULTILINE)
+        and f"`{path}`" not in short_entries
     } == set()
     assert {key for key in metric_settings.READERS if f"`{key}`" not in page} == set()
 

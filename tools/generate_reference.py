@@ -55,8 +55,8 @@ SCENARIO = """\
 # Scenario settings
 
 A scenario is a YAML mapping, and unknown keys are refused. Each heading below is a path in that
-file, where NAME stands for a name of your choice. There is also a
-[tutorial](../getting-started/simulator.md).
+file, where NAME stands for a name of your choice. A default in code style, such as `auto`, is a
+valid value too. There is also a [tutorial](../getting-started/simulator.md).
 
 A quantity is a number with a unit, such as `250 ms`. An agent's spellings work too, such as `1h30m`
 and `2 GB per month`.
@@ -73,8 +73,9 @@ STORED = """\
 
 A results database has these tables and views. Read them with `run.table(...)` or `run.db`, or write
 them as CSV, JSON or Parquet with [`priomon sim export`](sim-commands.md#priomon-sim-export).
-Times are seconds since the start of the run. A node's number is not the one in its
-name: join it with the table `node`, or use `export`, which adds columns such as `node_name`.
+Each also has the column `run`. Times are seconds since the start of the run. A node's number is not
+the one in its name: join it with the table `node`, or use `export`, which adds columns such as
+`node_name`.
 """
 AGENTS = """\
 # Agent settings
@@ -83,6 +84,11 @@ These are the settings of `priomon run` and `priomon up`. A flag overrides an en
 and a variable overrides the YAML file named by `-c`, `--config` or `PRIOMON_CONFIG`. In that file,
 the key is the setting's name. `priomon config` prints the values in effect and their sources.
 [Metrics](../guides/metrics.md#custom-metrics) explains the `metrics` setting.
+"""
+ADVANCED_SETTINGS = """\
+## Advanced settings
+
+These tune the protocol. Try a change in a [simulation of your cluster](../guides/tuning.md) first.
 """
 CONFIGURATION = """\
 # Cluster configuration
@@ -99,13 +105,16 @@ wrong usage or invalid input, and 130 after Ctrl-C.
 CONNECTION = """\
 ## Connection options
 
-Commands that talk to a running agent take these options.
+These options say how to reach the agent. Every command takes them, except {offline}.
+A command that takes them also takes `--json`, to print JSON, except {without_json}.
 """
 COMMON = """\
 ## Common options
 
 Each command above says which of these options it takes.
 """
+JSON_OPTION = ("`--json`", "", "Print JSON.")
+MIN_TABLE_ROWS = 3  # fewer keys or options are a list
 MIN_COMMON_COMMANDS = 4  # an option that this many commands share is described once, at the end
 MIN_REPEATED_OPTIONS = 3  # a command links to an earlier one with which it shares this many others
 PROGRAMS = {
@@ -117,6 +126,9 @@ LIMITS = {"ge": "≥", "gt": ">", "le": "≤", "lt": "<"}
 SECRET = " It may hold a secret."
 PLAIN_VALUES = ("TEXT", "PATH", "FILE")  # an argument's name says as much
 NO_DEFAULT = " No default."
+EVERY_KIND = " Every kind takes the following keys, besides its own."
+IN_PERIODS = " It counts gossip periods."
+BUILT_IN_RULES = "the [built-in rules](alert-rules.md#built-in-rules)"
 CORE_SETTINGS: dict[type, type] = {Gossip: GossipSettings, Detection: DetectionSettings}
 EXAMPLES = Path(__file__).with_name("scenario_examples.yaml")
 KEY_COLUMNS = ("Key", "Type", "Default", "Meaning")
@@ -140,15 +152,17 @@ def pages() -> dict[str, str]:
         ],
         "result-tables": [STORED, _contents_table("Table", TABLES), _contents_table("View", VIEWS)],
         "limits": [_limits_page()],
-        "agent-settings": [AGENTS, _agent_settings_table()],
+        "agent-settings": [
+            AGENTS,
+            _agent_settings_table(is_advanced=False),
+            ADVANCED_SETTINGS,
+            _agent_settings_table(is_advanced=True),
+        ],
         "cluster-configuration": [CONFIGURATION, *_configuration_sections()],
     }
     for name, (title, program, group) in PROGRAMS.items():
         sections[name] = [f"# {title}", COMMANDS, *_command_sections(program, group)]
-    sections["agent-commands"] += [
-        CONNECTION,
-        _options_table(_connection_rows()),
-    ]
+    sections["agent-commands"][2:2] = [_connection_text(), _options_table(_connection_rows())]
     return {
         name: "\n".join(part.strip() + "\n" for part in [NOTICE, *parts])
         for name, parts in sections.items()
@@ -186,10 +200,20 @@ def _limits_page() -> str:
 def _contents_table(kind: str, descriptions: dict[str, str]) -> str:
     with TemporaryDirectory() as folder, Store(Path(folder) / "empty.db") as store:
         rows = [
-            (_code(name), text, ", ".join(_code(column.name) for column in store.db[name].columns))
-            for name, text in descriptions.items()
+            (_code(name), text, _list_columns(store, name)) for name, text in descriptions.items()
         ]
     return _table((kind, "Contents", "Columns"), rows)
+
+
+def _list_columns(store: Store, table: str) -> str:
+    """Return a table's columns, without the one that all tables have."""
+    names = [column.name for column in store.db[table].columns]
+    names.remove("run")
+    return ", ".join(map(_code, names))
+
+
+def _list(entries: Iterable[tuple[str, str]]) -> str:
+    return "".join(f"- {term}: {' '.join(meaning.split())}\n" for term, meaning in entries)
 
 
 def _table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -290,13 +314,15 @@ def _scenario_sections() -> Iterator[str]:
         )
         counts = Counter(row for model in models for row in _key_rows(model))
         common = [row for row, count in counts.items() if count >= MIN_COMMON_KINDS]
-        yield from _format_section(
-            path, "", f"`{tags[0][0]}` is one of {kinds}.", common, described
+        names = {row[0] for row in common}
+        is_universal = bool(common) and all(
+            names <= {row[0] for row in _key_rows(model)} for model in models
         )
+        text = f"`{tags[0][0]}` is one of {kinds}." + EVERY_KIND * is_universal
+        yield from _format_section(path, "", text, common, described)
         for model in models:
-            yield from _format_section(
-                path, _tag(model), model.__doc__, _key_rows(model), described
-            )
+            rows = [row for row in _key_rows(model) if not (is_universal and row in common)]
+            yield from _format_section(path, _tag(model), model.__doc__, rows, described)
 
 
 def _format_section(
@@ -307,7 +333,7 @@ def _format_section(
     yield f"{'###' if tag else '##'} {title}\n\n{cleandoc(text or '')}"
     yield f"```yaml\n{_find_example(path, tag).strip()}\n```"
     if new := [row for row in rows if row not in described]:
-        yield _table(KEY_COLUMNS, new)
+        yield _keys_table(new)
     earlier = sorted((row for row in rows if row in described), key=described.__getitem__)
     if lists := [
         f"{', '.join(row[0] for row in group)} (see {_link(place)})"
@@ -315,6 +341,16 @@ def _format_section(
     ]:
         yield f"{'Further keys' if new else 'Keys'}: {'; '.join(lists)}."
     described |= dict.fromkeys(new, title)
+
+
+def _keys_table(rows: Sequence[KeyRow]) -> str:
+    if len(rows) >= MIN_TABLE_ROWS:
+        return _table(KEY_COLUMNS, rows)
+    entries = []
+    for key, kind, default, meaning in rows:
+        note = default if default in ("", "required") else f"default: {default}"
+        entries.append((f"{key} ({'; '.join(filter(None, [kind, note]))})", meaning))
+    return _list(entries)
 
 
 def _find_example(path: KeyPath, tag: str) -> str:
@@ -348,6 +384,7 @@ def _key_rows(model: Model) -> list[KeyRow]:
         default = _describe_default(info)
         if in_words not in ("", f"{default.strip('`')}."):
             default = in_words.removesuffix(".")
+        kind = kind.removesuffix(f" or {default}")
         rows.append((_code(info.alias or name), kind, default, meaning.removesuffix(NO_DEFAULT)))
     if extra := _extra_type(model):
         rows.append((ANY_NAME, _describe_type(extra), "", "The source of this metric's values."))
@@ -471,7 +508,7 @@ def _cell(value: Any) -> str:
 # Agents
 
 
-def _agent_settings_table() -> str:
+def _agent_settings_table(*, is_advanced: bool) -> str:
     flags_by_name = {
         option.name: ", ".join(map(_code, [*option.opts, *option.secondary_opts]))
         for option in agent_flags()
@@ -479,20 +516,26 @@ def _agent_settings_table() -> str:
     rows = []
     for setting in fields(AgentSettings):
         name, documented = setting.name, setting.metadata
+        if (name in ADVANCED) != is_advanced:
+            continue
         if name in FILE_ONLY:
             overrides = "only in a file"
         else:
             overrides = f"{flags_by_name[name]}, {_code(PREFIX + name.upper())}"
-        rows.append(
-            (
-                _code(name),
-                documented["unit"],
-                documented["default"],
-                overrides,
-                ("*Advanced.* " if name in ADVANCED else "") + documented["reason"],
-            )
-        )
+        default = BUILT_IN_RULES if name == "alerts" else documented["default"]
+        meaning = _link_scenario_key(name, documented["reason"])
+        rows.append((_code(name), documented["unit"], default, overrides, meaning))
     return _table(("Name", "Unit", "Default", "Flag and variable", "Meaning"), rows)
+
+
+def _link_scenario_key(name: str, meaning: str) -> str:
+    """Return a link to the scenario's key if that has the same description, or else `meaning`."""
+    for model in CORE_SETTINGS:
+        meanings = {row[0]: row[3].removesuffix(IN_PERIODS) for row in _key_rows(model)}
+        if meanings.get(_code(name)) == meaning:
+            title = _title(_locate_models()[model])
+            return f"See [{title}.{name}](scenario-settings.md#{slug(title)})."
+    return meaning
 
 
 # Commands
@@ -522,7 +565,9 @@ def _command_sections(program: str, group: click.Group) -> Iterator[str]:
                 shared += repeated
         rows = [row for row in rows if row not in shared]
         described[title] = rows
-        yield f"## {title}\n\n{_help(command)}"
+        # The examples of a group repeat those of its subcommands, which follow.
+        has_examples = command is group or not isinstance(command, click.Group)
+        yield f"## {title}\n\n{_help(command, has_examples=has_examples)}"
         if arguments := [each for each in command.params if isinstance(each, click.Argument)]:
             yield f"Arguments: {', '.join(map(_describe_argument, arguments))}."
         if rows:
@@ -536,8 +581,8 @@ def _command_sections(program: str, group: click.Group) -> Iterator[str]:
 
 def _options_table(rows: Iterable[Row]) -> str:
     """Return a table in which each option is followed by its value, as on a command line."""
-    cells = [(f"{names} {value}", meaning) for names, value, meaning in rows]
-    return _table(("Option", "Meaning"), cells)
+    cells = [(f"{names} {value}".strip(), meaning) for names, value, meaning in rows]
+    return _table(("Option", "Meaning"), cells) if len(cells) >= MIN_TABLE_ROWS else _list(cells)
 
 
 def _describe_argument(argument: click.Argument) -> str:
@@ -557,12 +602,14 @@ def _list_names(rows: Iterable[Row]) -> str:
     return ", ".join(names.replace(", ", "/") for names, _, _ in rows)
 
 
-def _help(command: click.Command) -> str:
+def _help(command: click.Command, *, has_examples: bool) -> str:
     """Return a command's help as Markdown. Preformatted paragraphs become code blocks."""
     parts = [cleandoc(text) for text in (command.help, command.epilog) if text]
     blocks = [block for part in parts for block in re.split(r"\n\s*\n", part)]
     texts = []
     for block in blocks:
+        if "\b" in block and not has_examples:
+            continue
         lines = block.replace("\b", "").strip("\n")
         lines = dedent(re.sub(r"^Examples?:\n", "", lines))
         texts.append(f"```\n{lines}\n```" if "\b" in block else " ".join(lines.split()))
@@ -570,16 +617,31 @@ def _help(command: click.Command) -> str:
 
 
 def _split_options(command: click.Command) -> tuple[list[Row], list[str]]:
-    """Return a command's own options, and links to the whole groups of options that it takes."""
-    rows, links = _option_rows(command.params), []
-    for shared, link in (
-        (_connection_rows(), "[connection options](agent-commands.md#connection-options)"),
-        (_setting_rows(), "`--config`, all [agent settings](agent-settings.md)"),
-    ):
-        if set(shared) <= set(rows):
-            rows = [row for row in rows if row not in shared]
-            links.append(link)
-    return rows, links
+    """Return a command's own options, and a link if it takes the agent's settings."""
+    rows = _option_rows(command.params)
+    if _is_client(command):
+        return [row for row in rows if row not in (*_connection_rows(), JSON_OPTION)], []
+    if set(_setting_rows()) <= set(rows):
+        own = [row for row in rows if row not in _setting_rows()]
+        return own, ["`--config`, all [agent settings](agent-settings.md)"]
+    return rows, []
+
+
+def _is_client(command: click.Command) -> bool:
+    return set(_connection_rows()) <= set(_option_rows(command.params))
+
+
+def _connection_text() -> str:
+    """Return the text that says which commands lack the options that nearly all of them take."""
+    offline, without_json = [], []
+    for title, command in _walk_commands("", node_cli):
+        if isinstance(command, click.Group):
+            continue
+        if not _is_client(command):
+            offline.append(_code(title.strip()))
+        elif JSON_OPTION not in _option_rows(command.params):
+            without_json.append(_code(title.strip()))
+    return CONNECTION.format(offline=", ".join(offline), without_json=", ".join(without_json))
 
 
 @cache
