@@ -85,7 +85,7 @@ def test_large_live_run_is_repeated_only_if_needed(tmp_path, monkeypatch, code, 
 
 
 @pytest.mark.parametrize("suffix", [".svg", ".png"])
-def test_picture_is_replaced_unless_only_its_stamp_changes(page, tmp_path, suffix):
+def test_picture_is_replaced_unless_only_the_hash_of_the_code_changes(page, tmp_path, suffix):
     (pictures := page.parent / "pictures").mkdir()
 
     def publish(caption):
@@ -94,5 +94,6 @@ def test_picture_is_replaced_unless_only_its_stamp_changes(page, tmp_path, suffi
         return (pictures / f"lag{suffix}").read_bytes()
 
     first = publish("PrioMon 0.9.0+5a602594 · 3 seeds")
-    assert publish("PrioMon 0.10.0+0123abcd · 3 seeds") == first
+    assert publish("PrioMon 0.9.0+0123abcd · 3 seeds") == first
+    assert publish("PrioMon 0.10.0+0123abcd · 3 seeds") != first
     assert publish("PrioMon 0.9.0+5a602594 · 4 seeds") != first

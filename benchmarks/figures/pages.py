@@ -18,7 +18,7 @@ from priomon_core import __version__
 
 ROOT = Path(__file__).parents[2]
 PLACE = re.compile(r"<!-- figures: (?P<part>\S+) -->\n(?P<text>(?:(?!<!--).)*)<!-- end -->", re.S)
-STAMP = re.compile(rb"\d+\.\d+\.\d+\+[\w.-]+")  # the version of the code, in a caption
+STAMP = re.compile(rb"(\d+\.\d+\.\d+)\+[\w.-]+")  # in a caption: the release, and the code's hash
 DIGEST_KEY = "Chart"  # in the metadata of a published PNG file
 
 
@@ -41,9 +41,9 @@ def publish_text(part: str, text: str) -> None:
 
 
 def publish_picture(plot: Path, name: str) -> None:
-    """Copy a plot to docs/pictures with its suffix, unless only its stamp would change.
+    """Copy a plot to docs/pictures with its suffix, unless only the code's hash would change.
 
-    The stamp cannot be found among pixels, so a PNG file stores the digest of its SVG twin.
+    That hash cannot be found among pixels, so a PNG file stores the digest of its SVG twin.
     """
     published = ROOT / "docs/pictures" / f"{name}{plot.suffix}"
     digest = _read_digest(plot.with_suffix(".svg"))
@@ -59,8 +59,8 @@ def publish_picture(plot: Path, name: str) -> None:
 
 
 def _read_digest(picture: Path) -> str:
-    """Return a hash of a chart without its stamp, or "" for a PNG file that stores none."""
+    """Return a digest of a chart without the code's hash, or "" for a PNG file that has none."""
     if picture.suffix == ".svg":
-        return sha256(STAMP.sub(b"", picture.read_bytes())).hexdigest()
+        return sha256(STAMP.sub(rb"\1", picture.read_bytes())).hexdigest()
     with Image.open(picture) as image:
         return str(image.info.get(DIGEST_KEY, ""))
