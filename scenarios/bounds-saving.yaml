@@ -37,6 +37,6 @@ plots:
   bounds:
     x: metrics.cpu.bound
     y: bytes per node
-    beside: ["memory: mean error", "cpu: mean error"]
+    beside: ["cpu: mean error"]
     title: Traffic and error when all four error bounds change together
     x_label: the CPU's bound (points)
