@@ -24,7 +24,7 @@ from priomon_core.congestion.budget import ControlBudget
 from priomon_core.congestion.demand import Demands
 from priomon_core.congestion.line_reports import LineReport, LineReports
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, Meter
-from priomon_core.congestion.path_limits import PathLimits, rate_at
+from priomon_core.congestion.path_limits import QUEUED_BYTES, PathLimits, rate_at
 from priomon_core.congestion.paths import BURST_DELAY_NS, LONG_DELAY_NS
 from priomon_core.state.replica import Replica
 
@@ -120,9 +120,14 @@ class RateSharing:
     def max_bulk_bytes(self, peer: Any) -> int:
         """Return the maximum size of a bulk message to a peer.
 
-        That is half a second of traffic at the lower of the two nodes' rate limits, or `NO_LIMIT`.
+        That is half a second of traffic at the lowest limit on the way, or `NO_LIMIT`. A site
+        catches up through a few tree links, so each may use its whole room in a shared queue.
+        Smaller deltas would only need more exchanges, whose digests cost more than they do.
         """
-        rate = self.line_rate(self.key_at(peer))
+        key = self.key_at(peer)
+        rate = self.line_rate(key)
+        if rate and peer in self.linked_peers and not (self.rate or self.rate_of(key)):
+            return max(rate // 2, QUEUED_BYTES)
         return rate // 2 if rate else NO_LIMIT
 
     def admit_bulk(self, peer: Any, size: int, now: int) -> bool:

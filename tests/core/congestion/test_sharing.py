@@ -5,6 +5,7 @@ import pytest
 from priomon_core.config import NO_LIMIT, SECOND
 from priomon_core.congestion.line_reports import HEARSAY
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, Meter
+from priomon_core.congestion.path_limits import QUEUED_BYTES
 from tests.support.lone_node import MS, LoneNode, report_of
 
 
@@ -41,6 +42,16 @@ def test_lowest_limit_applies(node, own, neighbours, report, path, link, line, c
     assert sharing.critical_rate_to(key) == critical
     assert sharing.is_slow(node.peer(key)) is (line > 0)
     assert sharing.max_bulk_bytes(node.peer(key)) == (line // 2 if line else NO_LIMIT)
+
+
+def test_tree_link_may_use_its_whole_room_in_a_shared_queue_for_one_delta(node):
+    sharing, key = node.sharing, node.keys[0]
+    sharing.linked_peers = [node.peer(key)]
+    assert sharing.max_bulk_bytes(node.peer(key)) == NO_LIMIT
+    sharing.path_limits.rates[key] = 300
+    assert sharing.max_bulk_bytes(node.peer(key)) == QUEUED_BYTES
+    sharing.reports.add(report_of(key, rate=400), node.now)
+    assert sharing.max_bulk_bytes(node.peer(key)) == 200
 
 
 def test_measured_path_limit_overrides_a_guess_about_the_neighbour(node):
