@@ -271,7 +271,7 @@ HEURISTICS: dict[str, tuple[str, Any]] = {
     # Limits the cluster's control traffic; see `branches`.
     "budget": ("congestion.budget.ControlBudget.note_delay", nothing),
     # Limit the catching up after an outage; see `late-outage`.
-    "slow-start": ("congestion.symptoms.DetectionTimeouts._start_slowly", nothing),
+    "slow-start": ("congestion.controller.Controller.note_outage_end", nothing),
     "few-links": ("congestion.interface.PAIRS_PER_LINK", 1),
     # Nearly stops the tree links behind a long queue; see `crowded-start`.
     "draining": ("congestion.budget.ControlBudget.drain_rate", nothing),

@@ -79,6 +79,10 @@ CAPACITY_SHARE = 0.95  # the rate limit does not rise above this share of the me
 MIN_HOLD_NS = 120 * SECOND
 MAX_HOLD_NS = 1920 * SECOND
 
+# The end of an outage
+CATCH_UP_DELAY_NS = 2 * LONG_DELAY_NS  # the queue to expect on a line that has been slow
+LINE_TEST_NS = 5 * SECOND  # any other line shows within this time whether it is slow
+
 # Measurements for timeouts.py
 ROUND_TRIP_TTL_NS = 60 * SECOND
 
@@ -128,6 +132,7 @@ class Controller:
         # Checks
         self._checked_at = -NEVER
         self._check_pause = MIN_CHECK_PAUSE_NS
+        self._line_test_ends = -NEVER  # see `note_outage_end`
 
         # Delay
         self._round_trips: list[int] = []  # the last three
@@ -252,6 +257,27 @@ class Controller:
         self.budget.note_round_trip(key, round_trip)
         if self.rate and was_alone and self.budget.local:
             self._open(now)  # all late echoes went to other sites, so they proved nothing
+        if round_trip > TARGET_DELAY_NS and self.may_prove_slow(key, now):
+            self._line_test_ends = -NEVER
+            self.paths.note_peak(round_trip, now)
+            self.back_off(CATCH_UP_DELAY_NS, now)
+
+    def note_outage_end(self, key: int, now: int) -> None:
+        """Prepare for all nodes to catch up at once, because a site with the node `key` is back.
+
+        That would flood a slow line within seconds, but backing off delays a fast or lossy one. A
+        line that has never been slow is therefore tested. Each node sends one echo across it, and
+        on a slow line these wait behind each other.
+        """
+        if self.paths.was_ever_slow:
+            self.back_off(CATCH_UP_DELAY_NS, now)
+        elif now >= self._line_test_ends and key not in self.budget.local:  # noqa: SIM102
+            if self.measure_late_peer(key, now):
+                self._line_test_ends = now + LINE_TEST_NS
+
+    def may_prove_slow(self, key: int, now: int) -> bool:
+        """Return whether the node `key` may be beyond a line that `note_outage_end` is testing."""
+        return now < self._line_test_ends and key not in self.budget.local
 
     def note_overdue(self, key: int, since: int, now: int, is_far: bool = False) -> None:
         """Record that the node `key` is running, but has owed an answer since `since`.

@@ -86,6 +86,19 @@ def test_partition_heals_quickly_on_unlimited_lines_despite_loss():
 
 
 @pytest.mark.verify
+@pytest.mark.parametrize("seed", [1, 2])
+def test_partition_heals_on_a_slow_line_that_has_never_had_a_queue(seed):
+    slow = {"bandwidth": "32 kbit/s"}
+    faults = [
+        {"kind": "degrade", "at": "25 s", "lasts": "60 s", "site": 1, "conditions": slow},
+        {"kind": "partition", "at": "30 s", "lasts": "25 s", "site": 1},
+    ]
+    result = run(seed, duration="85 s", faults=faults, **two_sites(60, "10 Mbit/s"))
+    (lag,) = result.db.execute("SELECT max(lag_p99) FROM sample WHERE t > 75").fetchone()
+    assert lag < 10
+
+
+@pytest.mark.verify
 def test_distant_half_of_a_cluster_does_not_slow_its_start():
     groups = {"near": {"count": 50}, "far": {"count": 50, "latency": "300 ms"}}
     assert mean_convergence(range(11, 15), duration="8 s", groups=groups) <= 4.9
