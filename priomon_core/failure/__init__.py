@@ -10,6 +10,7 @@ Each line below imports only from the lines under it:
     gateways             finds the nodes that must relay although they have a data budget
     partners             chooses the peers to probe, and the helpers
     reconnect            keeps looking for departed nodes
+    strangers            greets the senders that this node does not know
     scout                tests which peers are behind a firewall, and watches those
     orphans              probes the nodes that may have lost their watcher
     budgets              the rules for nodes with a data budget

@@ -111,11 +111,14 @@ class BudgetRules:
     def hold_question(self, question: Claim, now: int) -> bool:
         """Keep the question whether a metered node is dead, to pass it on when that node sends.
 
-        Returns True if the node has left the same question unanswered for two send intervals.
+        Returns True once it is time to act. The node gets two send intervals to answer, and those
+        include the wait of the suspicion that follows.
         """
-        return self._has_waited(
-            question, 2 * max(self._replica.pace(question.key), self._period), now
-        )
+        key = question.key
+        wait = 2 * max(self._replica.pace(key), self._period)
+        if self.can_judge(key):
+            wait = max(wait - self.time_to_reach(key), self._period)
+        return self._has_waited(question, wait, now)
 
     def is_asked_again(self, question: Claim, now: int) -> bool:
         """Return whether this node is a leaf, and an earlier poll has brought the same question.
@@ -209,7 +212,7 @@ class BudgetRules:
         }
         was_cut_off = self._is_cut_off
         unmetered = [key for key in accused if not replica.has_budget(key)]
-        is_left_alone = replica.metered == replica.roster_size or self._has_lost_servers()
+        is_left_alone = self._has_lost_servers() or replica.metered == replica.roster_size
         if is_left_alone and not unmetered:  # a server that said goodbye may only be restarting
             gone = [key for key in membership.departed if key not in membership.removed]
             unmetered = [key for key in gone if not replica.has_budget(key) and key not in skipped]
@@ -225,7 +228,8 @@ class BudgetRules:
         keys = unmetered or list(accused)
         if has_lost_unmetered:  # a hub that has left may be the only one that a firewall allows
             left = [key for key in membership.departed if membership.state(key) == State.LEFT]
-            if hears_nothing:  # only a goodbye that was the last message can explain that
+            # Only a goodbye that was the last message explains silence, unless no peer is accused.
+            if hears_nothing and any(key in self._servers for key in keys):
                 left = [key for key in left if membership.peer_states[key].since >= heard_at]
             keys += [key for key in left if not replica.has_budget(key)][-len(keys) :]
         return [keys[self._calls % len(keys)]]

@@ -102,8 +102,9 @@ class Gateways:
     def _can_help(self, key: int, target: int) -> bool:
         if key == target or not self._may_be_gateway(key) or not self._is_alive(key):
             return False
-        is_closed = self._directory.peer_of(key) in self._reach.closed
-        return not is_closed and self._directory.home(key) is None
+        peer = self._directory.peer_of(key)  # a request takes no relay
+        is_hidden = peer in self._reach.closed or peer in self._reach.routes
+        return not is_hidden and self._directory.home(key) is None
 
     def _may_be_gateway(self, key: int) -> bool:
         return key in self._replica.gateways or self._replica.is_spared(key)

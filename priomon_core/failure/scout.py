@@ -76,6 +76,7 @@ class Scout:
         self._misses: dict[Peer, int] = {}  # of the untested peers, in the order of their turns
         self._surveyed: object = None  # see `_describe_peers`
         self._reported: dict[int, int] = {}  # until when each report of a death counts
+        self._asked: dict[int, int] = {}  # see `pass_on_question`
         self._owed_probes = 0
         self._step_at = self._routine_at = self._search_at = 0
 
@@ -334,6 +335,28 @@ class Scout:
         if needs_relay and is_affordable:
             self._probe(key, now)
 
+    def pass_on_question(self, question: Claim, now: int) -> None:
+        """Tell a peer that another node keeps asking whether it is dead, and probe it.
+
+        Either it is dead, and its watchers have only questions, or a firewall stops the other
+        node's pings. A hub may never learn of that firewall, and `note_report` waits for that.
+        """
+        membership, key = self._membership, question.key
+        peer, state = self._directory.peer_of(key), membership.peer_state(key)
+        if state and (state.state != State.ALIVE or state.incarnation > question.incarnation):
+            return
+        if peer is None or key == self._replica.key or self._reach.is_wary():
+            return
+        oldest = now - LEARNING_PERIODS * membership.period
+        self._asked = {other: at for other, at in self._asked.items() if at > oldest}
+        if key not in self._asked:
+            if len(self._asked) < MAX_REPORTED:
+                self._asked[key] = now
+        elif now - self._asked[key] >= membership.period and self._may_probe(key, now):
+            self._asked[key] = now
+            self._outbox.append((peer, Call(self._replica.key, Ask.PING, claims=(question,))))
+            self._probe(key, now)
+
     def pass_on_accusation(self, claim: Claim, now: int) -> None:
         """Tell an open peer of a distant node's suspicion that this node does not trust.
 
@@ -377,13 +400,16 @@ class Scout:
         """Give the suspects more time that this node's accusations may not have reached.
 
         Such a suspect hears of them only by gossip. If it has crashed, the verdict of its
-        neighbours ends the wait.
+        neighbours ends the wait. After an outage they may have only a question, which is enough for
+        a node that has presumed that death itself. Its verdict is then a question too.
         """
         reach, period = self._reach, self._membership.period
         replica = self._replica  # accusations cross metered links only once per send interval
         has_slow_links = replica.key in replica.gateways or replica.is_spared(replica.key)
         for key, suspicion in self._list_suspicions():
             if suspicion.deadline > now or suspicion.wait >= MAX_DELAY_PERIODS * period:
+                continue
+            if suspicion.is_seconded and self._membership.peer_states[key].was_presumed:
                 continue
             peer = self._directory.peer_of(key)
             is_beyond = has_slow_links and key not in self._list_heard()

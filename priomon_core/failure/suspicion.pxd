@@ -5,7 +5,7 @@ cdef class Suspicion:
     cdef public object wait, began, deadline, min_timeout, max_timeout
     cdef public double factor
     cdef public int needed
-    cdef public bint is_convincing
+    cdef public bint is_convincing, is_seconded
 
     cpdef bint needs(self, accuser) except -1
     cpdef bint confirm(self, accuser, now) except -1

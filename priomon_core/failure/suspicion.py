@@ -21,6 +21,7 @@ class Suspicion:
     so in a cluster of two the timeout starts at its minimum.
 
     A suspicion `is_convincing` if it has two accusers, or if this node began it while healthy.
+    It `is_seconded` if a peer already considers the suspect dead, and so cannot confirm.
     """
 
     def __init__(
@@ -32,7 +33,7 @@ class Suspicion:
         self.max_timeout = max(min_timeout, max_timeout)
         self.factor = 1.0
         self.wait = 0
-        self.is_convincing = False
+        self.is_convincing = self.is_seconded = False
         self.needed = max(0, min(MAX_CONFIRMATIONS, possible))
         self.deadline = began + self._timeout()
 
@@ -85,16 +86,17 @@ class Suspicion:
             earliest = now + self.min_timeout
             self.deadline = min(self.deadline, max(self.began + self._timeout(), earliest))
 
-    def has_lasted_minimum(self, now: int) -> bool:
-        """Return whether the timer would have ended by now with all confirmations."""
-        return now - self.began >= self._shortest_timeout()
-
-    def _shortest_timeout(self) -> int:
-        return self.wait + round(self.min_timeout * self.factor)
+    def second(self, now: int) -> None:
+        """Stop waiting for confirmations, but leave the suspect the shortest timeout from now."""
+        self.is_seconded = True
+        elapsed = max(now - self.began - self.wait, 0)
+        self.max_timeout = min(self.max_timeout, round(elapsed / self.factor) + self.min_timeout)
+        earliest = now + self.min_timeout
+        self.deadline = min(self.deadline, max(self.began + self._timeout(), earliest))
 
     def _timeout(self) -> int:
         if not self.needed:
-            return self._shortest_timeout()
+            return self.wait + round(self.min_timeout * self.factor)
         if len(self.accusers) == 1:
             return self.wait + round(self.max_timeout * self.factor)
         progress = log(len(self.accusers)) / log(self.needed + 1)

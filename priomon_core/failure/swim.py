@@ -171,9 +171,10 @@ class Swim:
         """Start a probe of a node, unless one is already open."""
         if key in self._open:
             return
-        scale = self._actions.awareness.scale
-        timeout = scale(self._ack_timeout)
-        probe = Probe(now + timeout // 2, now + timeout, now + scale(self._probe_duration), now)
+        timeout = self._actions.awareness.scale(self._ack_timeout)
+        # An unhealthy node is late by seconds, however long its period is.
+        duration = self._probe_duration + 2 * (timeout - self._ack_timeout)
+        probe = Probe(now + timeout // 2, now + timeout, now + duration, now)
         self._open[key] = probe
         self.deadline = min(self.deadline, probe.ping_at)
 

@@ -23,8 +23,6 @@ def find_limit(case, promise):
         return "a node behind NAT and two firewalls can keep a verdict from its time alone"
     if case.fault == "mute" and promise == "duplicates":
         return "a node that only receives cannot share its receipts"
-    if (case.graph, case.budgets, case.loss, promise) == ("star", True, 20, "views"):
-        return "after an outage of the only hub, nobody confirms its suspicion of a metered node"
     if case.fault in UNSTEADY_FAULTS and promise == "own spending":
         return "an unsteady metered node overspends"
     if case.budgets and case.fault in UNSTEADY_FAULTS and promise == "spending":

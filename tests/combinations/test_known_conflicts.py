@@ -232,9 +232,23 @@ def test_node_behind_nat_learns_of_a_death_that_it_has_missed_in_a_partition():
     assert [str(outcome) for outcome in Story(case, 1).run() if outcome.is_broken] == []
 
 
-@pytest.mark.parametrize("seed", [31, 44])
-def test_spokes_learn_of_a_death_that_their_hub_has_seen_while_it_was_deaf(seed):
-    case = Case("deaf", "server", "hub", 10, False, True, False, False, True)
-    outcomes = {outcome.promise: outcome.value for outcome in Story(case, seed).run()}
-    assert outcomes["deaths"] == 0
-    assert outcomes["views"] <= 20 * case.period  # ten of self-doubt, and a probe in poor health
+@pytest.mark.parametrize(
+    ("case", "seed"),
+    [
+        (Case("deaf", "server", "hub", 10, False, True, False, False, True), 31),
+        (Case("deaf", "server", "hub", 10, False, True, False, False, True), 44),
+        (Case("deaf", "server", "hub", 60, False, True, False, False, True), 5),
+        (Case("deaf", "server", "star", 60, True, True, True, False, False, 20), 17700),
+        (Case("pause", "server", "hub", 10, False, False, False, False, False, 3), 16900),
+        (Case("restart", "server", "star", 10, True, True, True, False, False, 20), 1),
+        (Case("restart", "server", "star", 10, True, True, True, False, True, 3), 11600),
+        (Case("restart", "server", "hub", 10, True, True, False, False, True), 26902),
+        (Case("restart", "server", "hub", 60, False, True, False, False, False), 22702),
+        (Case("leave", "server", "hub", 60, False, True, False, False, False, 20), 20500),
+        (Case("leave", "server", "star", 60, True, True, False, False, False, 3), 24602),
+    ],
+    ids=str,
+)
+def test_all_learn_of_a_crash_that_happened_during_an_outage_of_their_hub(case, seed):
+    outcomes = {outcome.promise: outcome for outcome in Story(case, seed).run()}
+    assert not outcomes["deaths"].is_broken and not outcomes["views"].is_broken

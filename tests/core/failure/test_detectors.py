@@ -114,6 +114,15 @@ def test_swim_lengthens_its_timeouts_when_local_health_is_poor() -> None:
     assert actions.awareness.score == 2
 
 
+def test_poor_health_adds_seconds_to_a_probe_at_a_long_period() -> None:
+    _, actions = swim()
+    detector = Swim(actions, DetectionSettings(), 60 * SECOND)
+    actions.awareness.worsen(8)
+    detector.contacted(TARGET, 0)
+    pass_time(detector, 68 * SECOND)
+    assert actions.accused == [(TARGET, 68 * SECOND)]
+
+
 def test_swim_suspects_a_silent_node_when_indirect_probes_are_disabled() -> None:
     detector, actions = swim(indirect_probes=0)
     detector.contacted(TARGET, 0)

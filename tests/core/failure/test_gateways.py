@@ -72,7 +72,8 @@ def test_shops_behind_a_firewall_are_no_gateways():
 
 
 @pytest.mark.parametrize(
-    ("layout", "seed"), [("site", 32), ("site", 59), ("levels", 15), ("levels", 35)]
+    ("layout", "seed"),
+    [("site", 32), ("site", 59), ("levels", 15), ("levels", 35), ("levels", 198), ("levels", 243)],
 )
 def test_site_with_larger_budgets_than_its_gateways_joins_under_heavy_loss(layout, seed):
     case = FleetCase(layout, "parent", "restart", "tight", "ample", 1, 20, False)
@@ -80,3 +81,8 @@ def test_site_with_larger_budgets_than_its_gateways_joins_under_heavy_loss(layou
     fleet.run(60)
     nodes = fleet.driver.nodes
     assert {node.replica.roster_size for node in nodes} == {len(nodes)}
+
+
+def test_leaves_behind_a_relay_do_not_take_the_turn_of_a_gateway_as_the_last_resort():
+    case = FleetCase("levels", "root", "restart", "tight", "ample", 1, 3, True)
+    assert [str(outcome) for outcome in FleetStory(case, 41).run() if outcome.is_broken] == []

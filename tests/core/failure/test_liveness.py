@@ -264,14 +264,14 @@ def test_node_that_refuted_its_own_death_delays_gossiping_its_accusations() -> N
     node.declare_dead(A, 0, "silent")
     node.apply_claim(Claim(ME, DEAD, 0, B), SECOND)
     assert node.claims.take(100, 10) == [Claim(ME, ALIVE, 1)]
-    assert node.apply_claim(Claim(A, ALIVE, 0), 2 * SECOND) is None
     node.suspect(C, 3 * SECOND, "silent")
-    node.rebroadcast(A)
+    node.rebroadcast(C)
     assert node.claims.take(100, 10) == [Claim(ME, ALIVE, 1)]
     node.expire((1 + SELF_DOUBT_PERIODS) * SECOND)
     question = Claim(A, DEAD, 0, A)  # the verdict is from the time when the node was cut off
     assert node.apply_claim(Claim(A, ALIVE, 0), (1 + SELF_DOUBT_PERIODS) * SECOND) == question
-    assert question in node.claims.take(100, 10)
+    node.rebroadcast(C)
+    assert {question, Claim(C, SUSPECT, 0, ME)} <= set(node.claims.take(100, 10))
 
 
 @pytest.mark.parametrize("held", [(ALIVE, 0), (SUSPECT, 0), (DEAD, 0), (ALIVE, 1), (LEFT, 1)])
@@ -506,3 +506,43 @@ def test_unconfirmed_suspicion_is_announced_again_when_local_health_recovers() -
         for claim in membership.claims.take(1000, 10):
             announced.setdefault(claim, second)
     assert announced == {Claim(A, SUSPECT, 0, ME): 12}
+
+
+@pytest.mark.parametrize(
+    ("change", "ends_at"),
+    [
+        (None, 5),
+        ("hearsay", 18),
+        ("old question", 18),
+        ("suspected sender", 18),
+        ("unknown sender", 18),
+        ("minority", 18),
+    ],
+)
+def test_question_of_a_healthy_peer_gives_an_own_suspicion_its_shortest_timeout(
+    change: str | None, ends_at: int
+) -> None:
+    membership = new_membership()
+    membership.apply_claim(Claim(A, ALIVE, 1), 0)
+    if change == "hearsay":
+        membership.apply_claim(accusation(A, SUSPECT, 1), 0)
+    else:
+        membership.suspect(A, 0, "silent")
+    for key in {"suspected sender": [B], "minority": KEYS[3:]}.get(change or "", []):
+        membership.suspect(key, 0, "silent")
+    question = Claim(A, DEAD, 0 if change == "old question" else 1, A)
+    for now in (2 * SECOND, 4 * SECOND):
+        membership.second_suspicion(question, None if change == "unknown sender" else B, now)
+    assert membership.deadline == ends_at * SECOND
+
+
+def test_node_that_doubts_itself_shares_its_questions_once_most_nodes_are_back() -> None:
+    membership = new_membership(5)
+    for key in (A, B, C, D):
+        membership.declare_dead(key, 0, "silent")
+    membership.apply_claim(accusation(ME, DEAD, 0, A), SECOND)
+    replies = []
+    for key in (A, B):
+        membership.apply_claim(Claim(key, ALIVE, 1), SECOND)
+        replies.append(membership.apply_claim(Claim(D, ALIVE, 0), SECOND))
+    assert membership.doubts_itself and replies == [None, membership.question_death(D)]

@@ -290,3 +290,18 @@ def test_probe_that_a_reported_queue_excuses_is_repeated_until_the_report_is_old
     for second in range(1, 45):
         node.detection.wake(node.now + second * SECOND)
         assert node.membership.state(key) == (State.ALIVE if second < 40 else State.SUSPECT)
+
+
+def test_repeated_question_is_passed_on_to_its_subject_until_that_refutes():
+    node = Prober()
+    node.receive(0)
+    question = Claim(node.keys[0], State.DEAD, 0, node.keys[0])
+
+    def is_passed_on(seconds):
+        node.now += seconds * SECOND
+        sent = node.receive(1, claims=(question,))
+        return any(peer == 0 and question in call.claims for peer, call in sent)
+
+    assert [is_passed_on(seconds) for seconds in (0, 0, 1, 0)] == [False, False, True, False]
+    node.receive(0, claims=(Claim(node.keys[0], State.ALIVE, 1),))
+    assert not is_passed_on(1)
