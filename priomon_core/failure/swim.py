@@ -228,9 +228,16 @@ class Swim:
             self.deadline = min(self.deadline, probe.ping_at)
 
     def stalled(self, late: int) -> None:
-        """Abandon all open probes."""
-        self._open.clear()
-        self.deadline = NEVER
+        """Postpone the open probes, because a node that keeps stalling may be the only watcher.
+
+        Such a node also suspects running peers, which nodes with a data budget would pay for. So
+        if there are any, it abandons the probes.
+        """
+        if self._actions.replica.metered:
+            self._open.clear()
+        for probe in self._open.values():
+            probe.postpone(late + self._ack_timeout)
+        self.deadline = min([probe.ping_at for probe in self._open.values()], default=NEVER)
 
     def _retry(self, key: int, probe: Probe, now: int) -> None:
         """Ping a node again and, after the timeout, ask helpers to do the same."""

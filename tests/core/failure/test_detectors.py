@@ -137,10 +137,23 @@ def test_swim_suspects_no_node_if_its_timer_fired_too_late_to_retry() -> None:
     assert actions.accused == [] and actions.done == []
 
 
-@pytest.mark.parametrize("kind", [Swim, Count])
-def test_process_stall_cancels_pending_probes(kind: type[Swim] | type[Count]) -> None:
+@pytest.mark.parametrize("answers", [False, True])
+def test_swim_goes_on_with_a_probe_after_a_stall(answers: bool) -> None:
+    detector, actions = swim()
+    actions.replica = AgentReplica(Identity("n0", 1, Address("10.0.0.1", 7946)), BUILT_IN)
+    detector.contacted(TARGET, 0)
+    detector.stalled(10 * SECOND)
+    pass_time(detector, 10 * SECOND + HALF)  # time to read the socket
+    assert actions.done == []
+    if answers:
+        detector.heard(TARGET, 10 * SECOND + HALF)
+    pass_time(detector, 20 * SECOND)
+    assert actions.accused == ([] if answers else [(TARGET, 11 * SECOND + HALF)])
+
+
+def test_process_stall_cancels_the_pending_exchanges_of_count() -> None:
     actions = RecordingActions()
-    detector = kind(actions, DetectionSettings(failures=1), SECOND)
+    detector = Count(actions, DetectionSettings(failures=1), SECOND)
     detector.contacted(TARGET, 0)
     detector.stalled(SECOND)
     pass_time(detector, 10 * SECOND)
