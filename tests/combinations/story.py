@@ -123,6 +123,7 @@ class Story:
         self.driver.on_send = None
         self.outcomes = []
         self.false_deaths = []  # (time, observer, event)
+        self._alarm_versions = {}  # of each node's latest alarm
         self._waits = []  # (promise, start, limit, condition)
 
     def _is_dispensable(self, node):
@@ -186,8 +187,13 @@ class Story:
 
     def _raise_alarm(self, origin):
         if self.case.alarms:
-            self.cluster.raise_alarm(origin)
-            self._await_update("alarm", origin, self._find_connected(origin), ALARM_SECONDS)
+            self._publish_alarm(origin)
+            self._await_alarm("alarm", origin, self._find_connected(origin), ALARM_SECONDS)
+
+    def _publish_alarm(self, origin):
+        self.cluster.raise_alarm(origin)
+        slot = self.driver.slots[origin]
+        self._alarm_versions[origin] = self.driver.versions[slot, slot]
 
     def _measure_spending(self):
         spent = self.driver.traffic.budget_spent
@@ -225,14 +231,14 @@ class Story:
         self._run_to(self.return_at - 30)
         has_alarm = self.case.alarms and driver.is_awake(victim) and self.case.fault != "churn"
         if has_alarm:
-            self.cluster.raise_alarm(victim)
+            self._publish_alarm(victim)
         self._run_to(self.return_at + 0.5)
         if not driver.is_awake(victim):
             return
         if self.case.alarms:
             if not has_alarm:
-                self.cluster.raise_alarm(victim)
-            self._await_update("return", victim, self.healthy, RETURN_SECONDS)
+                self._publish_alarm(victim)
+            self._await_alarm("return", victim, self.healthy, RETURN_SECONDS)
         limit = RETURN_SECONDS + 10 * self.case.period + 3 * self.interval
         self._waits.append(("views", self.now, limit, self._are_views_right))
 
@@ -246,11 +252,11 @@ class Story:
         """Return the other nodes that a node can reach without the victim."""
         return nx.node_connected_component(self.graph.subgraph(self.healthy), node) - {node}
 
-    def _await_update(self, promise, origin, observers, limit):
-        """Wait for a node's latest update. With a budget, a device may only get it by polling."""
+    def _await_alarm(self, promise, origin, observers, limit):
+        """Wait for a node's latest alarm. With a budget, a device may only get it by polling."""
         versions, slots = self.driver.versions, self.driver.slots
         slot = slots[origin]
-        version = versions[slot, slot]
+        version = self._alarm_versions[origin]  # a routine update after it may wait for a round
 
         def has_reached(nodes):
             return lambda: all(versions[slots[i], slot] >= version for i in nodes & {*self.healthy})
