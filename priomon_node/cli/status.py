@@ -104,7 +104,8 @@ def _resource_rows(status: Json) -> Iterator[Row]:
         advice = f"give it at least --data {format_megabytes(data['smallest_bytes'])}/month"
         yield "data budget", f"too small for {status['nodes']} machines; {advice}"
     if data.get("gateway"):  # new in 0.13.0
-        yield "data budget", f"may be exceeded, because {GATEWAY_REASON}; {GATEWAY_ADVICE}"
+        warning = f"the data budget may be exceeded, because {GATEWAY_REASON}"
+        yield "gateway", f"{warning}; {GATEWAY_ADVICE}"
 
     yield "memory", _format_usage(status["machine"]["memory"])
     for disk in status["machine"]["storage"]:
