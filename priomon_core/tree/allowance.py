@@ -35,9 +35,14 @@ Update = tuple[int, int, int]  # an origin's slot, the last version that was sen
 
 
 class Allowance:
-    """The tokens for urgent pushes over one link, whose send interval is `interval` ns."""
+    """The tokens for urgent pushes over one link, whose send interval is `interval` ns.
+
+    Attributes:
+        urgent_push: The number of the last such push.
+    """
 
     def __init__(self) -> None:
+        self.urgent_push = 0
         self._tokens = TokenBucket(LINK_ALARM_BURST + RESERVE)
         self._used_by_cause: Counter[Cause] = Counter()
         self._used_by_metric: Counter[str] = Counter()

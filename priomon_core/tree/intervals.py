@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 
+from priomon_core.config import SECOND
 from priomon_core.data_budget import LINK_ALARM_BURST, Backoff
 from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer
@@ -67,6 +68,8 @@ class LinkIntervals:
         if link.interval and link.allowance is None:
             link.allowance = Allowance()
             link.allowance.charge(self._urgent_times, link.interval)
+            # Retries wait for a round, and that wait must not count as an idle time.
+            link.backoff = Backoff(max(SECOND, self._period // 2))
         if link.interval and link.throttle is not None:
             link.throttle = None  # the link keeps the log that it had as a throttled link
             link.invalidate_sync()

@@ -23,8 +23,8 @@ def find_limit(case, promise):
         return "a node behind NAT and two firewalls can keep a verdict from its time alone"
     if case.fault == "mute" and promise == "duplicates":
         return "a node that only receives cannot share its receipts"
-    if case.fault in UNSTEADY_FAULTS and promise == "own spending":
-        return "an unsteady metered node overspends"
+    if case.fault in ("churn", "degrade") and promise == "own spending":
+        return "a metered node overspends if it keeps restarting, or loses most datagrams"
     if case.budgets and case.fault in UNSTEADY_FAULTS and promise == "spending":
         return "an unsteady peer makes a metered node overspend"
     if case.budgets and case.period > 1 and promise in ALARMS:

@@ -210,18 +210,20 @@ def test_follow_ups_leave_tokens_to_alarms_beside_a_critical_metric():
             )
 
 
+@pytest.mark.parametrize("period", [1, 10])
 @pytest.mark.parametrize("fault", ["crash", "leave"])
-def test_metered_node_backs_off_while_its_only_hub_is_down(fault):
+def test_metered_node_backs_off_while_its_only_hub_is_down(fault, period):
     star = nx.star_graph([name_nodes([node]) for node in range(6)])
     data = {"budget": "10 MB/month", "nodes": name_nodes([4, 5])}
     faults = [{"kind": fault, "at": 300, "nodes": name_nodes([0]), "back_after": 2000}]
     settings = {"topology": star, "data": data, "faults": faults, "duration": 4000}
-    cluster = AlarmCluster(6, 1, rounds=300, is_idle=True, **settings)
+    cluster = AlarmCluster(6, period, rounds=300 // period, is_idle=True, **settings)
     driver = cluster.driver
     driver.on_send = None
-    before = driver.traffic.budget_spent(4)
-    cluster.run(2000)
-    assert driver.traffic.budget_spent(4) - before <= 2 * BUDGET * 2000 * SECOND / MONTH
+    for _ in range(2):  # the first eight send intervals count by themselves
+        before = driver.traffic.budget_spent(4)
+        cluster.run(1000)
+        assert driver.traffic.budget_spent(4) - before <= 2 * BUDGET * 1000 * SECOND / MONTH
     device = driver.nodes[4]
     limit = 2 * device.replica.pace(device.replica.key) // SECOND
     assert cluster.seconds_until(lambda: device.strategy._core_parent() == 0, limit) < limit

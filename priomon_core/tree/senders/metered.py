@@ -16,7 +16,7 @@ from priomon_core.tree.links import Link
 from priomon_core.tree.senders.base import LINK_TIMEOUT_PERIODS, Sender
 
 MAX_ACK_TIMEOUT_NS = 10 * SECOND  # so that a lost alarm does not miss a long round
-RETRIES_PER_CALL = 2  # retries end with the link, whereas calls can go on for days
+RETRIES_PER_CALL = 2  # of an alarm; a poll is repeated only as often as a cut-off node calls
 
 # metered.pxd declares these as C integers.
 _LOW = Priority.LOW
@@ -82,7 +82,9 @@ class MeteredSender(Sender):
         replica = self._neighbours.replica
         if not (is_unacked and self._neighbours.intervals.is_tight):
             return link.interval
-        return call_interval(replica.values.budget[replica.own]) // RETRIES_PER_CALL
+        pause = call_interval(replica.values.budget[replica.own])
+        has_alarm = link.allowance is not None and link.acked < link.allowance.urgent_push
+        return pause // RETRIES_PER_CALL if has_alarm else pause
 
     def _try_copy(self, link: Link, now: int) -> bool:
         """Pay for a copy as for an alarm, but keep half of the tokens for the alarms themselves."""
@@ -134,6 +136,8 @@ class MeteredSender(Sender):
         if not pushes:
             return
         last = pushes[-1]
+        if is_urgent and link.allowance is not None:
+            link.allowance.urgent_push = last.number
         # A push with only new origins needs no ack, because its loss can wait for the next push.
         if neighbours.intervals.is_leaf or (is_urgent and not _only_introduces(last)):
             link.must_ack = last.number

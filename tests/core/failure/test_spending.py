@@ -1,0 +1,99 @@
+"""A metered leaf pays little for its own stalls, and for those of its parent."""
+
+from collections import Counter
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.state.messages import Ask, Call, Push, Summary
+from tests.combinations.cases import Case
+from tests.combinations.story import Story
+from tests.combinations.test_known_conflicts import are_all_alive, start, time_verdict
+
+DEVICE = 4
+SERVERS = range(4)
+
+
+def start_device(period=1, seed=1):
+    cluster = start(seed, size=5, period=period, metered=[DEVICE])
+    sent = []
+    cluster.driver.on_send = lambda node, message, now: sent.append((node, message, now / SECOND))
+    return cluster, sent
+
+
+def select(sent, node, kind):
+    return [
+        (message, at) for sender, message, at in sent if sender == node and type(message) is kind
+    ]
+
+
+def is_suspected(cluster, node):
+    return cluster.driver.nodes[node].detection.membership.suspect_count > 0
+
+
+def test_leaf_answers_each_prober_once_after_a_stall():
+    cluster, sent = start_device()
+    cluster.driver.pause(DEVICE)
+    assert cluster.seconds_until(lambda: is_suspected(cluster, 0), 300) < 300
+    cluster.run(2)
+    sent.clear()
+    cluster.driver.resume(DEVICE)
+    cluster.run(0.01)
+    answers = Counter(call.kind for call, _ in select(sent, DEVICE, Call))
+    assert answers[Ask.ACK] + answers[Ask.INDIRECT_ACK] <= 2 * len(SERVERS)
+    assert cluster.seconds_until(lambda: not is_suspected(cluster, 0), 2) < 2
+    assert are_all_alive(cluster)
+
+
+def test_silent_leaf_gets_few_probes_until_its_verdict():
+    cluster, _ = start_device()
+    frames = cluster.driver.traffic.frames[DEVICE]
+    cluster.driver.pause(DEVICE)
+    assert cluster.seconds_until(lambda: not are_all_alive(cluster), 300) < 200
+    assert cluster.driver.traffic.frames[DEVICE] - frames <= 25
+
+
+def test_crash_of_a_leaf_is_still_confirmed_within_seconds():
+    cluster, _ = start_device()
+    device = cluster.driver.nodes[DEVICE]
+    (link,) = device.strategy.links.values()
+    probed_in = (link.flushed_at + link.interval * 3 // 2 - cluster.driver.now) / SECOND
+    assert time_verdict(cluster, DEVICE, SERVERS, 300) <= probed_in + 8
+
+
+def test_leaf_with_a_working_parent_asks_no_other_server():
+    cluster, sent = start_device()
+    cluster.run(3000)
+    summaries = [summary for summary, _ in select(sent, DEVICE, Summary)]
+    assert summaries and all(summary.pulse is None for summary in summaries)
+
+
+def test_leaf_keeps_no_link_that_would_lead_it_back_to_a_stalled_root():
+    cluster, _ = start_device(period=10, seed=2)  # its parent is the root
+    tree = cluster.driver.nodes[DEVICE].strategy
+    (link,) = tree.links.values()
+    cluster.run((link.flushed_at + link.interval - cluster.driver.now) / SECOND - 5)
+    cluster.driver.pause(link.peer)
+    assert cluster.seconds_until(lambda: tree._core_parent() not in (None, link.peer), 300) < 300
+    assert list(tree.links) == [tree._core_parent()]
+
+
+@pytest.mark.parametrize("period", [1, 10])
+def test_retries_of_a_poll_back_off(period):
+    cluster, sent = start_device(period)
+    cluster.cut_off([DEVICE])
+    cluster.run(400)
+    first, *times = [at for _, at in select(sent, DEVICE, Push)]
+    assert sum(first + 60 < at <= first + 170 for at in times) <= 5
+
+
+@pytest.mark.parametrize(
+    "case",
+    [
+        Case("flap", "device", "ring", 10, True, False, False, True, True),
+        Case("starve", "device", "chain", 10, True, False, True, False, True),
+    ],
+    ids=str,
+)
+def test_stalling_leaf_keeps_close_to_its_budget(case):
+    assert [str(outcome) for outcome in Story(case, 1).run() if outcome.is_broken] == []
