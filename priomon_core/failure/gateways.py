@@ -10,6 +10,8 @@ cluster, and the false verdicts would cost it more than the work. So:
 3. The gateway learns of its role when it relays a datagram, and keeps it while it has children.
 4. scout.py keeps looking for a route without a budget. Once all routes have one, or the firewall
    has opened, the gateway is spared again, and its children leave it.
+5. If several gateways lead to the same peers, all nodes move to the one with the largest budget,
+   and then the smallest key. The others are spared again.
 
 If all nodes without a budget are behind NAT, everybody knows the gateways from the start: they are
 the metered nodes that serve as relays (relays.py).

@@ -112,7 +112,7 @@ class Reach(Activity):
     def note_relayed(self, peer: Peer, relay: Peer, now: int) -> None:
         """Record a datagram that came through a relay, so that the reply takes the same way."""
         self.caller = None
-        if self._is_metered(relay) and self._has_unmetered_route(peer):
+        if self._is_metered(relay) and self._has_better_route(peer, relay):
             return  # the peer has yet to find that route
         is_expected = self._directory.home(self._replica.key) is not None  # behind NAT
         if self._is_unheard(peer) or not is_expected:
@@ -210,6 +210,10 @@ class Reach(Activity):
         peers = [peer for peer, relay in self.routes.items() if relay in metered]
         return [peer for peer in peers if peer in self.closed and self.is_present(peer)]
 
+    def find_best_gateway(self, peers: list[Peer]) -> Peer:
+        """Return the best of the routes to some peers from `list_behind_gateways`."""
+        return min((self.routes[peer] for peer in peers), key=self._rank)
+
     def choose_relay(self, peer: Peer) -> Peer | None:
         """Return the relay for a datagram to a peer, or None to send it directly."""
         if peer == self.caller or self._directory.key_at(peer) is None:
@@ -257,9 +261,17 @@ class Reach(Activity):
     def _is_usable(self, relay: Peer) -> bool:
         return relay not in self.closed and self.is_alive(relay)
 
-    def _has_unmetered_route(self, peer: Peer) -> bool:
+    def _has_better_route(self, peer: Peer, gateway: Peer) -> bool:
         route = self.routes.get(peer)
-        return route is not None and self._is_usable(route) and not self._is_metered(route)
+        if route is None or not self._is_usable(route):
+            return False
+        return self._rank(route) < self._rank(gateway)
+
+    def _rank(self, relay: Peer) -> int:
+        """Return a known relay's place in an order that all nodes share: largest budget first."""
+        key = self._directory.key_at(relay)
+        assert key is not None
+        return self._replica.rank(key)
 
     def _is_metered(self, peer: Peer) -> bool:
         key = self._directory.key_at(peer)

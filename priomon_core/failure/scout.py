@@ -38,6 +38,7 @@ CONFIRMATIONS_PER_ROUND = 2  # by all nodes together, of each relayed suspect
 LEARNING_PERIODS = 15  # by then, all nodes usually know of a firewall
 SEARCH_TESTS = 8  # see `note_refutation`
 SEARCH_PERIODS = 3  # between such searches
+GATEWAY_TESTS = 2  # of whether a gateway reaches a peer; it pays for each
 MAX_REPORTED = 16
 MAX_DELAY_PERIODS = 40  # see `delay_verdicts`
 MAX_UNJUDGED_NS = 600 * SECOND  # see `may_accuse`
@@ -77,6 +78,7 @@ class Scout:
         self._surveyed: object = None  # see `_describe_peers`
         self._reported: dict[int, int] = {}  # until when each report of a death counts
         self._asked: dict[int, int] = {}  # see `pass_on_question`
+        self._gateway_tests: dict[tuple[Peer, Peer], int] = {}  # by gateway and target
         self._owed_probes = 0
         self._step_at = self._routine_at = self._search_at = 0
 
@@ -105,6 +107,7 @@ class Scout:
             reach.owed_retests += 1
             self._owed_probes += 1
             self._seek_unmetered_routes(now)
+            self._seek_common_gateway(now)
         if reach.closed:
             self._survey(now)
             self._retest(now)
@@ -224,6 +227,18 @@ class Scout:
             if relays := [relay for relay in self._reach.list_relays() if relay in others]:
                 for peer in self._random.sample(peers, min(len(peers), TESTS_PER_STEP)):
                     self._test(self._random.choice(relays), peer, now)
+
+    def _seek_common_gateway(self, now: int) -> None:
+        """Test whether the best of several gateways can do the work of another one too."""
+        reach = self._reach
+        if not (peers := reach.list_behind_gateways()):
+            self._gateway_tests.clear()
+            return
+        best = reach.find_best_gateway(peers)
+        pairs = [(best, peer) for peer in peers if reach.routes[peer] != best]
+        self._gateway_tests = tests = {pair: self._gateway_tests.get(pair, 0) for pair in pairs}
+        if due := [pair for pair in pairs if tests[pair] < GATEWAY_TESTS]:
+            tests[due[0]] += self._test(*due[0], now)
 
     def _list_possible_relays(self) -> list[Peer]:
         reach = self._reach
@@ -372,6 +387,7 @@ class Scout:
         is_refuted = state is not None and state.incarnation > claim.incarnation
         accuser = self._directory.peer_of(claim.accuser)
         is_distant = claim.accuser not in heard or reach.is_in_doubt(accuser)
+        is_distant |= self._replica.is_spared(claim.accuser)  # it knows few of its firewalls
         if is_distant and not is_refuted and self._may_probe(key, now):
             self._outbox.append((peer, Call(self._replica.key, Ask.PING, claims=(claim,))))
 

@@ -86,3 +86,25 @@ def test_site_with_larger_budgets_than_its_gateways_joins_under_heavy_loss(layou
 def test_leaves_behind_a_relay_do_not_take_the_turn_of_a_gateway_as_the_last_resort():
     case = FleetCase("levels", "root", "restart", "tight", "ample", 1, 3, True)
     assert [str(outcome) for outcome in FleetStory(case, 41).run() if outcome.is_broken] == []
+
+
+def test_servers_learn_of_a_site_from_the_probes_that_its_gateway_passes_on():
+    fleet = WatchedFleet(site("200 MB"), seed=10, seconds=30)
+    assert {node.replica.roster_size for node in fleet.driver.nodes} == {7}
+
+
+def test_tree_beyond_a_gateway_waits_for_its_rare_pulses():
+    fleet = WatchedFleet(site("200 MB"), seconds=60)
+    assert fleet.seconds_until(lambda: count_roots(fleet) > 1, 600) == 600
+
+
+def test_one_shop_is_enough_to_join_servers_that_cannot_reach_each_other():
+    fleet = WatchedFleet(shops("50 MB", servers=4, reaches="office"), seed=2, seconds=200)
+    office = fleet.members("office")
+    sides = frozenset(office[:2]), frozenset(office[2:])
+    fleet.driver.links.cut(0, *sides)
+    fleet.driver.links.cut(1, *sides[::-1])
+    fleet.run(100)
+    assert len(list_gateways(fleet)) > 1
+    assert fleet.seconds_until(lambda: len(list_gateways(fleet)) == 1, 600) < 600
+    assert not any(fleet.is_gone(node, office) for node in fleet.awake())
