@@ -2,13 +2,15 @@
 
 from collections import Counter
 
+import networkx as nx
 import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.state.messages import Ask, Call, Push, Summary
 from tests.combinations.cases import Case
-from tests.combinations.story import Story
+from tests.combinations.story import Story, name_nodes
 from tests.combinations.test_known_conflicts import are_all_alive, start, time_verdict
+from tests.support.long_periods import AlarmCluster
 
 DEVICE = 4
 SERVERS = range(4)
@@ -85,6 +87,20 @@ def test_retries_of_a_poll_back_off(period):
     cluster.run(400)
     first, *times = [at for _, at in select(sent, DEVICE, Push)]
     assert sum(first + 60 < at <= first + 170 for at in times) <= 5
+
+
+def test_lost_answer_to_a_poll_is_repaired_in_one_exchange():
+    data = {"budget": "10 MB/month", "nodes": name_nodes([DEVICE])}
+    topology = nx.complete_graph([name_nodes([node]) for node in range(5)])
+    cluster = AlarmCluster(5, 1, rounds=300, data=data, topology=topology, duration=1000)
+    (link,) = cluster.driver.nodes[DEVICE].strategy.links.values()
+    polled_at = link.flushed_at
+    cluster.deafen(DEVICE)
+    assert cluster.seconds_until(lambda: link.flushed_at > polled_at, 200) < 200
+    cluster.run(0.2)
+    cluster.driver.links.heal(0)
+    assert len(select(cluster.run(30), DEVICE, Push)) <= 3
+    assert not link.has_gap
 
 
 @pytest.mark.parametrize(

@@ -403,8 +403,7 @@ def test_metered_leaf_prunes_a_child_that_it_took_before_it_had_a_parent():
     node = LoneTree(budget=BUDGET)
     node.tree.guests = 1
     assert node.add_child(CHILD)
-    node.follow(PARENT)
-    assert "prune" in to(CHILD, node.run(1))
+    assert "prune" in to(CHILD, node.follow(PARENT))
     assert list(node.tree.links) == [PARENT]
 
 
