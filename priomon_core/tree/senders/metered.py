@@ -60,6 +60,8 @@ class MeteredSender(Sender):
             return False
         ack_timeout = min(self._neighbours.period, MAX_ACK_TIMEOUT_NS)
         is_unacked = link.acked < link.must_ack and now - link.sent_at >= ack_timeout
+        if self._neighbours.intervals.is_leaf and link.key in self._neighbours.unreachable:
+            is_unacked = is_unacked and _awaits_alarm_ack(link)  # the leaf calls that peer anyway
         is_silent = 2 * min(silence, now - link.probed_at) > 3 * link.interval
         has_work = not link.is_open() or link.needs_sync() or is_unacked or is_silent
         if not has_work or not link.backoff.try_now(self._max_pause(link, is_unacked), now):
@@ -83,8 +85,7 @@ class MeteredSender(Sender):
         if not (is_unacked and self._neighbours.intervals.is_tight):
             return link.interval
         pause = call_interval(replica.values.budget[replica.own])
-        has_alarm = link.allowance is not None and link.acked < link.allowance.urgent_push
-        return pause // RETRIES_PER_CALL if has_alarm else pause
+        return pause // RETRIES_PER_CALL if _awaits_alarm_ack(link) else pause
 
     def _try_copy(self, link: Link, now: int) -> bool:
         """Pay for a copy as for an alarm, but keep half of the tokens for the alarms themselves."""
@@ -142,6 +143,11 @@ class MeteredSender(Sender):
         if neighbours.intervals.is_leaf or (is_urgent and not _only_introduces(last)):
             link.must_ack = last.number
             last.asks = True
+
+
+def _awaits_alarm_ack(link: Link) -> bool:
+    """Return whether the peer has yet to acknowledge a critical update."""
+    return link.allowance is not None and link.acked < link.allowance.urgent_push
 
 
 def _only_introduces(push: Push) -> bool:

@@ -113,3 +113,8 @@ def test_lost_answer_to_a_poll_is_repaired_in_one_exchange():
 )
 def test_stalling_leaf_keeps_close_to_its_budget(case):
     assert [str(outcome) for outcome in Story(case, 1).run() if outcome.is_broken] == []
+
+
+def test_leaf_repeats_no_poll_to_a_hub_that_it_calls_anyway():
+    case = Case("leave", "server", "hub", 60, True, True, False, False, False)
+    assert [str(outcome) for outcome in Story(case, 16600).run() if outcome.is_broken] == []
