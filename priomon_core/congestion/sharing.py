@@ -126,7 +126,8 @@ class RateSharing:
         """
         key = self.key_at(peer)
         rate = self.line_rate(key)
-        if rate and peer in self.linked_peers and not (self.rate or self.rate_of(key)):
+        is_shared = rate and self._budget.local and not (self.rate or self.rate_of(key))
+        if is_shared and peer in self.linked_peers:
             return max(rate // 2, QUEUED_BYTES)
         return rate // 2 if rate else NO_LIMIT
 

@@ -49,6 +49,8 @@ def test_tree_link_may_use_its_whole_room_in_a_shared_queue_for_one_delta(node):
     sharing.linked_peers = [node.peer(key)]
     assert sharing.max_bulk_bytes(node.peer(key)) == NO_LIMIT
     sharing.path_limits.rates[key] = 300
+    assert sharing.max_bulk_bytes(node.peer(key)) == 150  # the queue may be on either node's line
+    node.measure(node.keys[1], MS)
     assert sharing.max_bulk_bytes(node.peer(key)) == QUEUED_BYTES
     sharing.reports.add(report_of(key, rate=400), node.now)
     assert sharing.max_bulk_bytes(node.peer(key)) == 200
