@@ -53,7 +53,7 @@ cdef class Shape:
     cdef receive_pulse(self, Pulse pulse, Link link, long long now)
     @cython.locals(old_parent=Link)
     cdef _set_parent(self, Link link, bint is_new_root, long long now)
-    @cython.locals(was_root=bint)
+    @cython.locals(was_root=bint, parent=Link)
     cdef bint check_root(self, long long now, bint is_cut_off) except -1
     @cython.locals(parent=Link, interval=cython.longlong)
     cdef _set_pulse_period(self)

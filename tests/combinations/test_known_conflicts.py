@@ -254,3 +254,9 @@ def test_node_behind_nat_learns_of_a_death_that_it_has_missed_in_a_partition():
 def test_all_learn_of_a_crash_that_happened_during_an_outage_of_their_hub(case, seed):
     outcomes = {outcome.promise: outcome for outcome in Story(case, seed).run()}
     assert not outcomes["deaths"].is_broken and not outcomes["views"].is_broken
+
+
+def test_alarm_that_a_silent_parent_has_missed_reaches_it_when_it_answers_again():
+    case = Case("degrade", "device", "star", 60, False, True, True, False, False, 20)
+    outcomes = {outcome.promise: outcome for outcome in Story(case, 42).run()}
+    assert not outcomes["return"].is_broken
