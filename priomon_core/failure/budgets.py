@@ -38,6 +38,7 @@ MAX_SILENCE_NS = 24 * 3600 * SECOND  # caps the waits for a node with a tiny dat
 IDLE_PERIODS = 5  # even with a large budget, a node in an idle tree may send only this often
 MAX_CALLS = 8  # at once, when the node's line has returned
 GOSSIP_DIVISOR = 3  # a leaf's exchanges about a suspicion are a third of its age apart
+REFUTATION_PERIODS = 3  # by then, a running node without a budget has refuted a verdict
 MAX_REPEATED = 8  # departures in reply to one digest
 RECONNECT_INTERVALS = 4  # send intervals between other pings to a departed node
 
@@ -179,6 +180,21 @@ class BudgetRules:
         if question.key == own or not self._is_leaf():
             return False
         return self._has_waited(question, max(self._replica.pace(own) // 2, self._period), now)
+
+    def is_told_again(self, verdict: Claim, now: int) -> bool:
+        """Return whether this node is a leaf, and keeps getting a verdict that it distrusts.
+
+        A leaf hears late of each refutation, so its distrust outlasts the reason. Meanwhile, its
+        parent's pulses and rosters do not fit its view, and it pays for searches and repairs.
+        """
+        own = self._replica.key
+        if verdict.key in (own, verdict.accuser) or not self._is_leaf():
+            return False
+        membership = self._membership
+        if membership.is_credible(verdict, now) or membership.state(verdict.accuser) != State.ALIVE:
+            return False
+        wait = max(self._replica.pace(own) // 2, REFUTATION_PERIODS * self._period)
+        return not self._replica.has_budget(verdict.key) and self._has_waited(verdict, wait, now)
 
     def _has_waited(self, question: Claim, wait: int, now: int) -> bool:
         """Keep an open question. Once it has been kept for `wait`, drop it and return True."""

@@ -118,3 +118,8 @@ def test_stalling_leaf_keeps_close_to_its_budget(case):
 def test_leaf_repeats_no_poll_to_a_hub_that_it_calls_anyway():
     case = Case("leave", "server", "hub", 60, True, True, False, False, False)
     assert [str(outcome) for outcome in Story(case, 16600).run() if outcome.is_broken] == []
+
+
+def test_leaf_accepts_a_repeated_verdict_on_a_deaf_root():
+    case = Case("deaf", "server", "ring", 10, True, False, True, False, False, 3)
+    assert [str(outcome) for outcome in Story(case, 1).run() if outcome.is_broken] == []
