@@ -21,7 +21,7 @@ cdef class Swim:
     cdef public long long deadline
     cdef public object congestion
     cdef object _actions, _dropouts
-    cdef long long _ack_timeout, _probe_duration
+    cdef long long _ack_timeout, _probe_duration, _resumed_at
     cdef int _helper_count
     cdef dict _open
 

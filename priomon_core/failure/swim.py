@@ -163,6 +163,7 @@ class Swim:
         self.deadline = NEVER
         self.congestion: Congestion | None = None  # set by detection.py
         self._dropouts: Dropouts | None = None  # likewise
+        self._resumed_at = NEVER  # likewise, at the end of a stall
         self._actions = means
         self._ack_timeout = settings.probe_timeout
         self._probe_duration = max(period, 2 * settings.probe_timeout)
@@ -243,7 +244,8 @@ class Swim:
         if self._actions.replica.metered:
             self._open.clear()
         for probe in self._open.values():
-            probe.postpone(late + self._ack_timeout)
+            # A message that waited in the socket may have opened the probe after the stall.
+            probe.postpone(min(late, self._resumed_at - probe.began_at) + self._ack_timeout)
         self.deadline = min([probe.ping_at for probe in self._open.values()], default=NEVER)
 
     def _retry(self, key: int, probe: Probe, now: int) -> None:

@@ -305,3 +305,13 @@ def test_repeated_question_is_passed_on_to_its_subject_until_that_refutes():
     assert [is_passed_on(seconds) for seconds in (0, 0, 1, 0)] == [False, False, True, False]
     node.receive(0, claims=(Claim(node.keys[0], State.ALIVE, 1),))
     assert not is_passed_on(1)
+
+
+def test_stall_does_not_postpone_a_probe_that_began_after_it():
+    node, late = Prober(), 600 * SECOND
+    node.now += late
+    node.detection.probe(node.keys[0], node.now)  # as for a message that has waited in the socket
+    node.detection.on_stall(node.now, late)
+    for step in range(1, 50):
+        node.detection.wake(node.now + step * SECOND // 10)
+    assert node.membership.state(node.keys[0]) == State.SUSPECT
