@@ -154,6 +154,8 @@ class Scout:
         heard = self._list_heard()
         if claim.key in heard or now < self._search_at or self._reach.is_wary():
             return
+        if self._congestion.is_congested(claim.key, now):
+            return  # a queue explains the accusation, and all nodes would search across it at once
         self._search_at = now + SEARCH_PERIODS * max(self._period, replica.pace(replica.key))
         keys = [key for key in replica.values.keys if key not in heard and key != replica.key]
         keys = [key for key in keys if self._congestion.has_room_for_extra_ping(key, now)]

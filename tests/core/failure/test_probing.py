@@ -315,3 +315,13 @@ def test_stall_does_not_postpone_a_probe_that_began_after_it():
     for step in range(1, 50):
         node.detection.wake(node.now + step * SECOND // 10)
     assert node.membership.state(node.keys[0]) == State.SUSPECT
+
+
+@pytest.mark.parametrize("has_queue", [False, True])
+def test_wrong_accusation_starts_no_search_for_a_firewall_if_a_queue_explains_it(has_queue):
+    node = Prober()
+    if has_queue:
+        node.congestion.controller.paths.note_peak(SECOND, node.now)
+    node.membership.suspect(node.keys[0], node.now, "silent")
+    sent = node.receive(1, claims=(Claim(node.keys[0], State.ALIVE, 1),))
+    assert any(call.kind == Ask.PING_REQUEST for _, call in sent) is not has_queue
