@@ -86,6 +86,17 @@ def test_recovery_is_not_notified_if_the_node_has_died_again() -> None:
     assert inbox.changes == [("down n5", True)]
 
 
+@pytest.mark.parametrize("kind", [Ask.PING, Ask.ACK])
+def test_only_an_ack_confirms_that_a_node_is_back(kind: Ask) -> None:
+    peers = Prober(peers=4)
+    node = SimpleNamespace(replica=peers.replica, detection=peers.detection, stores=lone_stores())
+    incident = f"down {peers.detection.membership.name(peers.keys[2])}"
+    peers.now += SECOND
+    peers.receive(2, kind)
+    confirmed = Outages(node).verify({incident: (False, peers.now)})
+    assert (incident in confirmed) == (kind == Ask.ACK)
+
+
 def test_node_that_answers_pings_is_not_reported_down() -> None:
     inbox = settled(5)
     # Simulate a stale report from the far side of a healed partition.
