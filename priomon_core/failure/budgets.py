@@ -163,13 +163,17 @@ class BudgetRules:
         """Keep the question whether a metered node is dead, to pass it on when that node sends.
 
         Returns True once it is time to act. The node gets two send intervals to answer, and those
-        include the wait of the suspicion that follows.
+        include the wait of the suspicion that follows. The question outlasts the wait if a probe
+        follows, whose pings carry it. The node may never send to this one by itself.
         """
         key = question.key
         wait = 2 * max(self._replica.pace(key), self._period)
-        if self.can_judge(key):
-            wait = max(wait - self.time_to_reach(key), self._period)
-        return self._has_waited(question, wait, now)
+        if not self.can_judge(key):
+            return self._has_waited(question, wait, now)
+        is_due = self._has_waited(question, max(wait - self.time_to_reach(key), self._period), now)
+        if is_due:
+            self._held[key] = question, now
+        return is_due
 
     def is_asked_again(self, question: Claim, now: int) -> bool:
         """Return whether this node is a leaf, and an earlier poll has brought the same question.
@@ -206,6 +210,13 @@ class BudgetRules:
             return False
         del self._held[question.key]
         return True
+
+    def list_questions(self, key: int) -> tuple[Claim, ...]:
+        """Return a tuple with the question that is kept for a metered node, or an empty tuple."""
+        held = self._held.get(key)
+        if held is None or not self._replica.has_budget(key) or not self._is_open(held[0]):
+            return ()
+        return (held[0],)
 
     def take_question(self, key: int) -> Claim | None:
         """Return the question that was kept for a node, if any."""

@@ -357,6 +357,9 @@ class Scout:
 
         Either it is dead, and its watchers have only questions, or a firewall stops the other
         node's pings. A hub may never learn of that firewall, and `note_report` waits for that.
+
+        A node in between forwards the question at most once per `LEARNING_PERIODS`, and may wait a
+        round for it. Such a slow repetition is passed on too, but earns no probe.
         """
         membership, key = self._membership, question.key
         peer, state = self._directory.peer_of(key), membership.peer_state(key)
@@ -364,15 +367,17 @@ class Scout:
             return
         if peer is None or key == self._replica.key or self._reach.is_wary():
             return
-        oldest = now - LEARNING_PERIODS * membership.period
+        pause = LEARNING_PERIODS * membership.period
+        oldest = now - 2 * pause - self._period
         self._asked = {other: at for other, at in self._asked.items() if at > oldest}
         if key not in self._asked:
             if len(self._asked) < MAX_REPORTED:
                 self._asked[key] = now
-        elif now - self._asked[key] >= membership.period and self._may_probe(key, now):
+        elif (age := now - self._asked[key]) >= membership.period and self._may_probe(key, now):
             self._asked[key] = now
             self._outbox.append((peer, Call(self._replica.key, Ask.PING, claims=(question,))))
-            self._probe(key, now)
+            if age < pause:
+                self._probe(key, now)
 
     def pass_on_accusation(self, claim: Claim, now: int) -> None:
         """Tell an open peer of a distant node's suspicion that this node does not trust.

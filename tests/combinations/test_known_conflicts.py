@@ -260,3 +260,17 @@ def test_alarm_that_a_silent_parent_has_missed_reaches_it_when_it_answers_again(
     case = Case("degrade", "device", "star", 60, False, True, True, False, False, 20)
     outcomes = {outcome.promise: outcome for outcome in Story(case, 42).run()}
     assert not outcomes["return"].is_broken
+
+
+@pytest.mark.parametrize(
+    ("case", "seed"),
+    [
+        (Case("deaf", "device", "chain", 60, False, True, False, True, False, 20), 51),
+        (Case("partition", "server", "ring", 60, True, False, True, True, False, 20), 42),
+        (Case("partition", "server", "ring", 60, True, False, True, True, False, 20), 46),
+    ],
+    ids=str,
+)
+def test_question_reaches_a_running_node_that_the_asker_does_not_talk_to(case, seed):
+    outcomes = {outcome.promise: outcome for outcome in Story(case, seed).run()}
+    assert not outcomes["deaths"].is_broken and not outcomes["views"].is_broken
