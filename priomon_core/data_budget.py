@@ -31,6 +31,7 @@ UPDATE_BYTES = 12  # a typical update of one node
 ROUTINE_SHARE = 0.6
 LINK_ALARM_BURST = 100  # token bucket size for urgent pushes over one tree link
 CONTACT_BURST = 50  # token bucket size for extra gossip exchanges that announce a death
+MAX_REPEATED = 8  # departures in reply to one digest on a metered link
 REFILL_INTERVALS = 16  # send intervals in which a token bucket gains one token
 CALLS_PER_INTERVAL = 3  # by a node that is cut off; they cost about as much as its usual traffic
 

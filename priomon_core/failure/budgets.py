@@ -20,7 +20,7 @@ from collections.abc import Callable, Container, Iterable
 from random import Random
 
 from priomon_core.config import BACKLOG_NS, NEVER, SECOND
-from priomon_core.data_budget import CONTACT_BURST, TokenBucket, call_interval
+from priomon_core.data_budget import CONTACT_BURST, MAX_REPEATED, TokenBucket, call_interval
 from priomon_core.failure.liveness import Membership
 from priomon_core.relays import Relays
 from priomon_core.state.messages import (
@@ -39,7 +39,6 @@ IDLE_PERIODS = 5  # even with a large budget, a node in an idle tree may send on
 MAX_CALLS = 8  # at once, when the node's line has returned
 GOSSIP_DIVISOR = 3  # a leaf's exchanges about a suspicion are a third of its age apart
 REFUTATION_PERIODS = 3  # by then, a running node without a budget has refuted a verdict
-MAX_REPEATED = 8  # departures in reply to one digest
 RECONNECT_INTERVALS = 4  # send intervals between other pings to a departed node
 
 

@@ -123,3 +123,15 @@ def test_leaf_repeats_no_poll_to_a_hub_that_it_calls_anyway():
 def test_leaf_accepts_a_repeated_verdict_on_a_deaf_root():
     case = Case("deaf", "server", "ring", 10, True, False, True, False, False, 3)
     assert [str(outcome) for outcome in Story(case, 1).run() if outcome.is_broken] == []
+
+
+@pytest.mark.parametrize(
+    ("case", "seed"),
+    [
+        (Case("deaf", "server", "star", 10, True, False, True, False, False), 51),
+        (Case("deaf", "device", "ring", 10, True, False, True, False, False, 3), 51),
+    ],
+    ids=str,
+)
+def test_parent_does_not_keep_repairing_with_a_leaf_that_doubts_a_verdict(case, seed):
+    assert [str(outcome) for outcome in Story(case, seed).run() if outcome.is_broken] == []
