@@ -200,7 +200,6 @@ def _custom_entry(name: str, details: Mapping[str, Any]) -> CatalogEntry:
 def describe_warmup(summary: Summary) -> str:
     """Return text that says whether a run's figures include the warm-up, or "" if unknown."""
     warmup = summary.get("start_up")
-    reason = "A fault came too soon" if summary.get("faults") else "The run is too short"
     if warmup:
         alarms = ((summary.get("truth") or {}).get("alarms") or {}).get("in_warmup")
         with_alarms = f", and its {format_count(alarms, 'alarm')}" if alarms else ""
@@ -208,10 +207,13 @@ def describe_warmup(summary: Summary) -> str:
             "Rates and percentiles leave out the warm-up, the first "
             f"{format_seconds(warmup['seconds'])}{with_alarms}."
         )
-        if summary["settled"] is False:
-            text += f" {reason} to be sure that the warm-up was over by then."
-        return text
+        if summary["settled"] is not False:
+            return text
+        if summary.get("faults"):
+            return f"{text} A fault may have cut the warm-up short."
+        return f"{text} A longer run may show a longer warm-up."
     if summary.get("settled") is False:
+        reason = "A fault came too soon" if summary.get("faults") else "The run is too short"
         return f"{reason} to reach a steady state, so all figures include the warm-up."
     return ""
 
