@@ -43,6 +43,7 @@ def test_device_that_is_cut_off_with_a_server_does_not_end_its_alert():
     alerts = [each for message in judge.messages["chat"] for each in message["alerts"]]
     states = [each["state"] for each in alerts if each["rule"] == "cut-off"]
     assert (states, judge.violations) == (["firing", "resolved"], [])
+    assert "can reach the other machines again after 2 min" in str(judge.messages["chat"])
 
 
 @pytest.mark.verify

@@ -86,11 +86,12 @@ def test_recovery_is_not_notified_if_the_node_has_died_again() -> None:
     assert inbox.changes == [("down n5", True)]
 
 
+@pytest.mark.parametrize("rule", ["down", CUT_OFF])
 @pytest.mark.parametrize("kind", [Ask.PING, Ask.ACK])
-def test_only_an_ack_confirms_that_a_node_is_back(kind: Ask) -> None:
+def test_only_an_ack_confirms_that_a_node_is_back(kind: Ask, rule: str) -> None:
     peers = Prober(peers=4)
     node = SimpleNamespace(replica=peers.replica, detection=peers.detection, stores=lone_stores())
-    incident = f"down {peers.detection.membership.name(peers.keys[2])}"
+    incident = f"{rule} {peers.detection.membership.name(peers.keys[2])}"
     peers.now += SECOND
     peers.receive(2, kind)
     confirmed = Outages(node).verify({incident: (False, peers.now)})
