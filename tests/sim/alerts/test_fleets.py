@@ -98,7 +98,7 @@ def spread_entries(writer, store, seed):
     for node in fleet.driver.nodes:
         node.stores.start(1)
     fleet.run_to(150)
-    readers = fleet.shops if writer == "hub-0" else [0]
+    readers = fleet.shops if writer == "hub-0" else [fleet.names.index("hub-0")]
     used, missing = 0, []
     for number in range(20):
         text = f"{number:40}"
