@@ -107,10 +107,10 @@ def test_critical_updates_rarely_queue_on_shaped_lines():
 @pytest.mark.verify
 def test_overloaded_line_between_two_sites_usually_keeps_them_seconds_apart():
     """A false death is rare here, but possible; see the limits in docs/design/congestion.md."""
-    scenarios = [networks.scenario_of("overloaded", seed) for seed in range(9201, 9213)]
+    scenarios = [networks.scenario_of("overloaded", seed) for seed in range(9201, 9225)]
     rows = list(map(networks.measure, scenarios))
     assert networks.summarize(rows).lag <= 3
-    assert sum(row.false_deaths > 0 for row in rows) <= 1
+    assert sum(row.false_deaths > 0 for row in rows) <= len(rows) // 12
 
 
 @pytest.mark.parametrize(
