@@ -10,7 +10,7 @@ the way to the peer, and tells the relay that it is a hub.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from itertools import islice
 from random import Random
 
@@ -141,8 +141,12 @@ class Scout:
         pause = min(STEP_NS * (len(self._list_heard()) - 1), MAX_PROOF_PAUSE_NS)
         return pause // max(self._reach.count_proven_doubts(), 1)
 
-    def note_refutation(self, claim: Claim, source: Peer, now: int) -> None:
-        """Look for a firewall if this node has wrongly accused a node that it has never heard.
+    def note_refutation(
+        self, claim: Claim, source: Peer, heard_at: Mapping[int, int], now: int
+    ) -> None:
+        """Look for a firewall if this node has wrongly accused a node that it does not hear.
+
+        The firewall may be new, so a message from before the previous refutation does not count.
 
         The refutation has come through `source`, which therefore reaches further than this node.
         The suspect may be too far away even for that neighbour, so other unheard peers are tried
@@ -151,7 +155,7 @@ class Scout:
         replica, state = self._replica, self._membership.peer_state(claim.key)
         if state is None or state.suspicion is None or replica.key not in state.suspicion.accusers:
             return
-        heard = self._list_heard()
+        heard = {key for key, at in heard_at.items() if at >= state.refuted_at}
         if claim.key in heard or now < self._search_at or self._reach.is_wary():
             return
         if self._congestion.is_congested(claim.key, now):

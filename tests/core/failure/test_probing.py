@@ -8,6 +8,7 @@ from priomon_core.config import SECOND, DetectionSettings
 from priomon_core.congestion.budget import Kind
 from priomon_core.events import Stalled
 from priomon_core.state.messages import Ask, Call, Claim, Delta, State, claims_size, encode_age
+from tests.support import lone_node
 from tests.support.lone_node import (
     MS,
     Prober,
@@ -325,3 +326,32 @@ def test_wrong_accusation_starts_no_search_for_a_firewall_if_a_queue_explains_it
     node.membership.suspect(node.keys[0], node.now, "silent")
     sent = node.receive(1, claims=(Claim(node.keys[0], State.ALIVE, 1),))
     assert any(call.kind == Ask.PING_REQUEST for _, call in sent) is not has_queue
+
+
+def test_second_wrong_accusation_starts_a_search_for_a_new_firewall():
+    node = Prober()
+    node.receive(0)
+    searches = []
+    for incarnation in (1, 2):
+        node.now += SECOND
+        node.membership.suspect(node.keys[0], node.now, "silent")
+        sent = node.receive(1, claims=(Claim(node.keys[0], State.ALIVE, incarnation),))
+        searches.append(any(call.kind == Ask.PING_REQUEST for _, call in sent))
+    assert searches == [False, True]
+
+
+def test_parent_always_tells_its_metered_leaf_of_a_suspicion(monkeypatch):
+    children = []
+
+    class Parent(lone_node.Scuttlebutt):
+        def _core_list_neighbours(self):
+            return children
+
+    monkeypatch.setattr(lone_node, "Scuttlebutt", Parent)
+    node = Prober(peers=100)  # few of so many nodes confirm a suspicion
+    leaf = introduce(node.replica, identity_of(200, budget=50_000_000))
+    node.keys.append(leaf)
+    children.append(leaf)
+    claim = Claim(leaf, State.SUSPECT, 0, node.keys[0])
+    sent = node.receive(1, claims=(claim,))
+    assert any(to == 100 and claim in call.claims for to, call in sent)
