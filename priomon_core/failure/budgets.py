@@ -184,7 +184,7 @@ class BudgetRules:
             return False
         return self._has_waited(question, max(self._replica.pace(own) // 2, self._period), now)
 
-    def is_told_again(self, verdict: Claim, now: int) -> bool:
+    def keeps_hearing(self, verdict: Claim, now: int) -> bool:
         """Return whether this node is a leaf, and keeps getting a verdict that it distrusts.
 
         A leaf hears late of each refutation, so its distrust outlasts the reason. Meanwhile, its

@@ -237,6 +237,7 @@ def test_node_behind_nat_learns_of_a_death_that_it_has_missed_in_a_partition():
 @pytest.mark.parametrize(
     ("case", "seed"),
     [
+        # All must learn of a crash that happened during an outage of their hub.
         (Case("deaf", "server", "hub", 10, False, True, False, False, True), 31),
         (Case("deaf", "server", "hub", 10, False, True, False, False, True), 44),
         (Case("deaf", "server", "hub", 60, False, True, False, False, True), 5),
@@ -248,10 +249,14 @@ def test_node_behind_nat_learns_of_a_death_that_it_has_missed_in_a_partition():
         (Case("restart", "server", "hub", 60, False, True, False, False, False), 22702),
         (Case("leave", "server", "hub", 60, False, True, False, False, False, 20), 20500),
         (Case("leave", "server", "star", 60, True, True, False, False, False, 3), 24602),
+        # A question must reach a running node that the asker does not talk to.
+        (Case("deaf", "device", "chain", 60, False, True, False, True, False, 20), 51),
+        (Case("partition", "server", "ring", 60, True, False, True, True, False, 20), 42),
+        (Case("partition", "server", "ring", 60, True, False, True, True, False, 20), 46),
     ],
     ids=str,
 )
-def test_all_learn_of_a_crash_that_happened_during_an_outage_of_their_hub(case, seed):
+def test_views_become_right_after_an_outage(case, seed):
     outcomes = {outcome.promise: outcome for outcome in Story(case, seed).run()}
     assert not outcomes["deaths"].is_broken and not outcomes["views"].is_broken
 
@@ -260,17 +265,3 @@ def test_alarm_that_a_silent_parent_has_missed_reaches_it_when_it_answers_again(
     case = Case("degrade", "device", "star", 60, False, True, True, False, False, 20)
     outcomes = {outcome.promise: outcome for outcome in Story(case, 42).run()}
     assert not outcomes["return"].is_broken
-
-
-@pytest.mark.parametrize(
-    ("case", "seed"),
-    [
-        (Case("deaf", "device", "chain", 60, False, True, False, True, False, 20), 51),
-        (Case("partition", "server", "ring", 60, True, False, True, True, False, 20), 42),
-        (Case("partition", "server", "ring", 60, True, False, True, True, False, 20), 46),
-    ],
-    ids=str,
-)
-def test_question_reaches_a_running_node_that_the_asker_does_not_talk_to(case, seed):
-    outcomes = {outcome.promise: outcome for outcome in Story(case, seed).run()}
-    assert not outcomes["deaths"].is_broken and not outcomes["views"].is_broken
