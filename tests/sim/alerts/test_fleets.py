@@ -76,11 +76,12 @@ def time_return(kind, line, seed):
     fleet.run_to(320.001)
     slots = [driver.slots[shop] for shop in fleet.shops]
     at_restart = driver.versions.diagonal()[slots]
+    hub = driver.slots[fleet.names.index("hub-0")]
     for waited in range(5, 600, 5):
         fleet.run_to(320 + waited)
-        if all(driver.versions[driver.slots[0], slots] > at_restart):
-            break
-    return waited
+        if all(driver.versions[hub, slots] > at_restart):
+            return waited
+    pytest.fail("the server never got new values of all devices")
 
 
 @pytest.mark.parametrize("seed", seeds(4))
