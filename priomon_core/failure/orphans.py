@@ -1,7 +1,8 @@
 """Finds the nodes that have lost their watcher.
 
-A parent watches its children, but only its link says so, and that ends with the parent's process.
-The rotation (partners.py) is no substitute behind NAT or a firewall, or with a data budget.
+A parent watches its children, but only its link says so, and that ends with the parent's process,
+or times out while the parent stalls. The rotation (partners.py) is no substitute behind NAT or a
+firewall, or with a data budget.
 
 Nobody else knows whose child a node was, and nobody has to. When a possible parent is suspected,
 departs or restarts, *every* node owes a sign of life from after that time. Usually that is its next
@@ -23,6 +24,7 @@ from priomon_core.relays import RELAYS_PER_NODE, Relays
 from priomon_core.state.messages import State
 
 PATIENCE_PERIODS = 3  # for a node to find a new parent, besides the wait for its poll
+LONG_STALL_PERIODS = 3  # after a shorter stall, a silent link is still probed before it times out
 MIN_SILENCE_NS = 600 * SECOND  # a node with no update for this long gets an extra probe
 
 
@@ -55,6 +57,11 @@ class Orphans:
         """Record that a node has restarted, and now has this key."""
         if self._may_be_parent(key):
             self.restarted_at = now
+
+    def note_stall(self, late: int) -> None:
+        """Treat a long stall of this node like its start."""
+        if late > LONG_STALL_PERIODS * self._period:
+            self._checked_at = -NEVER
 
     def choose_targets(self, now: int) -> list[int]:
         """Return the wards that have owed a sign of life for too long. Call once per round."""

@@ -31,6 +31,16 @@ def test_crash_of_a_leaf_is_detected_although_its_parent_fails(name, fault):
     assert fleet.take_deaths() <= {leaf, parent}
 
 
+@pytest.mark.parametrize("seconds", [2, 8, 30, 200])
+@pytest.mark.parametrize("data", [None, "2 GB"])
+def test_only_server_detects_a_crash_from_just_before_its_stall(data, seconds):
+    fleet = WatchedFleet(shops(data, servers=1, nat="each"))
+    leaf = fleet.members("leaf")[0]
+    fleet.driver.stop(leaf)
+    fleet.stall(fleet.members("office"), seconds)
+    assert fleet.time_verdict(leaf) <= 60
+
+
 def test_calm_fleet_owes_no_probes():
     fleet = WatchedFleet(FLEETS["small budget"])
     assert fleet.measure_spending(fleet.members("leaf"), 300) < 0.75

@@ -355,3 +355,13 @@ def test_parent_always_tells_its_metered_leaf_of_a_suspicion(monkeypatch):
     claim = Claim(leaf, State.SUSPECT, 0, node.keys[0])
     sent = node.receive(1, claims=(claim,))
     assert any(to == 100 and claim in call.claims for to, call in sent)
+
+
+@pytest.mark.parametrize("age", [0, 602], ids=["read after the stall", "from before it"])
+def test_suspicion_keeps_its_remaining_time_and_one_period_after_a_stall(age):
+    node, late = Prober(), 600 * SECOND
+    node.detection.accuse(node.keys[0], node.now, "test")
+    timeout = node.membership.deadline - node.now
+    node.now += age * SECOND
+    node.detection.on_stall(node.now, late)
+    assert node.membership.deadline - node.now == timeout - max(age * SECOND - late, 0) + SECOND
