@@ -240,7 +240,9 @@ class Controller:
         return delay
 
     def note_reply(self, key: int, round_trip: int, now: int) -> None:
-        """Record the round trip of a message other than an echo."""
+        """Record the round trip of a message other than an echo, unless a stall explains it."""
+        if now - round_trip < self._stalled_at:
+            return
         self.paths.note_estimate(key, round_trip)
         if round_trip > BURST_DELAY_NS:
             is_far = self.paths.may_be_distance(round_trip)
@@ -334,7 +336,7 @@ class Controller:
             self.sharing.rate = max(int(CAPACITY_SHARE * self.capacity.uplink), MIN_RATE)
 
     def note_stall(self, now: int) -> None:
-        """Ignore the echoes in flight, because this node's own process was paused."""
+        """Ignore the round trips under way, because this node's own process was paused."""
         self._stalled_at = now
         self._forget_echoes(now)
 

@@ -41,6 +41,17 @@ def test_only_server_detects_a_crash_from_just_before_its_stall(data, seconds):
     assert fleet.time_verdict(leaf) <= 60
 
 
+@pytest.mark.parametrize("seed", [10, 11, 12])
+def test_server_does_not_take_its_own_stalls_for_a_queue_that_delays_verdicts(seed):
+    fleet = WatchedFleet(shops("2 GB", servers=1, reaches="office"), seed, seconds=60)
+    leaf = fleet.members("leaf")[0]
+    fleet.driver.stop(leaf)
+    for _ in range(6):
+        fleet.stall(fleet.members("office"), 6)
+        fleet.run(3)
+    assert fleet.time_verdict(leaf) <= 60
+
+
 def test_calm_fleet_owes_no_probes():
     fleet = WatchedFleet(FLEETS["small budget"])
     assert fleet.measure_spending(fleet.members("leaf"), 300) < 0.75
