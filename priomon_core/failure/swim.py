@@ -236,13 +236,7 @@ class Swim:
             self.deadline = min(self.deadline, probe.ping_at)
 
     def stalled(self, late: int) -> None:
-        """Postpone the open probes, because a node that keeps stalling may be the only watcher.
-
-        Such a node also suspects running peers, which nodes with a data budget would pay for. So
-        if there are any, it abandons the probes.
-        """
-        if self._actions.replica.metered:
-            self._open.clear()
+        """Postpone the open probes, because a node that keeps stalling may be the only watcher."""
         for probe in self._open.values():
             # A message that waited in the socket may have opened the probe after the stall.
             probe.postpone(min(late, self._resumed_at - probe.began_at) + self._ack_timeout)

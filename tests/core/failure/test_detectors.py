@@ -140,7 +140,6 @@ def test_swim_suspects_no_node_if_its_timer_fired_too_late_to_retry() -> None:
 @pytest.mark.parametrize("answers", [False, True])
 def test_swim_goes_on_with_a_probe_after_a_stall(answers: bool) -> None:
     detector, actions = swim()
-    actions.replica = AgentReplica(Identity("n0", 1, Address("10.0.0.1", 7946)), BUILT_IN)
     detector.contacted(TARGET, 0)
     detector.stalled(10 * SECOND)
     pass_time(detector, 10 * SECOND + HALF)  # time to read the socket

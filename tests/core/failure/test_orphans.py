@@ -52,6 +52,17 @@ def test_server_does_not_take_its_own_stalls_for_a_queue_that_delays_verdicts(se
     assert fleet.time_verdict(leaf) <= 60
 
 
+def test_server_that_keeps_stalling_detects_the_crash_of_a_metered_leaf():
+    fleet = WatchedFleet(shops("2 GB", servers=1, nat="each"), seconds=60)
+    leaf, servers = fleet.members("leaf")[0], fleet.members("office")
+    fleet.driver.stop(leaf)
+    for _ in range(10):
+        fleet.stall(servers, 12)
+        fleet.run(6)
+    assert fleet.is_gone(leaf, servers)
+    assert fleet.take_deaths() <= {leaf, *servers}
+
+
 def test_calm_fleet_owes_no_probes():
     fleet = WatchedFleet(FLEETS["small budget"])
     assert fleet.measure_spending(fleet.members("leaf"), 300) < 0.75
