@@ -35,7 +35,7 @@ from statistics import median_low
 from typing import Any
 
 from priomon_core.activity import Activity
-from priomon_core.config import NEVER, SECOND
+from priomon_core.config import BACKLOG_NS, NEVER, SECOND
 from priomon_core.congestion.backlogs import Backlogs
 from priomon_core.congestion.budget import ControlBudget
 from priomon_core.congestion.capacity import Capacity
@@ -142,7 +142,7 @@ class Controller:
         self._unconfirmed: list[int] = []
         self._overflow = 0  # earlier such echoes, for which that list had no room
         self._decided_at = 0  # echoes sent before this time are ignored
-        self._stalled_at = 0
+        self._stall_began_at = self._stalled_at = 0
         self._clear_at = -NEVER  # when an echo last returned in time
 
         # Rate
@@ -240,9 +240,15 @@ class Controller:
         return delay
 
     def note_reply(self, key: int, round_trip: int, now: int) -> None:
-        """Record the round trip of a message other than an echo, unless a stall explains it."""
-        if now - round_trip < self._stalled_at:
-            return
+        """Record the round trip of a message other than an echo.
+
+        A reply that has waited in the socket counts only until the stall began. Ignoring it would
+        hide a real queue from a node that keeps stalling.
+        """
+        if now - round_trip < self._stalled_at and now < self._stalled_at + BACKLOG_NS:
+            round_trip -= now - self._stall_began_at
+            if round_trip <= 0:
+                return
         self.paths.note_estimate(key, round_trip)
         if round_trip > BURST_DELAY_NS:
             is_far = self.paths.may_be_distance(round_trip)
@@ -335,9 +341,9 @@ class Controller:
         if self.rate > self.capacity.uplink:
             self.sharing.rate = max(int(CAPACITY_SHARE * self.capacity.uplink), MIN_RATE)
 
-    def note_stall(self, now: int) -> None:
-        """Ignore the round trips under way, because this node's own process was paused."""
-        self._stalled_at = now
+    def note_stall(self, now: int, late: int = 0) -> None:
+        """Ignore the echoes in flight, because this node's own process was paused for `late` ns."""
+        self._stall_began_at, self._stalled_at = now - late, now
         self._forget_echoes(now)
 
     def count_sent(self, size: int, now: int) -> None:

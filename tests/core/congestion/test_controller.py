@@ -155,6 +155,20 @@ def test_round_trips_that_span_a_process_stall_are_ignored():
     assert line.congestion.rate == 0
 
 
+@pytest.mark.parametrize(
+    ("round_trip", "read_after", "counted"),
+    [(6, 0, 0), (8, 0, 2), (8, 1, 8)],
+    ids=["only the stall", "a queue before the stall", "arrived after the stall"],
+)
+def test_reply_that_has_waited_counts_until_the_stall_began(round_trip, read_after, counted):
+    stalled, running = Line().congestion, Line().congestion
+    now = 100 * SECOND
+    stalled.note_stall(now - read_after * SECOND, 6 * SECOND)
+    stalled.note_reply(PEER, round_trip * SECOND, now)
+    running.note_reply(PEER, counted * SECOND, now)
+    assert stalled.paths.peak_delay(now) == running.paths.peak_delay(now)
+
+
 def test_rate_limit_falls_with_queueing_delay_and_rises_without_it():
     line = limited()
     first = line.congestion.rate
