@@ -1,3 +1,0 @@
-"""Constants that earlier releases exported, and that no longer have any effect."""
-
-OWN_ALARM_BURST = 25
