@@ -1,1 +1,0 @@
-"""Support for users' code that was written for earlier releases."""

@@ -1,1 +1,0 @@
-"""Notes for scenarios that were written for earlier releases."""
