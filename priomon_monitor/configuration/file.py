@@ -14,6 +14,7 @@ from typing import Any
 import yaml
 
 from priomon_core.errors import SettingError
+from priomon_core.text_files import decode_text
 from priomon_monitor.configuration.document import strip_version
 from priomon_monitor.configuration.plan import DocumentError, Problem
 from priomon_monitor.configuration.plan import Path as DocumentPath
@@ -24,7 +25,7 @@ from priomon_monitor.configuration.section import (
     Fields,
     list_sections,
 )
-from priomon_node.settings.values import SettingsError, compose_yaml, decode_text
+from priomon_node.settings.values import SettingsError, compose_yaml
 
 MAX_SECRET_BYTES = 10_000
 MAX_DEPTH = 6  # section, name, list index, field, header, reference

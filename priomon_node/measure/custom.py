@@ -10,9 +10,9 @@ import asyncio
 import json
 import math
 import os
-from codecs import BOM_UTF8, BOM_UTF16_LE
 from typing import Any
 
+from priomon_core.text_files import decode_text
 from priomon_node.measure import Value
 from priomon_node.measure.checks import LocalCheckRunner
 from priomon_node.platform.files import READ_WITHOUT_BLOCKING
@@ -89,17 +89,13 @@ def _read_file(path: str) -> bytes:
 
 def _parse_first_word(output: bytes) -> float:
     """Return the first word of the output as a number. Raises `ValueError`."""
-    # Windows PowerShell writes files in UTF-16, or in UTF-8 with a byte order mark.
-    if output.startswith(BOM_UTF16_LE):
-        output = output.decode("utf-16", "replace").encode()
-    words = output.removeprefix(BOM_UTF8).split(maxsplit=1)
+    words = decode_text(output, "replace").split(maxsplit=1)
     if not words:
         raise ValueError("expected a number, found nothing")
     try:
         return float(words[0])
     except ValueError:
-        word = words[0][:40].decode(errors="replace")
-        raise ValueError(f"expected a number, found {word!r}") from None
+        raise ValueError(f"expected a number, found {words[0][:40]!r}") from None
 
 
 def _extract_field(document: Any, path: str) -> float:

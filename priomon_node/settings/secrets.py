@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from priomon_core.errors import PriomonError
+from priomon_core.text_files import NOT_UNICODE, decode_text
 from priomon_node.platform.files import is_on_read_only_mount, is_private_group, permission_bits
 
 KEY_VARIABLES = ("PRIOMON_KEY", "PRIOMON_KEYS")  # synonyms: each can hold one or several keys
@@ -31,12 +32,14 @@ def read_secrets(path: Path, kind: str, advice: str) -> tuple[list[tuple[str, st
         with path.open("rb") as file:
             # Check the open file, so that it cannot be swapped between the check and the read.
             warning = _check_permissions(path, file, kind)
-            lines = file.read().decode("ascii", errors="replace").splitlines()
+            lines = decode_text(file.read(), "replace").splitlines()
     except OSError as error:
         raise KeyringError(f"cannot read the {kind} file {path}: {error.strerror}") from error
     secrets = []
     for number, line in enumerate(lines, start=1):
         text = line.partition(COMMENT)[0].strip()
+        if "\N{REPLACEMENT CHARACTER}" in text:  # a comment may be in any encoding
+            raise KeyringError(f"{path}:{number}: {NOT_UNICODE}")
         if text:
             secrets.append((f"{path}:{number}", text))
     if not secrets:

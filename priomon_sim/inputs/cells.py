@@ -1,8 +1,7 @@
-"""The encodings, separators and numbers that all tables share: traces, matrices and edge lists."""
+"""The separators and numbers that all tables share: traces, matrices and edge lists."""
 
 from __future__ import annotations
 
-import codecs
 import csv
 import re
 from collections.abc import Iterable, Iterator, Sequence
@@ -128,20 +127,6 @@ def split_unit(name: str) -> tuple[str, str]:
     unit = match[2] if match else ""
     unit = normalise_unit(unit) if "/" in unit else unit  # `Sent Bytes` has none either
     return (match[1], unit) if match and unit in {*UNITS, "mbps", "gbps"} else (name, "")
-
-
-def guess_encoding(start: bytes) -> str | None:
-    """Return the encoding of a file that starts with these bytes, or None if it is not text."""
-    if start[:2] in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):
-        return "utf-16"
-    if b"\0" in start:
-        return None
-    try:
-        # The incremental decoder accepts a character that is cut off at the end.
-        codecs.getincrementaldecoder("utf-8")().decode(start)
-    except UnicodeDecodeError:
-        return "cp1252"  # the default of Windows in Western locales
-    return "utf-8-sig"
 
 
 def split_records(

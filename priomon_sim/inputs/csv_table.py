@@ -21,10 +21,12 @@ from contextlib import AbstractContextManager, contextmanager
 from datetime import UTC, datetime
 from functools import cached_property
 from itertools import islice
+from json import detect_encoding
 from pathlib import Path
 from typing import IO, Any
 
 from priomon_core.errors import PriomonError
+from priomon_core.text_files import NOT_UNICODE, decode_text
 from priomon_sim.inputs.cells import (
     KNOWN_UNITS,
     MISSING_VALUES,
@@ -37,7 +39,6 @@ from priomon_sim.inputs.cells import (
     RecordError,
     find_decimal_marks,
     find_factor,
-    guess_encoding,
     has_unclear_mark,
     list_shapes,
     normalise_number,
@@ -95,13 +96,12 @@ class CsvFile:
         self._max_lines = max_lines
         with self._open("rb") as file:
             start = file.read(SMALL_FILE_BYTES)
-        self._encoding = guess_encoding(start)
-        if self._encoding is None:
-            raise self.error(0, "not a text file; if it is a spreadsheet, save it as CSV")
-        is_small = len(start) < SMALL_FILE_BYTES
-        self._text = start.decode(self._encoding, "replace") if is_small else None
+            self._encoding = detect_encoding(start)
+            self._text = decode_text(start) if len(start) < SMALL_FILE_BYTES else None
         with self._open_text() as text:
             self.sample = list(islice(text, SAMPLE_LINES))
+        if "\0" in "".join(self.sample):
+            raise self.error(0, "not a text file; if it is a spreadsheet, save it as CSV")
         if not "".join(self.sample).strip():
             raise self.error(1, "the file is empty; expected a header with column names")
         self.separators = separator or self._list_separators()
@@ -149,7 +149,7 @@ class CsvFile:
     def _open_text(self) -> AbstractContextManager[IO[str]]:
         if self._text is not None:
             return io.StringIO(self._text, newline="")
-        return self._open("rt", encoding=self._encoding, errors="replace", newline="")
+        return self._open("rt", encoding=self._encoding, newline="")
 
     @contextmanager
     def _open(self, mode: str, **options: Any) -> Iterator[Any]:
@@ -158,6 +158,8 @@ class CsvFile:
         try:
             with opener(self.path, mode, **options) as file:
                 yield file
+        except UnicodeDecodeError as error:
+            raise self.error(0, NOT_UNICODE) from error
         except EOFError as error:
             raise self.error(0, "the gzip file is truncated; copy it again") from error
         except (gzip.BadGzipFile, zlib.error) as error:  # BadGzipFile is an OSError

@@ -11,7 +11,7 @@ from xml.etree.ElementTree import ParseError, fromstring
 
 import networkx as nx
 
-from priomon_sim.inputs.cells import guess_encoding
+from priomon_core.text_files import NOT_UNICODE, decode_text
 from priomon_sim.inputs.edge_list import parse_edge_list
 from priomon_sim.network.topology import TopologyError
 
@@ -52,15 +52,13 @@ def _read_bytes(path: Path) -> bytes:
 
 
 def _decode(path: Path, content: bytes) -> str:
-    encoding = guess_encoding(content)
-    if encoding is None:
-        raise TopologyError(f"{path}: not a text file; if it is a spreadsheet, save it as CSV")
     try:
-        return content.decode(encoding)
+        text = decode_text(content)
     except UnicodeDecodeError as error:
-        raise TopologyError(
-            f"{path}: byte {error.start} is not UTF-8; expected text in UTF-8"
-        ) from error
+        raise TopologyError(f"{path}: {NOT_UNICODE}") from error
+    if "\0" in text:
+        raise TopologyError(f"{path}: not a text file; if it is a spreadsheet, save it as CSV")
+    return text
 
 
 def _parse_graphml(path: Path, content: bytes) -> nx.Graph:

@@ -6,7 +6,6 @@ the model is, and any other is a prediction.
 
 from __future__ import annotations
 
-from codecs import BOM_UTF8
 from collections.abc import Callable
 from hashlib import sha256
 from pathlib import Path
@@ -15,6 +14,7 @@ from typing import Any
 from pydantic import BaseModel, ValidationError
 
 from priomon_core.errors import SettingError
+from priomon_core.text_files import decode_text
 from priomon_sim.scenario.model import UNHASHED_KEYS, Scenario
 
 VERSION = 1
@@ -83,7 +83,7 @@ def _read_file(path: Path) -> tuple[MeasuredCluster, Scenario]:
 
 def _read_as_exported(path: Path) -> bytes:
     """Return a file without the byte order mark and line endings that Git or an editor adds."""
-    return path.read_bytes().removeprefix(BOM_UTF8).replace(b"\r\n", b"\n")
+    return decode_text(path.read_bytes(), "replace").replace("\r\n", "\n").encode()
 
 
 def _dump(scenario: Scenario, hash_input: Callable[[str], str | None]) -> dict[str, Any]:
