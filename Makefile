@@ -32,7 +32,7 @@ PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constra
 UV = $(BIN)/uv pip install --quiet --python $(BIN)/python --constraint constraints.txt
 PYTEST = $(BIN)/python -m pytest --quiet
 ON_ALL_CORES = --numprocesses logical --dist worksteal
-CORES = $$($(BIN)/python -c 'from priomon_sim.runner.host import usable_cores; print(usable_cores())')
+CORES = $$($(BIN)/python -c 'from priomon_sim.host.resources import usable_cores; print(usable_cores())')
 COMPILE = PRIOMON_PURE=1 $(BIN)/python -m priomon_sim compile
 RELEASE_CHECKS := test-answers test-sanitizer test-clang test-debian test-newest test-without-linux test-kubernetes test-windows test-arm
 

@@ -47,7 +47,7 @@ def list_requirements() -> list[str]:
 
 def compiled() -> dict[str, Any]:
     """Return the arguments for `setup` that compile the modules."""
-    spec = spec_from_file_location("compiling", "priomon_sim/compiling.py")
+    spec = spec_from_file_location("compiling", "priomon_sim/host/compiling.py")
     assert spec and spec.loader
     # Importing the package would import what may not be installed yet.
     compiling = module_from_spec(spec)
@@ -58,7 +58,7 @@ def compiled() -> dict[str, Any]:
 
         def build_extensions(self) -> None:
             """Compile as many modules at the same time as the host allows."""
-            self.jobs = run_path("priomon_sim/runner/host.py")["count_compile_jobs"]()
+            self.jobs = run_path("priomon_sim/host/resources.py")["count_compile_jobs"]()
             super().build_extensions()
 
         def run(self) -> None:

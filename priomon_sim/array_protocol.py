@@ -26,9 +26,9 @@ from numpy.typing import ArrayLike, NDArray
 
 from priomon_core.errors import SettingError
 from priomon_results.measure.custom import CustomMeasures, Headline
-from priomon_sim.hooks import find_method
 from priomon_sim.network.sparse import Adjacency
 from priomon_sim.scenario.units import DURATION
+from priomon_sim.user_code.hooks import find_method
 
 Nodes = NDArray[np.intp]  # node numbers
 Handler = Callable[..., None]

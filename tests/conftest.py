@@ -51,7 +51,7 @@ def pytest_collection_finish() -> None:
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_auto_num_workers() -> int:
-    from priomon_sim.runner.host import usable_cores
+    from priomon_sim.host.resources import usable_cores
 
     return int(os.environ.get("PYTEST_XDIST_AUTO_NUM_WORKERS") or usable_cores())
 

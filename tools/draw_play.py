@@ -18,7 +18,7 @@ from typing import Any
 from PIL import Image
 
 from priomon_results.recording import write_player
-from priomon_sim.runner.experiment import record_replay
+from priomon_sim.experiments.run_all import record_replay
 from priomon_sim.scenario.document import load
 from tests.support.browser import Visitor, visiting
 from tests.support.waiting import until

@@ -16,7 +16,7 @@ from benchmarks.failures.crash_shares import format_times
 from benchmarks.networks import AGENTS, mesh
 from benchmarks.tables import format_table
 from priomon_sim.cli.options import parse_seed_range
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 SETTINGS = [(10, "period"), (10, "3 s"), (10, "1 s"), (60, "period"), (60, "3 s")]
 PAUSE_SECONDS = (8, 30)

@@ -27,7 +27,7 @@ from priomon_results.plots.render import save_chart
 from priomon_results.slowdown import name_slowdown
 from priomon_results.store import Store
 from priomon_results.sweep.table import SweepTable, read_table
-from priomon_sim.runner.provenance import code_version
+from priomon_sim.host.provenance import code_version
 
 Result = dict[str, Any]
 KEPT = ROOT / "results/figures/live-scale-runs"

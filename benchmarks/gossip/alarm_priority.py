@@ -19,7 +19,7 @@ from benchmarks.tables import format_table
 from priomon_core.config import SECOND
 from priomon_core.data_budget import MONTH
 from priomon_results.stats.quantiles import median
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 CALM, BUSY = 30, 97
 CPU_ALARM, MEMORY_ALARM = 80, 90

@@ -12,7 +12,7 @@ from benchmarks.tables import format_table
 from priomon_core.config import SECOND
 from priomon_results.stats.quantiles import median
 from priomon_sim.engine.driver import Driver
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.document import load
 
 SCENARIO = Path(__file__).parents[2] / "scenarios/loss20.yaml"

@@ -23,7 +23,7 @@ from priomon_results.comparison.trade import Side
 from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points
 from priomon_results.sweep.table import DESCRIPTION
-from priomon_sim.compiling import locked, open_cache
+from priomon_sim.host.compiling import locked, open_cache
 from tests.released.make import ROOT, fingerprint, unpack
 
 SCRIPT = Path(__file__).with_name("sweep.py")

@@ -16,11 +16,12 @@ from pathlib import Path
 
 from benchmarks.tables import format_table
 from priomon_core import IS_COMPILED
-from priomon_sim.runner.plain_python import estimate_slowdown
+from priomon_sim.host.plain_python import estimate_slowdown
 
 PROGRAM = """
 import sys, time
-from priomon_sim import load, run
+from priomon_sim import load
+from priomon_sim import run
 scenario = load("scenarios/loss20.yaml", nodes=int(sys.argv[1]), duration="20 s")
 started = time.process_time()
 run(scenario, quiet=True)

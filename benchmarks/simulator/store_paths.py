@@ -9,7 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from priomon_results.store import Store
-from priomon_sim.runner.bench import HEADER
+from priomon_sim.cli.benchmarks import HEADER
 
 ROWS = [
     (float(t), node, t * 1000, t, t * 1000, 1000, 0.5) for t in range(20) for node in range(1000)

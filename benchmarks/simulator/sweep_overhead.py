@@ -20,10 +20,10 @@ from typing import ClassVar
 import priomon_sim as sim
 from priomon_results.sweep.store import Point
 from priomon_sim.protocols import Cyclon
-from priomon_sim.runner.pools import Pool
 from priomon_sim.sweeps.plan import BaseScenario, load_plan
 from priomon_sim.sweeps.run import make_pool
 from priomon_sim.sweeps.worker import run_point
+from priomon_sim.workers.pools import Pool
 
 RUNS = 100
 POINTS = 300

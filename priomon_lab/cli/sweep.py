@@ -90,7 +90,7 @@ def sweep(
     from priomon_lab.sweep.run import LiveSweep
     from priomon_results.store import Store
     from priomon_sim.cli.sweep import report_sweep
-    from priomon_sim.runner.progress import print_notes, run_progress
+    from priomon_sim.host.progress import print_notes, run_progress
     from priomon_sim.sweeps.inputs import save_inputs
     from priomon_sim.sweeps.resume import print_restart_note
 

@@ -19,7 +19,7 @@ from priomon_sim.faults.actions import CutLinks, HealLinks, change_links
 from priomon_sim.network.conditions import MTU, LinkModel
 from priomon_sim.network.latency import CONSTANT, Distribution
 from priomon_sim.network.routes import Pair
-from priomon_sim.runner.build import ClusterPlan
+from priomon_sim.runner.building.replicas import ClusterPlan
 
 
 class Shaper(NamedTuple):

@@ -11,7 +11,7 @@ from priomon_results.measure.detection import DetectionTracker, FalsePositive
 from priomon_sim.engine.driver import MembershipEvent
 from priomon_sim.engine.generations import Generations
 from priomon_sim.faults.actions import TimedAction
-from priomon_sim.runner.events import EventDispatcher, ObserversOf
+from priomon_sim.runner.building.events import EventDispatcher, ObserversOf
 
 MAX_DESCRIBED_STOPS = 5
 

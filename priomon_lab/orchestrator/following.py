@@ -11,8 +11,8 @@ import numpy as np
 
 from priomon_lab.orchestrator.script import Script
 from priomon_results.values.stages import FinishedRun, Stages
-from priomon_sim.runner.build import ClusterPlan
-from priomon_sim.runner.following import choose_followed, list_named
+from priomon_sim.runner.building.replicas import ClusterPlan
+from priomon_sim.runner.observers.following import choose_followed, list_named
 from priomon_sim.scenario.document import Scenario
 
 MAX_NODES_TO_STORE_ALL = 30

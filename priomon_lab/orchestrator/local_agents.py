@@ -32,8 +32,8 @@ from priomon_node.client.http_client import Client
 from priomon_node.network.keys import Key, write_key
 from priomon_node.settings.agent import PREFIX
 from priomon_node.settings.values import parse_address
-from priomon_sim.runner.build import plan_cluster
-from priomon_sim.runner.host import available_memory
+from priomon_sim.host.resources import available_memory
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.document import Scenario
 
 START_TIMEOUT_SECONDS = 60.0  # for the first agent to become ready, and then for each further one

@@ -9,7 +9,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 
 from priomon_node.web.responses import accepts_html, json_error
-from priomon_sim.runner.provenance import code_version
+from priomon_sim.host.provenance import code_version
 
 ERROR_TITLES = {
     400: "Invalid request",

@@ -14,7 +14,7 @@ from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.engine.queries import QueryDraws, measure_staleness
 from priomon_sim.faults.actions import PauseNode, ResumeNode, StartNode, StopNode
 from priomon_sim.network.identities import node_identities
-from priomon_sim.runner.build import ClusterPlan
+from priomon_sim.runner.building.replicas import ClusterPlan
 from priomon_sim.scenario.document import Scenario
 
 MAX_READS = 200_000  # they fit into one assignment, even if a single node makes them all

@@ -28,8 +28,8 @@ from priomon_sim.faults.actions import (
 )
 from priomon_sim.faults.spikes import Spike
 from priomon_sim.faults.targets import MemberNames
-from priomon_sim.runner.build import ClusterPlan, plan_spikes
-from priomon_sim.runner.replay import replay_faults
+from priomon_sim.runner.building.replicas import ClusterPlan, plan_spikes
+from priomon_sim.runner.observers.replay import replay_faults
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault, Faults, NetworkFault
 from priomon_sim.scenario.units import DURATION

@@ -16,7 +16,7 @@ from priomon_lab.sockets.worker import LATE_NS, read_pipe, run_worker, write_pip
 from priomon_results.measure.purposes import PurposeCounts, add_counts
 from priomon_sim.faults.actions import change_links
 from priomon_sim.protocol import ClusterObserver
-from priomon_sim.runner.lean_build import LeanSimulation
+from priomon_sim.runner.building.lean import LeanSimulation
 
 NODES_PER_PROCESS = 200  # macOS allows a process 256 open files by default
 START_DELAY_NS = 200_000_000  # time for all workers to learn when the run starts

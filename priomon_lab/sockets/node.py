@@ -23,10 +23,10 @@ from priomon_core.traffic_ledger import TrafficLedger
 from priomon_lab.sockets.codec import Codec
 from priomon_lab.sockets.transport import Transport
 from priomon_results.measure.custom import CustomMeasures
-from priomon_sim.hooks import find_method, hook
-from priomon_sim.outgoing import OutgoingMessage
 from priomon_sim.protocol import Host, Protocol, attach, call_hook
 from priomon_sim.scenario.document import Scenario
+from priomon_sim.user_code.hooks import find_method, hook
+from priomon_sim.user_code.outgoing import OutgoingMessage
 
 
 class Frame(bytes, Enum):

@@ -18,8 +18,8 @@ from priomon_lab.orchestrator.slowdown import check_slowdown
 from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.sockets.validation import check_socket_scenario
 from priomon_results.sweep.store import LIVE, MODE, SIMULATED
-from priomon_sim.runner.build import plan_cluster
-from priomon_sim.runner.lean_build import plan_lean_cluster
+from priomon_sim.runner.building.lean import plan_lean_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point, load_plan
 

@@ -76,8 +76,8 @@ def store(as_json: bool, **size: Any) -> None:
 
 
 def _run_benchmark(name: str, as_json: bool, **arguments: Any) -> None:
-    """Call the function `name` in runner/bench.py, and print its results."""
-    from priomon_sim.runner import bench as benchmarks
+    """Call the function `name` in cli/benchmarks.py, and print its results."""
+    from priomon_sim.cli import benchmarks
 
     results = getattr(benchmarks, name)(**arguments)
     if as_json:

@@ -79,8 +79,8 @@ def incidents(
 
 def _compute(work: Callable[[T], R], tasks: Sequence[T], jobs: int | None, quiet: bool) -> list[R]:
     """Return the results of some runs, in the order in which they end."""
-    from priomon_sim.runner.pools import compute_all
-    from priomon_sim.runner.progress import RunCounts, sweep_progress
+    from priomon_sim.host.progress import RunCounts, sweep_progress
+    from priomon_sim.workers.pools import compute_all
 
     results = []
     with sweep_progress("runs", quiet) as progress:
@@ -101,7 +101,7 @@ def _run_scenario(
     fix_string_hashes(path, overrides)
     from priomon_sim.alerts.report import simulate_alerts
     from priomon_sim.cli.alert_report import print_report
-    from priomon_sim.runner.progress import print_notes
+    from priomon_sim.host.progress import print_notes
     from priomon_sim.scenario.document import load
 
     chosen: Sequence[int | None] = [None] if seeds is None else parse_seed_range(seeds)

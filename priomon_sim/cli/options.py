@@ -10,7 +10,7 @@ from pathlib import Path
 import click
 
 from priomon_core.errors import SettingError
-from priomon_sim.runner.host import usable_cores
+from priomon_sim.host.resources import usable_cores
 from priomon_sim.shipped import locate_scenario
 
 POOL_KINDS = ("processes", "serial", "dask")
@@ -127,7 +127,7 @@ def start_workers(on: str) -> None:
     The server then imports its modules while this process is still importing, which saves time.
     """
     if on == "processes":
-        from priomon_sim.runner.pools import start_fork_server
+        from priomon_sim.workers.pools import start_fork_server
 
         start_fork_server()
 

@@ -134,7 +134,7 @@ def tune(
     from priomon_results.sweep.notes import read_notes
     from priomon_results.sweep.store import find_sweep
     from priomon_sim.cli.tables import print_findings
-    from priomon_sim.runner.progress import sweep_progress
+    from priomon_sim.host.progress import sweep_progress
     from priomon_sim.sweeps.recheck import LeakCheck
     from priomon_sim.sweeps.resume import print_restart_note
     from priomon_sim.sweeps.run import make_pool, retire_if_outdated, warn_of_leaks

@@ -22,11 +22,11 @@ from priomon_sim.array_protocol import ArrayProtocol, Handler, Nodes, check_node
 from priomon_sim.engine.batches import LOST, Batch, PendingBatches, select_rows
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.faults.actions import Action, CutLinks, HealLinks, StartNode, StopNode
-from priomon_sim.hooks import find_method
-from priomon_sim.message_checks import check_size
 from priomon_sim.network.conditions import MTU
 from priomon_sim.network.sparse import Adjacency
 from priomon_sim.planning.steps import SteppedLatency, round_to_steps
+from priomon_sim.user_code.hooks import find_method
+from priomon_sim.user_code.message_checks import check_size
 
 Mask = NDArray[np.bool_]
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from priomon_core.config import GossipSettings
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.lean_driver import LeanDriver
-from priomon_sim.hooks import find_hook
 from priomon_sim.protocol import ClusterObserver, call_hook
+from priomon_sim.user_code.hooks import find_hook
 
 MEASURE_HOOKS = ("measure", "measure_cluster", "measure_event")
 

@@ -29,7 +29,7 @@ from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.document import Scenario
 
 NODES = 20

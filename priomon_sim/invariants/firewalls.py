@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from priomon_sim.faults.actions import CutLinks, StopNode
 from priomon_sim.network.sparse import is_sparse
-from priomon_sim.runner.build import ClusterPlan
+from priomon_sim.runner.building.replicas import ClusterPlan
 
 if TYPE_CHECKING:
     import networkx as nx

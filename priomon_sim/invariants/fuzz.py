@@ -25,10 +25,10 @@ from priomon_core.errors import PriomonError
 from priomon_sim.invariants.check import CheckResult, Violation, baseline_loss, check_scenario
 from priomon_sim.invariants.firewalls import SHAPES, build_paths
 from priomon_sim.invariants.rules import convergence_time
-from priomon_sim.runner.build import plan_cluster
-from priomon_sim.runner.pools import compute_all
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.units import DURATION
+from priomon_sim.workers.pools import compute_all
 
 ScenarioData = dict[str, Any]
 WARMUP_SECONDS = 5.0  # before the first fault

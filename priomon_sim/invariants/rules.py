@@ -20,7 +20,7 @@ from priomon_core.failure.suspicion import MAX_CONFIRMATIONS
 from priomon_core.failure.swim import MAX_AWARENESS_SCORE
 from priomon_core.state.messages import State
 from priomon_sim.invariants.history import UNKNOWN, Checker, ClusterInfo, SentMessage, Snapshot
-from priomon_sim.runner.events import max_suspicion_time
+from priomon_sim.runner.building.events import max_suspicion_time
 
 
 class VersionsGrow(Checker):

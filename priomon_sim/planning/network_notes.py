@@ -13,7 +13,6 @@ from priomon_core.config import DETECTORS_WITH_TICKS, FILTERS, LONG_PERIOD_NS
 from priomon_core.strategy import needs_streams
 from priomon_core.tree import Tree
 from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
-from priomon_sim.hooks import find_hook
 from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkModel
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.network.routes import ActiveFault, Pair
@@ -27,6 +26,7 @@ from priomon_sim.scenario.faults import Churn, Degrade
 from priomon_sim.scenario.gossip import ALL_STRATEGIES, MetricSettings
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import Network
+from priomon_sim.user_code.hooks import find_hook
 
 ALL_REPLACED = "has no effect between neighbours, because each link has its own value"
 

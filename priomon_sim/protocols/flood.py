@@ -16,9 +16,9 @@ from typing import Any
 import priomon_sim as sim
 from priomon_core.subclassing import shadowable
 from priomon_sim import Protocol, RunEvent
-from priomon_sim.outgoing import OutgoingMessage
 from priomon_sim.protocols.ledger import BroadcastLedger
 from priomon_sim.protocols.recording import record
+from priomon_sim.user_code.outgoing import OutgoingMessage
 
 HEADER_BYTES = 16  # the kind of message, and its fixed fields
 ID_BYTES = 8  # each item in a list of nodes or messages

@@ -1,1 +1,1 @@
-"""Building, observing and storing one run, and the process pools that execute many."""
+"""One run. Start reading at simulate.py."""

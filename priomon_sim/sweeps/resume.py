@@ -16,7 +16,7 @@ from priomon_results.sweep.store import (
     find_sweep,
     planned_points,
 )
-from priomon_sim.runner.provenance import machine_info
+from priomon_sim.host.provenance import machine_info
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.plan import Plan
 from priomon_sim.sweeps.worker import values_of

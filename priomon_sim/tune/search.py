@@ -24,8 +24,8 @@ from priomon_results.measure.entry import Goal, Measure, Summary
 from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points, reset_failed_points
+from priomon_sim.host.progress import RunCounts
 from priomon_sim.planning.plan import create_plan
-from priomon_sim.runner.progress import RunCounts
 from priomon_sim.scenario.document import Scenario, load, read_source, validate_source
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.scenario.measured import read_exported

@@ -5,7 +5,7 @@ import pytest
 import priomon_sim as sim
 from priomon_core.errors import SettingError
 from priomon_lab import seeds
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 
 
 @pytest.mark.parametrize(("runnable", "chosen"), [({1, 3, 9, 10}, [3, 9]), ({1, 3, 999}, [3])])

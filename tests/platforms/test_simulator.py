@@ -92,7 +92,7 @@ def test_python_api_runs_a_scenario(windows):
 
 def test_output_is_saved_before_a_worker_is_killed(windows):
     program = (
-        "import os; from priomon_sim.runner.open_files import flush_open_files; "
+        "import os; from priomon_sim.workers.open_files import flush_open_files; "
         "log = open('rows', 'w'); log.write('row'); flush_open_files(); os._exit(0)"
     )
     windows.run("-c", program)

@@ -13,7 +13,7 @@ import priomon_sim as sim
 from examples.epidemics import Pull, Push, PushPull, PushSum
 from priomon import PriomonError
 from priomon_sim.cli.main import main
-from priomon_sim.runner.lean_probes import LeanProber
+from priomon_sim.runner.probing.lean import LeanProber
 
 MILLION = Path(__file__).parents[2] / "scenarios/million.yaml"
 SECOND = 10**9
@@ -182,7 +182,7 @@ def test_invalid_send_is_explained(monkeypatch, arguments, message):
 
 
 def test_run_that_would_not_fit_in_memory_is_refused(monkeypatch):
-    monkeypatch.setattr("priomon_sim.runner.lean_build.available_memory", lambda: 100_000_000)
+    monkeypatch.setattr("priomon_sim.runner.building.lean.available_memory", lambda: 100_000_000)
     with pytest.raises(PriomonError, match="10,000,000 nodes take"):
         run(nodes=10_000_000)
 

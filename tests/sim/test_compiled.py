@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from priomon_core import IS_COMPILED
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.document import load
 
 FAULTS = (

@@ -11,7 +11,7 @@ import psutil
 import pytest
 from setuptools.errors import CompileError, PlatformError
 
-from priomon_sim import compiling
+from priomon_sim.host import compiling
 from tests.support.waiting import until
 
 SOURCES = {

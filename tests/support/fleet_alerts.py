@@ -5,7 +5,7 @@ import numpy as np
 import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.alerts.run import AlertingRun
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 LINE = {"latency": "20 ms", "loss": "3%"}
 FIREWALL, NAT = {"reaches": "hub"}, {"nat": "each"}

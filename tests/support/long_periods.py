@@ -4,7 +4,7 @@ import networkx as nx
 
 import priomon_sim as sim
 from priomon_core.config import SECOND
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 LOW, HIGH = 50, 95
 

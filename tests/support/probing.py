@@ -39,7 +39,7 @@ class ReplicaProbe(Probe):
 
 
 # The snapshots for a replay would take far longer than the messages.
-@patch("priomon_sim.runner.replay.snapshot_interval", lambda duration, *_: duration)
+@patch("priomon_sim.runner.observers.replay.snapshot_interval", lambda duration, *_: duration)
 def probe(sends, protocol=Probe, nodes=6, duration=60, **settings):
     """Return the run, and the number and the delay (s) of each message in the order of arrival."""
     Probe.sends, Probe.arrivals = sends, []

@@ -8,7 +8,7 @@ from priomon_core.data_budget import MONTH
 from priomon_core.events import Died
 from priomon_core.failure.dropouts import NO_ANSWER
 from priomon_sim.invariants.firewalls import find_blocked_pairs
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 FAR = {"latency": "80 ms", "loss": "3%"}
 

@@ -26,7 +26,7 @@ from priomon_sim.network.conditions import MTU
 from priomon_sim.network.links import count_packets
 from priomon_sim.network.rng import MAX_RTO_NS, MIN_RTO_NS, SEGMENTS, child_state, uniform
 from priomon_sim.network.routes import Hop, Pair
-from priomon_sim.outgoing import OutgoingMessage
+from priomon_sim.user_code.outgoing import OutgoingMessage
 
 STALLED_WINDOW_BYTES = 10 * MTU
 UNLIMITED = sys.maxsize

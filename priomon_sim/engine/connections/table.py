@@ -21,7 +21,7 @@ from priomon_sim.engine.connections.tcp import CongestionWindow, TcpStream
 from priomon_sim.engine.pieces import Deliver, Paths, draw_latency
 from priomon_sim.network.links import UNREACHABLE, Links
 from priomon_sim.network.rng import MAX_RTO_NS, MIN_RTO_NS
-from priomon_sim.outgoing import OutgoingMessage
+from priomon_sim.user_code.outgoing import OutgoingMessage
 
 
 @dataclass(slots=True, eq=False)

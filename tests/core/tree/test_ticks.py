@@ -10,7 +10,7 @@ from priomon_core.failure.swim import Swim
 from priomon_core.state.messages import Call, Delta, Push, Summary
 from priomon_core.strategy import Strategy
 from priomon_core.tree import Tree
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 from tests.support.long_periods import AlarmCluster
 from tests.support.lossy_network import LossyNetwork
 

@@ -39,7 +39,7 @@ from priomon_sim.faults.actions import (
 from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.planning.timeline import Timeline
-from priomon_sim.runner.build import schedule_faults
+from priomon_sim.runner.building.replicas import schedule_faults
 from priomon_sim.scenario.faults import Faults
 from tests.support.delays import constant, uniform
 

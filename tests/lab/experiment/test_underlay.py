@@ -7,7 +7,7 @@ from priomon_lab.experiment.assignment import read_assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_lab.orchestrator.assignments import describe_underlay
 from priomon_sim.faults.actions import change_links
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 from tests.lab.experiment.test_assignment import document
 
 

@@ -12,7 +12,7 @@ from priomon_core.errors import SettingError
 from priomon_lab.kernel.layout import Layout
 from priomon_lab.kernel.network import build_network, gossip_address
 from priomon_sim.network.latency import CONSTANT
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.document import load
 from tests.support.waiting import WAIT_SECONDS, until
 

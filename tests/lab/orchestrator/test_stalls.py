@@ -16,8 +16,8 @@ from priomon_lab.orchestrator.live import LiveError, LiveRun
 from priomon_results.measure.summary import Summary
 from priomon_results.store import Store
 from priomon_sim.engine.generations import node_identities
-from priomon_sim.runner.build import plan_cluster
-from priomon_sim.runner.provenance import run_header
+from priomon_sim.host.provenance import run_header
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.document import load
 from tests.lab.experiment.test_participant import START, Cluster
 from tests.support.virtual_cluster import VirtualLoop

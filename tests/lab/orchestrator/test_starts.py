@@ -8,7 +8,7 @@ from priomon_lab.experiment.participant import Participant
 from priomon_lab.orchestrator.script import Script
 from priomon_results.store import Store
 from priomon_sim.faults.actions import StopNode
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 from tests.lab.orchestrator.virtual_run import play_with_twin
 
 

@@ -16,8 +16,8 @@ from priomon_lab.orchestrator.assignments import create_assignment
 from priomon_lab.orchestrator.supported import check_live_scenario
 from priomon_lab.orchestrator.survey import Survey
 from priomon_node.client.http_client import UnreachableError
-from priomon_sim.runner.build import plan_cluster
-from priomon_sim.runner.outputs import write_scenario
+from priomon_sim.experiments.outputs import write_scenario
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.document import load
 from tests.lab.experiment.test_participant import START, Cluster
 

@@ -17,8 +17,8 @@ from priomon_core.config import SECOND
 from priomon_monitor.recording import recorder, requests, routes
 from priomon_node.network import round_trips
 from priomon_node.network.tokens import Permission, derive_token, sign_ticket
-from priomon_sim.runner.build import plan_cluster
-from priomon_sim.runner.outputs import save_inputs
+from priomon_sim.experiments.outputs import save_inputs
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.document import load
 from tests.monitor.recording.two_sites import TwoSites
 

@@ -11,7 +11,7 @@ import priomon_sim as sim
 from priomon_core.failure.liveness import State
 from priomon_results.measure.detection import DetectionTracker
 from priomon_results.measure.recovery import RecoveryTracker
-from priomon_sim.runner import probes
+from priomon_sim.runner.probing import replicas as probes
 
 
 def recovery(latency, lasts="5 s"):

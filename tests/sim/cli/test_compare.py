@@ -14,7 +14,7 @@ import priomon_sim as sim
 from priomon_results.comparison.trade import weigh_change
 from priomon_results.plots.run import OVERLAYS
 from priomon_sim.cli.main import main
-from priomon_sim.runner import experiment
+from priomon_sim.experiments import run_all as experiment
 from tests.support.sim_cli import invoke
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")

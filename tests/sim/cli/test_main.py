@@ -23,7 +23,7 @@ import priomon_sim as sim
 from priomon_results.schema import TABLES
 from priomon_results.store import Store
 from priomon_sim.cli.main import HELP_SECTIONS, main
-from priomon_sim.runner import experiment
+from priomon_sim.experiments import run_all as experiment
 from priomon_sim.scenario.document import load, schema
 from tests.support.sim_cli import invoke
 from tests.support.waiting import WAIT_SECONDS
@@ -190,7 +190,7 @@ def test_validate_prints_size_and_memory_without_running(
     assert f"{small}: ok: 8 nodes, 8 edges, 6 s" in result.stdout
     assert "too large" not in result.stdout
     assert not list(small.parent.glob("*.db"))
-    monkeypatch.setattr("priomon_sim.runner.host.available_memory", lambda: 10**6)
+    monkeypatch.setattr("priomon_sim.host.resources.available_memory", lambda: 10**6)
     assert "note: too large for this machine, which has 1 MB" in invoke("validate", small).stdout
 
 
@@ -578,7 +578,7 @@ def test_full_disk_is_reported_and_leaves_no_complete_run(small: Path) -> None:
 INTERRUPTIBLE = """
 import sys
 from contextlib import contextmanager
-from priomon_sim.runner import progress
+from priomon_sim.host import progress
 from priomon_sim.cli.main import main
 
 @contextmanager

@@ -52,6 +52,6 @@ def test_play_writes_nothing_after_ctrl_c(
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("priomon_sim.runner.probes.dispatch_events", interrupt)
+    monkeypatch.setattr("priomon_sim.runner.probing.replicas.dispatch_events", interrupt)
     assert invoke("play", small, "-o", tmp_path / "page.html").exit_code == 130
     assert not (tmp_path / "page.html").exists()

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from priomon_sim.runner.string_hashes import DEFAULT_SEED, RANDOM, VARIABLE, explain_difference
+from priomon_sim.host.string_hashes import DEFAULT_SEED, RANDOM, VARIABLE, explain_difference
 from priomon_sim.scenario.classes import names_user_code
 
 PROTOCOL = """

@@ -12,7 +12,7 @@ from priomon_core.config import SECOND
 from priomon_core.state.messages import Delta, Message, Push, State
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.traffic import Traffic
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.document import Scenario, load
 from priomon_sim.scenario.errors import ScenarioError
 

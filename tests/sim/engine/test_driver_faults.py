@@ -10,8 +10,8 @@ from priomon_core.events import Died, Left, Restarted, Suspected
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.lifecycle import SOCKET_BUFFER_BYTES, Backlog
 from priomon_sim.network.identities import node_identities
-from priomon_sim.runner import probes
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
+from priomon_sim.runner.probing import replicas as probes
 from priomon_sim.scenario.document import Scenario
 
 MakeScenario = Callable[..., Scenario]

@@ -7,7 +7,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.config import SECOND
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 
 ONLY_CPU_AND_MEMORY = {"network": {"enabled": False}, "storage": {"enabled": False}}
 

@@ -11,7 +11,7 @@ from priomon_core.config import SEAL_OVERHEAD
 from priomon_core.traffic_ledger import MAX_OWN_PURPOSES
 from priomon_core.wire.codec import Codec
 from priomon_sim.invariants.fuzz import random_scenario
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 from tests.support.wire_recount import MERGED, WireRecount
 
 SLOW = {"bandwidth": "8 kbit/s", "queue": "2 kB"}

@@ -14,8 +14,8 @@ from priomon_core.state.messages import Answer, Message, Query
 from priomon_core.wire import Codec
 from priomon_results.store import Store
 from priomon_sim.engine.driver import Driver
-from priomon_sim.runner.build import build_simulation
-from priomon_sim.runner.experiment import run_all
+from priomon_sim.experiments.run_all import run_all
+from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import ScenarioError
 

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 import priomon_sim as sim
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 
 NUMBERED = [f"node{number}" for number in range(12)]
 MACHINES = [*NUMBERED, "db", "web-1", "web-2", "cache", "mail", "New York"]

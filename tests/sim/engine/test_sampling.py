@@ -12,8 +12,8 @@ from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.faults.spikes import Spike
 from priomon_sim.inputs.row_means import Averaging
-from priomon_sim.runner.build import build_simulation, plan_cluster
-from priomon_sim.runner.lean_build import Samples
+from priomon_sim.runner.building.lean import Samples
+from priomon_sim.runner.building.replicas import build_simulation, plan_cluster
 from priomon_sim.scenario.errors import ScenarioError
 from tests.support import bursts
 

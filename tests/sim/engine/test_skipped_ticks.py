@@ -6,7 +6,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.config import SECOND
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 # With a random latency and odd times for faults, no two events are simultaneous.
 LATENCY = {"kind": "uniform", "low": "5 ms", "high": "80 ms"}

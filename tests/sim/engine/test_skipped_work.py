@@ -9,7 +9,7 @@ import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_core.tree.strategy import Tree
 from priomon_sim.engine.traffic import DeliveryLog
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 NODES = 8
 MEMORY = 1

@@ -7,7 +7,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_sim.engine import workload
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from priomon_core.metrics import BUILT_IN
 from priomon_core.state.messages import Call
 from priomon_sim.invariants.check import check_scenario
 from priomon_sim.invariants.fuzz import parse_scenario
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 IDLE = {metric.name: {"model": "constant", "value": 10} for metric in BUILT_IN}
 GRAPHS = [

@@ -15,7 +15,7 @@ from priomon_sim.faults.actions import (
     StopNode,
 )
 from priomon_sim.network.links import LinkModel
-from priomon_sim.runner.events import fault_rows
+from priomon_sim.runner.building.events import fault_rows
 from tests.support.delays import constant
 
 SECOND = 1_000_000_000

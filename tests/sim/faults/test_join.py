@@ -11,7 +11,7 @@ import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.faults.actions import StartNode
 from priomon_sim.planning.plan import create_plan
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.errors import ScenarioError
 
 JOIN = {"kind": "join", "at": "20 s", "nodes": "new"}

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from priomon_sim.engine.driver import Driver
 from priomon_sim.faults.skew import SkewedClock
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.document import Scenario
 
 SECOND = 1_000_000_000

@@ -10,7 +10,7 @@ from priomon_core.state.messages import State
 from priomon_lab.experiment.json_fields import from_json, to_json
 from priomon_node.settings.agent import load
 from priomon_node.settings.values import SettingWarning
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.tune.report import write_agent_file
 from tests.support.core_cluster import CoreCluster
 

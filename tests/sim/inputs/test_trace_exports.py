@@ -7,7 +7,7 @@ import pytest
 import priomon_sim as sim
 from priomon_sim.engine import workload
 from priomon_sim.inputs.trace import TraceError, read_trace
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 
 SADF = "# hostname;interval;timestamp;CPU;%user;%system;%idle\n" + "".join(
     f"web;600;2026-03-04 08:{minute}:00 UTC;-1;20.00;5.00;75.00\n" for minute in (10, 20, 30)

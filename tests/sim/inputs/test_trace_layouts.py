@@ -4,7 +4,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_sim.inputs.trace import TraceError, read_trace
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.workload import Columns
 
 ONLY_CPU = {name: {"enabled": False} for name in ("memory", "network", "storage")}

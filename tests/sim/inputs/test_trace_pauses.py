@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 import priomon_sim as sim
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 
 ONLY_NETWORK = {name: {"enabled": False} for name in ("cpu", "memory", "storage")}
 

@@ -19,7 +19,7 @@ from priomon_sim.invariants.bandwidth import (
     random_network,
     without_limits,
 )
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 
 @pytest.mark.parametrize(
@@ -57,7 +57,7 @@ def test_updates_of_the_largest_cluster_need_under_a_tenth_of_the_slowest_line(h
 def test_command_reports_and_saves_a_network_that_is_too_slow(monkeypatch, tmp_path):
     monkeypatch.setattr(bandwidth, "NODE_KILOBITS", (0.5,))
     monkeypatch.setattr(
-        "priomon_sim.runner.pools.compute_all", lambda job, seeds, _: map(job, seeds)
+        "priomon_sim.workers.pools.compute_all", lambda job, seeds, _: map(job, seeds)
     )
     result = CliRunner().invoke(fuzz, ["--bandwidth", "--seeds", "7..7", "--json", "-o", tmp_path])
     (failure,) = json.loads(result.output)["failures"]

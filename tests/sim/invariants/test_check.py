@@ -17,7 +17,7 @@ from priomon_core.state.replica import Replica
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.invariants.check import Violation, baseline_loss, check_scenario
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.document import Scenario, load
 
 CHAOS = (

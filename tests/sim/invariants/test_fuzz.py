@@ -26,10 +26,10 @@ from priomon_sim.invariants.fuzz import (
     shrink,
     wide_area_scenario,
 )
-from priomon_sim.runner.build import build_simulation, plan_cluster
-from priomon_sim.runner.pools import WorkerDiedError
+from priomon_sim.runner.building.replicas import build_simulation, plan_cluster
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.faults import Fault
+from priomon_sim.workers.pools import WorkerDiedError
 
 SEEDS = range(1, 61)
 SMALL = 12  # nodes; such scenarios run quickly

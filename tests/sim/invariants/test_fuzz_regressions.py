@@ -22,7 +22,7 @@ from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.faults.actions import PauseNode, ResumeNode, TimedAction
 from priomon_sim.network.links import LinkModel
 from priomon_sim.planning.timeline import Timeline
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault, Pause
 from tests.support.delays import constant

@@ -6,7 +6,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.config import SECOND
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 # An alarm threshold makes each node's identity larger.
 AGENTS = {"defaults": "agent", "metrics": {"memory": {"alarm": 99.5}}}

@@ -9,7 +9,7 @@ import pytest
 import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_results.stats.quantiles import median
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 pytestmark = pytest.mark.verify
 

@@ -12,7 +12,7 @@ from priomon_core.events import Died
 from priomon_core.state.messages import DETOUR_BYTES
 from priomon_sim.network.latency import CONSTANT
 from priomon_sim.network.links import NAT_TIMEOUT_NS, LinkModel, Links
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.document import Scenario, load
 from priomon_sim.scenario.errors import ScenarioError
 

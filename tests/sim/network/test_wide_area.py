@@ -11,7 +11,7 @@ from priomon_core.config import SECOND
 from priomon_core.events import Died
 from priomon_results.stats.quantiles import median
 from priomon_sim.invariants.fuzz import parse_scenario, wide_area_scenario
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 AGENTS = {"start": "known", "gossip": {"sealed": True}, "detection": {"detector": "swim"}}
 

@@ -13,8 +13,8 @@ import pytest
 import priomon_sim as sim
 from priomon_sim.faults.actions import change_links
 from priomon_sim.network.rng import delay_quantile
-from priomon_sim.runner.build import ClusterPlan, plan_cluster
-from priomon_sim.runner.events import fault_rows
+from priomon_sim.runner.building.events import fault_rows
+from priomon_sim.runner.building.replicas import ClusterPlan, plan_cluster
 
 MS = 1_000_000
 OFFICE_AND_SHOPS = {"office": {"count": 2}, "shops": {"count": 4, "reaches": "office"}}

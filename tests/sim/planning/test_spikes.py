@@ -8,7 +8,7 @@ import pytest
 import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.engine.true_values import TrueValues
-from priomon_sim.runner.build import build_simulation, plan_cluster
+from priomon_sim.runner.building.replicas import build_simulation, plan_cluster
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.errors import ScenarioError
 

@@ -6,7 +6,7 @@ import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.events import Died
-from priomon_sim.runner.build import build_simulation, plan_cluster
+from priomon_sim.runner.building.replicas import build_simulation, plan_cluster
 
 LATENCY = {"kind": "uniform", "low": "10 ms", "high": "100 ms"}
 BASE = {"start": "seed", "duration": "100 s", "detection": {"detector": "swim"}}

@@ -7,7 +7,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.config import SECOND
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 NODES, SECONDS, DATAGRAM_BYTES = 10, 8, 100
 FAULTS = [

@@ -11,8 +11,8 @@ from unittest.mock import Mock
 import pytest
 
 from priomon_results.store import Store
+from priomon_sim.cli import benchmarks as bench
 from priomon_sim.network.latency import UNIFORM
-from priomon_sim.runner import bench
 from tests.support.sim_cli import invoke
 
 

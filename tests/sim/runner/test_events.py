@@ -18,7 +18,7 @@ from priomon_sim.faults.actions import (
     StopNode,
     TimedAction,
 )
-from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
+from priomon_sim.runner.building.events import EventDispatcher, max_suspicion_time
 
 SECOND = 1_000_000_000
 GENERATIONS = Generations.of([2, 1, 1])

@@ -10,13 +10,13 @@ from importlib import import_module
 
 import pytest
 
-from priomon_sim.runner.forks import Fork
-from priomon_sim.runner.open_files import OutputError
+from priomon_sim.workers.forks import Fork
+from priomon_sim.workers.open_files import OutputError
 from tests.support.waiting import WAIT_SECONDS
 
 SWEEP = f"""
 import os, signal, time
-from priomon_sim.runner.forks import Fork
+from priomon_sim.workers.forks import Fork
 
 def work(sweep):
     os.kill(sweep, signal.SIGKILL)

@@ -8,7 +8,8 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from priomon_sim.runner import host, pools
+from priomon_sim.host import resources as host
+from priomon_sim.workers import pools
 
 GB = 10**9
 

@@ -3,7 +3,7 @@
 import pytest
 
 import priomon_sim as sim
-from priomon_sim.runner.lean_build import estimate_memory
+from priomon_sim.runner.building.lean import estimate_memory
 
 ARRAY = "gossip.strategy=examples.epidemics:Push"
 CRASH = "faults=[{kind: crash, at: 1 s, nodes: node1}]"

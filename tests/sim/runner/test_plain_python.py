@@ -6,8 +6,8 @@ import sys
 import pytest
 
 from priomon_core import ROOT
-from priomon_sim.runner import plain_python
-from priomon_sim.runner.progress import run_progress
+from priomon_sim.host import plain_python
+from priomon_sim.host.progress import run_progress
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_sim.runner.progress import RunCounts, compile_progress, run_progress, sweep_progress
+from priomon_sim.host.progress import RunCounts, compile_progress, run_progress, sweep_progress
 
 
 @pytest.mark.parametrize(("is_terminal", "quiet"), [(True, False), (True, True), (False, False)])
@@ -27,7 +27,7 @@ def test_bars_say_how_far_the_work_is(scenario, monkeypatch, is_terminal, quiet)
 @pytest.mark.parametrize(("quiet", "shown"), [(False, [2, 4]), (True, [])])
 def test_compiling_without_a_terminal_prints_a_line_now_and_then(monkeypatch, capsys, quiet, shown):
     done = 0
-    monkeypatch.setattr("priomon_sim.runner.progress.monotonic", lambda: 10 * done)
+    monkeypatch.setattr("priomon_sim.host.progress.monotonic", lambda: 10 * done)
     with compile_progress(quiet) as show:
         for done in range(6):
             show(done, 5)

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 import priomon_sim as sim
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.errors import ScenarioWarning
 
 RECORDING = Path(__file__).parents[3] / "scenarios/traces/workstation.csv.gz"

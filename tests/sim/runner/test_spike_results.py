@@ -8,7 +8,7 @@ import pytest
 import priomon_sim as sim
 from priomon_results.overview.run import list_faults
 from priomon_results.overview.spikes import describe_spikes
-from priomon_sim.runner import spike_tracker
+from priomon_sim.runner.probing import spike_tracker
 
 CONSTANT = {"model": "constant", "value": 20}
 CALM = {"kind": "synthetic", "cpu": CONSTANT, "memory": CONSTANT}

@@ -185,7 +185,7 @@ def test_a_long_run_is_thinned_but_keeps_its_peaks_and_its_faults(monkeypatch):
             processes=[add_peak],
         )
 
-    monkeypatch.setattr("priomon_sim.runner.replay.MAX_CALM_SNAPSHOTS", 30)
+    monkeypatch.setattr("priomon_sim.runner.observers.replay.MAX_CALM_SNAPSHOTS", 30)
     whole = simulate()
     monkeypatch.setattr("priomon_results.values.tables.MAX_VALUE_ROWS", 2000)
     thinned = simulate()

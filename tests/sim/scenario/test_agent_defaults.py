@@ -5,7 +5,7 @@ import pytest
 import priomon_sim as sim
 from priomon_core import ROOT
 from priomon_core.config import SECOND
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.errors import ScenarioError
 
 SMALL = {"nodes": 4, "duration": "2 min"}

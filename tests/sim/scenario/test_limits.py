@@ -3,7 +3,7 @@
 import pytest
 
 from priomon import PriomonError
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.errors import ScenarioError
 
 WALK = "workload={{kind: synthetic, cpu: {{model: ornstein-uhlenbeck, deviation: 1, {}}}}}"

@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from priomon_core.errors import PriomonError
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.scenario.examples import LINES, walk_paths

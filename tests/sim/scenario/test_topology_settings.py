@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from priomon_sim.network.topology import MAX_CIRCLE_NODES, layout
-from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.building.replicas import plan_cluster
 
 KINDS = [
     "complete",

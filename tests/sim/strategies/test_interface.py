@@ -3,7 +3,7 @@
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.building.replicas import build_simulation
 
 
 @pytest.mark.parametrize("strategy", ["tree", "rumor", "scuttlebutt"])

@@ -7,7 +7,7 @@ from cProfile import Profile
 import pytest
 
 import priomon_sim as sim
-from priomon_sim.runner.plain_python import is_compiling_quicker
+from priomon_sim.host.plain_python import is_compiling_quicker
 from priomon_sim.scenario.sweep import Axis
 from priomon_sim.sweeps.plan import load_plan
 

@@ -9,7 +9,7 @@ import priomon_sim as sim
 from priomon_core.errors import SettingError
 from priomon_results.store import Store
 from priomon_results.sweep.table import read_table
-from priomon_sim.runner.baselines import check_baseline
+from priomon_sim.experiments.baselines import check_baseline
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.errors import ScenarioError, ScenarioWarning
 from priomon_sim.scenario.groups import NodeGroup

@@ -22,12 +22,12 @@ from click.testing import CliRunner
 import priomon_sim as sim
 from priomon_results.sweep.store import Point
 from priomon_sim.cli.main import main
-from priomon_sim.runner.pools import RunTimeoutError, WorkerDiedError
 from priomon_sim.sweeps.isolation import THREAD_NOTE, IsolatedRunner
 from priomon_sim.sweeps.plan import load_plan
 from priomon_sim.sweeps.recheck import LEAK_NOTE
 from priomon_sim.sweeps.run import make_pool
 from priomon_sim.user_code.generators import seeded_globally
+from priomon_sim.workers.pools import RunTimeoutError, WorkerDiedError
 
 SCENARIO = """
 nodes: 2

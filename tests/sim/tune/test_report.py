@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from priomon_node.settings.agent import load as load_agent
-from priomon_sim.runner.outputs import write_scenario
+from priomon_sim.experiments.outputs import write_scenario
 from priomon_sim.scenario.document import Scenario, load
 from priomon_sim.tune.report import agent_settings, write_agent_file
 

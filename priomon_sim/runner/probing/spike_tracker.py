@@ -28,7 +28,7 @@ from priomon_results.measure.staleness import Publications
 from priomon_results.overview.spikes import Outcome
 from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.faults.spikes import Spike
-from priomon_sim.runner.build import ClusterPlan
+from priomon_sim.runner.building.replicas import ClusterPlan
 
 MAX_PAIRS = 250_000  # of a spiking node and another node, at a time
 MAX_WAIT_ROUNDS = 100  # after a spike's end, so that a lasting partition causes no lasting work

@@ -11,7 +11,7 @@ from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_core.tree import Tree
 from priomon_sim.planning.seed_node import choose_seed_node
-from priomon_sim.runner.build import ReplicaSimulation
+from priomon_sim.runner.building.replicas import ReplicaSimulation
 
 MIN_SEARCH_NS = 10 * SECOND  # a shorter search for the first link is not worth a warning
 

@@ -35,6 +35,7 @@ from priomon_sim.faults.actions import (
     TimedAction,
 )
 from priomon_sim.faults.spikes import Spike
+from priomon_sim.host.resources import available_memory
 from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.network import links
 from priomon_sim.network.identities import node_identities
@@ -44,8 +45,7 @@ from priomon_sim.planning.sampling import note_instant_samples, plan_averaging
 from priomon_sim.planning.seed_node import choose_seed_node
 from priomon_sim.planning.spikes import expand_spikes, note_inexact_spikes
 from priomon_sim.planning.timeline import Timeline
-from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
-from priomon_sim.runner.host import available_memory
+from priomon_sim.runner.building.events import EventDispatcher, max_suspicion_time
 from priomon_sim.runner.interfaces import Simulation
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import join_words

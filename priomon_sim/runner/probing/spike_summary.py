@@ -8,8 +8,8 @@ from typing import Any
 
 from priomon_core.config import NEVER, SECOND
 from priomon_core.formatting import format_count
-from priomon_sim.runner.build import ClusterPlan
-from priomon_sim.runner.spike_tracker import SpikeResult
+from priomon_sim.runner.building.replicas import ClusterPlan
+from priomon_sim.runner.probing.spike_tracker import SpikeResult
 
 MAX_GROUPS = 3  # beyond this, all spikes of a metric form one group
 

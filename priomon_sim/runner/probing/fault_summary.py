@@ -25,7 +25,7 @@ from priomon_sim.faults.intervals import FaultInterval, distinct_faults
 from priomon_sim.faults.splits import summarise_splits
 from priomon_sim.faults.targets import MemberNames
 from priomon_sim.planning.plan import Plan
-from priomon_sim.runner.aftermath import explain_aftermath
+from priomon_sim.runner.probing.aftermath import explain_aftermath
 from priomon_sim.scenario.model import Scenario
 
 MAX_GROUPS = 3  # beyond this, all faults of a kind form one group

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from priomon_core import IS_COMPILED, ROOT
-from priomon_sim.runner.host import count_compile_jobs
+from priomon_sim.host.resources import count_compile_jobs
 
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario

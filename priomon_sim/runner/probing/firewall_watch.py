@@ -13,7 +13,7 @@ from typing import Any
 
 from priomon_sim.faults.actions import Action, CutLinks, DegradeEdges, DegradeLinks, TimedAction
 from priomon_sim.network.links import MAX_USABLE_LOSS
-from priomon_sim.runner.build import ReplicaSimulation
+from priomon_sim.runner.building.replicas import ReplicaSimulation
 
 
 @dataclass(slots=True)

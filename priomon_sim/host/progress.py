@@ -10,7 +10,7 @@ from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from priomon_sim.runner.plain_python import warn_if_not_compiled
+from priomon_sim.host.plain_python import warn_if_not_compiled
 
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario

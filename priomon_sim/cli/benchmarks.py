@@ -26,10 +26,10 @@ from priomon_results.schema import RunHeader
 from priomon_sim.engine.clock import Call, Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.true_values import TrueValues
+from priomon_sim.host.resources import peak_memory_bytes
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.network.topology import OtherNodes
-from priomon_sim.runner.host import peak_memory_bytes
 
 DEGREE = 16
 MESSAGES_PER_EXCHANGE = 3

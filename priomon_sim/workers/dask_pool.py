@@ -13,9 +13,9 @@ from importlib import import_module
 
 from priomon_core.errors import PriomonError
 from priomon_results.sweep.store import Outcome, Point
-from priomon_sim.runner.pools import Pool, WorkerDiedError
-from priomon_sim.runner.provenance import code_version
-from priomon_sim.runner.string_hashes import OWN_SEED, RANDOM, VARIABLE, choose_seed
+from priomon_sim.host.provenance import code_version
+from priomon_sim.host.string_hashes import OWN_SEED, RANDOM, VARIABLE, choose_seed
+from priomon_sim.workers.pools import Pool, WorkerDiedError
 
 CONNECT_TIMEOUT_SECONDS = 10
 QUEUED_RUNS = 1000  # these wait at the scheduler, which also gives them to workers that join later

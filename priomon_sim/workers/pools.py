@@ -20,7 +20,7 @@ from threading import Lock
 from typing import Any, Generic, Self, TypeVar
 
 from priomon_core.errors import PriomonError
-from priomon_sim.runner.string_hashes import OWN_SEED, choose_seed, fixed_for_children
+from priomon_sim.host.string_hashes import OWN_SEED, choose_seed, fixed_for_children
 
 T = TypeVar("T")
 R = TypeVar("R")

@@ -10,7 +10,7 @@ from priomon_core.errors import SettingError
 from priomon_results.measure.summary import Summary
 from priomon_results.store import Store
 from priomon_sim.engine.workload import find_implied_step
-from priomon_sim.runner.provenance import code_version
+from priomon_sim.host.provenance import code_version
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.groups import PROTOCOL_KEYS
 from priomon_sim.scenario.units import Values

@@ -13,20 +13,20 @@ from typing import TYPE_CHECKING
 from priomon_results.measure.summary import Summary
 from priomon_results.store import Store, Tables
 from priomon_results.workload_speed import note_different_speeds
-from priomon_sim.runner.baselines import check_baseline, find_stored_run
-from priomon_sim.runner.build import count_values, require_replicas
-from priomon_sim.runner.garbage import gc_disabled
-from priomon_sim.runner.global_state import LeftoverWatch
+from priomon_sim.experiments.baselines import check_baseline, find_stored_run
+from priomon_sim.experiments.outputs import save_inputs, write_outputs
+from priomon_sim.host.garbage import gc_disabled
+from priomon_sim.host.progress import print_notes
+from priomon_sim.runner.building.replicas import count_values, require_replicas
 from priomon_sim.runner.interfaces import Progress
-from priomon_sim.runner.observers import OnProbe, OnStart, Saving
-from priomon_sim.runner.outputs import save_inputs, write_outputs
-from priomon_sim.runner.progress import print_notes
-from priomon_sim.runner.replay import ReplayRecorder
+from priomon_sim.runner.observers.basic import OnProbe, OnStart, Saving
+from priomon_sim.runner.observers.replay import ReplayRecorder
+from priomon_sim.runner.shared_state import LeftoverWatch
 from priomon_sim.runner.simulate import into, simulate
 from priomon_sim.scenario.document import Scenario
 
 if TYPE_CHECKING:
-    from priomon_sim.runner.unfiltered import Twin
+    from priomon_sim.experiments.twin import Twin
 
 LONG_RUN_VALUES = 500_000  # of all nodes; they take about 50 MB, which is worth the time to free
 

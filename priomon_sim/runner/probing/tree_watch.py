@@ -17,7 +17,7 @@ from priomon_core.config import SECOND
 from priomon_core.tree import Tree
 from priomon_results.measure.bottleneck import BUSY_UTILIZATION
 from priomon_results.measure.tree import TreeHistory
-from priomon_sim.runner.build import ReplicaSimulation
+from priomon_sim.runner.building.replicas import ReplicaSimulation
 
 # Two trees may take this long to merge. A data budget lengthens a node's period.
 MERGE_PERIODS = 15

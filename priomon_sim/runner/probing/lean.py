@@ -17,10 +17,10 @@ from priomon_sim.engine.array_driver import ArrayDriver
 from priomon_sim.engine.measuring import MeasureHooks
 from priomon_sim.faults.actions import Action, StartNode, StopNode, TimedAction
 from priomon_sim.faults.intervals import distinct_faults
-from priomon_sim.runner.events import FaultRow, count_faults, fault_rows
-from priomon_sim.runner.fault_summary import group_faults
+from priomon_sim.runner.building.events import FaultRow, count_faults, fault_rows
+from priomon_sim.runner.building.lean import LeanSimulation
 from priomon_sim.runner.interfaces import Prober
-from priomon_sim.runner.lean_build import LeanSimulation
+from priomon_sim.runner.probing.fault_summary import group_faults
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault
 

@@ -17,7 +17,7 @@ import numpy as np
 
 from priomon_results.values.stages import Fault, find_downtime
 from priomon_sim.faults.spikes import Spike
-from priomon_sim.runner.build import ClusterPlan
+from priomon_sim.runner.building.replicas import ClusterPlan
 from priomon_sim.scenario.document import Scenario
 
 MIN_FOLLOWED_NODES = 3

@@ -31,16 +31,16 @@ from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.faults.actions import Action, PauseNode, ResumeNode, StartNode, StopNode
 from priomon_sim.network import topology
 from priomon_sim.protocol import Protocol
-from priomon_sim.runner.arrivals import ArrivalLogs, ChangingOriginLog
-from priomon_sim.runner.build import ClusterPlan, ReplicaSimulation
-from priomon_sim.runner.events import EventDispatcher
-from priomon_sim.runner.fault_summary import summarise_faults
-from priomon_sim.runner.firewall_watch import FirewallWatch
+from priomon_sim.runner.building.events import EventDispatcher
+from priomon_sim.runner.building.replicas import ClusterPlan, ReplicaSimulation
 from priomon_sim.runner.interfaces import Prober
-from priomon_sim.runner.spike_summary import summarise_spikes
-from priomon_sim.runner.spike_tracker import SpikeTracker
-from priomon_sim.runner.start_watch import StartWatch
-from priomon_sim.runner.tree_watch import TreeWatch
+from priomon_sim.runner.probing.arrivals import ArrivalLogs, ChangingOriginLog
+from priomon_sim.runner.probing.fault_summary import summarise_faults
+from priomon_sim.runner.probing.firewall_watch import FirewallWatch
+from priomon_sim.runner.probing.spike_summary import summarise_spikes
+from priomon_sim.runner.probing.spike_tracker import SpikeTracker
+from priomon_sim.runner.probing.start_watch import StartWatch
+from priomon_sim.runner.probing.tree_watch import TreeWatch
 from priomon_sim.scenario.document import Scenario
 
 MILLISECOND = 1_000_000  # ns

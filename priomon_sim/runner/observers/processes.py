@@ -40,12 +40,12 @@ from priomon_sim.faults.actions import (
     StopNode,
 )
 from priomon_sim.faults.targets import NumberedNames, find_node, is_group, match_nodes
-from priomon_sim.runner.build import ReplicaSimulation
-from priomon_sim.runner.garbage import watch_for_garbage
+from priomon_sim.host.garbage import watch_for_garbage
+from priomon_sim.runner.building.lean import LeanSimulation
+from priomon_sim.runner.building.replicas import ReplicaSimulation
 from priomon_sim.runner.interfaces import RunObserver, Simulation
-from priomon_sim.runner.lean_build import LeanSimulation
-from priomon_sim.runner.lean_probes import LeanProber
-from priomon_sim.runner.probes import ReplicaProber
+from priomon_sim.runner.probing.lean import LeanProber
+from priomon_sim.runner.probing.replicas import ReplicaProber
 from priomon_sim.scenario.errors import unknown_name_message
 from priomon_sim.scenario.graph_import import vertex_name
 from priomon_sim.scenario.network import Conditions

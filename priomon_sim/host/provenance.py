@@ -18,7 +18,7 @@ from typing import Literal
 
 from priomon_core import IS_COMPILED, __version__
 from priomon_results.schema import RunHeader
-from priomon_sim.runner.string_hashes import MACHINE_KEY, OWN_SEED
+from priomon_sim.host.string_hashes import MACHINE_KEY, OWN_SEED
 from priomon_sim.scenario.document import Scenario
 
 PACKAGES = ("priomon_core", "priomon_sim", "priomon_results")  # the code that results depend on

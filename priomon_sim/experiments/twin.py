@@ -41,15 +41,15 @@ from priomon_results.measure.traffic_cut import (
 )
 from priomon_results.measure.warmup import MAX_WARMUP_ROUNDS
 from priomon_results.store import Store, Tables
-from priomon_sim.runner import probes
-from priomon_sim.runner.build import Series, estimate_process_memory
-from priomon_sim.runner.forks import HAS_FORK, Fork
-from priomon_sim.runner.garbage import gc_disabled, watch_for_garbage
-from priomon_sim.runner.host import available_memory, usable_cores
+from priomon_sim.host.garbage import gc_disabled, watch_for_garbage
+from priomon_sim.host.progress import wait_progress
+from priomon_sim.host.resources import available_memory, usable_cores
+from priomon_sim.runner.building.replicas import Series, estimate_process_memory
 from priomon_sim.runner.interfaces import RunObserver, Simulation
-from priomon_sim.runner.progress import wait_progress
+from priomon_sim.runner.probing import replicas as probes
 from priomon_sim.runner.simulate import open_replicas
 from priomon_sim.scenario.document import Scenario
+from priomon_sim.workers.forks import HAS_FORK, Fork
 
 # A run up to both limits takes a few seconds, once compiled.
 MAX_SMALL_NODES = 300

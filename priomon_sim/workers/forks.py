@@ -24,10 +24,10 @@ from pathlib import Path
 from typing import Any, Generic, NamedTuple, NoReturn, TypeVar
 
 from priomon_core.errors import PriomonError
-from priomon_sim.runner.open_files import finish_files, flush_open_files, separate_read_positions
-from priomon_sim.runner.pools import RunTimeoutError, WorkerDiedError
 from priomon_sim.user_code.imports import find_user_file
 from priomon_sim.user_code.runs import modules_lock
+from priomon_sim.workers.open_files import finish_files, flush_open_files, separate_read_positions
+from priomon_sim.workers.pools import RunTimeoutError, WorkerDiedError
 
 R = TypeVar("R")
 

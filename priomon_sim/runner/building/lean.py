@@ -15,12 +15,12 @@ from priomon_sim.engine.churn import ChurnPlayer
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.lean_driver import LeanDriver
 from priomon_sim.engine.workload import create_rows
+from priomon_sim.host.resources import available_memory
 from priomon_sim.inputs.row_means import Averaging, average_rows
 from priomon_sim.network.rng import delay_quantile
 from priomon_sim.planning.plan import MAX_NETWORKX_NODES, Plan, create_plan
 from priomon_sim.planning.sampling import plan_averaging
-from priomon_sim.runner import build
-from priomon_sim.runner.host import available_memory
+from priomon_sim.runner.building import replicas as build
 from priomon_sim.runner.interfaces import Simulation
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.topology import GeneratedTopology

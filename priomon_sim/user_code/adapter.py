@@ -26,8 +26,8 @@ from priomon_core.state.messages import Message
 from priomon_core.strategy import Outbox, Strategy
 from priomon_core.strategy_hooks import guard_hooks
 from priomon_core.subclassing import accepts, alias, call_override
-from priomon_sim.hooks import find_method
-from priomon_sim.message_checks import check_peer
+from priomon_sim.user_code.hooks import find_method
+from priomon_sim.user_code.message_checks import check_peer
 
 
 def _call(protocol: Adapted, name: str, *arguments: Any) -> Any:

@@ -16,7 +16,7 @@ from priomon_core.yaml_text import Dumper
 from priomon_results.comparison.live_runs import STRICT
 from priomon_results.files import replace_file
 from priomon_results.store import Store
-from priomon_sim.runner.inputs import InputCopies
+from priomon_sim.experiments.input_copies import InputCopies
 from priomon_sim.scenario.document import Scenario
 
 if TYPE_CHECKING:

@@ -42,12 +42,12 @@ from priomon_sim.faults.actions import (
 )
 from priomon_sim.faults.intervals import fault_intervals
 from priomon_sim.faults.spikes import Spike
-from priomon_sim.runner import probes
-from priomon_sim.runner.build import ClusterPlan, ReplicaSimulation
-from priomon_sim.runner.events import EventDispatcher
-from priomon_sim.runner.following import choose_followed, choose_peer
+from priomon_sim.host.provenance import code_version
+from priomon_sim.runner.building.events import EventDispatcher
+from priomon_sim.runner.building.replicas import ClusterPlan, ReplicaSimulation
 from priomon_sim.runner.interfaces import Prober, RunObserver, Simulation
-from priomon_sim.runner.provenance import code_version
+from priomon_sim.runner.observers.following import choose_followed, choose_peer
+from priomon_sim.runner.probing import replicas as probes
 from priomon_sim.scenario.document import Scenario
 
 BUFFERED_ARRIVALS = 4096

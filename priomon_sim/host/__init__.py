@@ -1,0 +1,1 @@
+"""This machine and this interpreter: memory, compiling, the terminal and versions."""

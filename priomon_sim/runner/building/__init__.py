@@ -1,0 +1,1 @@
+"""Plans and builds the simulation of each level."""

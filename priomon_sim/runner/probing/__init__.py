@@ -1,0 +1,1 @@
+"""Reads a running simulation, and feeds the measures of `priomon_results`."""
