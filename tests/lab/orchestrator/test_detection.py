@@ -3,7 +3,7 @@
 from priomon_core.config import SECOND
 from priomon_lab.orchestrator.detection import RevisableDispatcher
 from priomon_sim.faults.actions import StopNode
-from tests.sim.runner.test_events import GENERATIONS, OLD, B, C, died, dispatch
+from tests.sim.runner.building.test_events import GENERATIONS, OLD, B, C, died, dispatch
 
 
 def test_revision_reports_only_the_false_positives_that_are_new():
