@@ -1,8 +1,8 @@
 """Saves each kind of scenario that a release copies into its results, in copies.tar.gz.
 
-    plain/, agent/    the same scenario without and with `defaults: agent`. Each has the output
-                      folders run/, sweep/, tune/, live/, and export/ with a run of exported/
-    windows-1252/     a run whose recording is not Unicode
+plain/, agent/    the same scenario without and with `defaults: agent`. Each has the output
+                  folders run/, sweep/, tune/, live/, and export/ with a run of exported/
+windows-1252/     a run whose recording is not Unicode
 """
 
 from __future__ import annotations
