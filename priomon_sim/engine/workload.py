@@ -22,13 +22,13 @@ from priomon_results import workload_speed
 from priomon_results.formatting import format_duration, format_number
 from priomon_sim.engine.group_machines import assign_group_replays, find_group_machines
 from priomon_sim.engine.recorded_machines import assign_replays, reorder_machines
+from priomon_sim.inputs.copies import hash_file
 from priomon_sim.inputs.folders import list_data_files
 from priomon_sim.inputs.trace import Trace, read_trace
 from priomon_sim.inputs.trace_clock import align_machines
 from priomon_sim.inputs.trace_pauses import close_pauses, mark_filled, remove_marks
 from priomon_sim.inputs.trace_reading import list_names
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.scenario.fields import hash_file
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.workload import (
     AS_RECORDED,

@@ -5,19 +5,16 @@ from __future__ import annotations
 import re
 import shutil
 import sys
-from functools import partial
-from hashlib import blake2b, file_digest
 from pathlib import Path
 from typing import Any
 
 from priomon_results.files import replace_file
+from priomon_sim.inputs.copies import INPUTS_FOLDER, hash_file, name_copy
 from priomon_sim.inputs.folders import list_data_files
-from priomon_sim.scenario.document import INPUTS_FOLDER, Scenario
-from priomon_sim.scenario.fields import hash_file
+from priomon_sim.scenario.document import Scenario
 from priomon_sim.user_code.sources import ModuleSource, find_sources
 
 EARLIER_FOLDER = "earlier-versions"  # not an identifier, so it cannot collide with a package
-short_hash = partial(blake2b, digest_size=4)
 
 
 class InputCopies:
@@ -58,7 +55,7 @@ class InputCopies:
         if copy.is_file():
             if (earlier := copy.read_bytes()) == content:
                 return
-            name = f"{short_hash(earlier).hexdigest()}-{path.name}"
+            name = f"{hash_file(copy, 4)}-{path.name}"
             self._save_module(EARLIER_FOLDER / path.with_name(name), earlier)
         copy.parent.mkdir(parents=True, exist_ok=True)
         replace_file(copy, content)
@@ -66,21 +63,13 @@ class InputCopies:
     def _copy_data(self, file: Path) -> Path:
         """Copy a file, or the data files of a folder, under a name that depends on the content."""
         if file not in self.copies:
-            prefix = f"{_hash_briefly(file)}-"
-            copy = self.copies[file] = self._inputs / (prefix + file.name.removeprefix(prefix))
+            copy = self.copies[file] = self._inputs / name_copy(file)
             if file.is_dir():
                 for each in list_data_files(file):
                     _copy_file(each, copy / each.name)
             else:
                 _copy_file(file, copy)
         return self.copies[file]
-
-
-def _hash_briefly(path: Path) -> str:
-    if path.is_dir():
-        return hash_file(path)[:8]
-    with path.open("rb") as file:
-        return file_digest(file, short_hash).hexdigest()
 
 
 def _copy_file(file: Path, copy: Path) -> None:

@@ -21,12 +21,11 @@ from contextlib import AbstractContextManager, contextmanager
 from datetime import UTC, datetime
 from functools import cached_property
 from itertools import islice
-from json import detect_encoding
 from pathlib import Path
 from typing import IO, Any
 
 from priomon_core.errors import PriomonError
-from priomon_core.text_files import NOT_UNICODE, decode_text
+from priomon_core.text_files import NOT_UNICODE
 from priomon_sim.inputs.cells import (
     KNOWN_UNITS,
     MISSING_VALUES,
@@ -47,6 +46,7 @@ from priomon_sim.inputs.cells import (
     split_unit,
     to_plain_digits,
 )
+from priomon_sim.inputs.copies import choose_decoding
 from priomon_sim.inputs.csv_header import Header, column_key
 
 SAMPLE_LINES = 200  # the header is looked for in this many lines
@@ -96,8 +96,9 @@ class CsvFile:
         self._max_lines = max_lines
         with self._open("rb") as file:
             start = file.read(SMALL_FILE_BYTES)
-            self._encoding = detect_encoding(start)
-            self._text = decode_text(start) if len(start) < SMALL_FILE_BYTES else None
+            self._encoding, self._errors = choose_decoding(path, start)
+            is_small = len(start) < SMALL_FILE_BYTES
+            self._text = start.decode(self._encoding, self._errors) if is_small else None
         with self._open_text() as text:
             self.sample = list(islice(text, SAMPLE_LINES))
         if "\0" in "".join(self.sample):
@@ -149,7 +150,7 @@ class CsvFile:
     def _open_text(self) -> AbstractContextManager[IO[str]]:
         if self._text is not None:
             return io.StringIO(self._text, newline="")
-        return self._open("rt", encoding=self._encoding, newline="")
+        return self._open("rt", encoding=self._encoding, errors=self._errors, newline="")
 
     @contextmanager
     def _open(self, mode: str, **options: Any) -> Iterator[Any]:

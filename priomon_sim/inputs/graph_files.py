@@ -11,7 +11,8 @@ from xml.etree.ElementTree import ParseError, fromstring
 
 import networkx as nx
 
-from priomon_core.text_files import NOT_UNICODE, decode_text
+from priomon_core.text_files import NOT_UNICODE
+from priomon_sim.inputs.copies import choose_decoding
 from priomon_sim.inputs.edge_list import parse_edge_list
 from priomon_sim.network.topology import TopologyError
 
@@ -53,7 +54,7 @@ def _read_bytes(path: Path) -> bytes:
 
 def _decode(path: Path, content: bytes) -> str:
     try:
-        text = decode_text(content)
+        text = content.decode(*choose_decoding(path, content))
     except UnicodeDecodeError as error:
         raise TopologyError(f"{path}: {NOT_UNICODE}") from error
     if "\0" in text:
@@ -66,6 +67,7 @@ def _parse_graphml(path: Path, content: bytes) -> nx.Graph:
         graph = nx.read_graphml(BytesIO(content))
         _apply_defaults(graph, content)
     except ParseError as error:
+        _decode(path, content)  # names the encoding, if that is the cause
         raise TopologyError(
             f"{path}:{error.position[0]}: not XML; expected a GraphML file"
         ) from error

@@ -18,6 +18,7 @@ from pydantic import ValidationError
 from pydantic.json_schema import GenerateJsonSchema
 
 from priomon_core.config import CLASS_PATH
+from priomon_sim.inputs.copies import INPUTS_FOLDER
 from priomon_sim.scenario.added_groups import list_groups, warn_about_added_groups
 from priomon_sim.scenario.bare_words import allow_bare_words, expand_bare_words
 from priomon_sim.scenario.classes import find_plugins
@@ -34,7 +35,6 @@ from priomon_sim.shipped import locate_scenario
 from priomon_sim.user_code.copies import offer_copies
 
 # The folder next to a run's scenario.yaml with copies of its input files and custom classes.
-INPUTS_FOLDER = "inputs"
 LATENCY_PATH = re.compile(r"\b(hop_)?latency\b(?!.*sigma)")
 LOSS_PATH = re.compile(r"\bloss(\.share)?$")
 

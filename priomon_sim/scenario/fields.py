@@ -7,8 +7,7 @@ import os
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import cache, partial
-from hashlib import blake2b, file_digest
+from functools import cache
 from inspect import getsource
 from itertools import pairwise
 from pathlib import Path
@@ -34,7 +33,6 @@ from pydantic_core import CoreSchema, core_schema
 from priomon_core.config import CLASS_PATH, PluginKind
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import parse_targets
-from priomon_sim.inputs.folders import list_data_files
 from priomon_sim.scenario.errors import describe_value
 from priomon_sim.scenario.yaml_source import UntrustedText
 
@@ -290,23 +288,6 @@ FilePath = Annotated[_Path, AfterValidator(_require_file), PlainSerializer(_seri
 FileOrFolderPath = Annotated[
     _Path, AfterValidator(_require_file_or_folder), PlainSerializer(_serialize_path)
 ]
-
-
-def hash_file(path: Path) -> str:
-    """Hash a file's content, or a folder's data files, to twelve hex digits.
-
-    Raises `SettingError` if it cannot be read.
-    """
-    try:
-        if path.is_dir():
-            files = [(file.name, hash_file(file)) for file in list_data_files(path)]
-            return blake2b(repr(files).encode(), digest_size=6).hexdigest()
-        with path.open("rb") as file:
-            return file_digest(file, partial(blake2b, digest_size=6)).hexdigest()
-    except OSError as error:
-        raise SettingError(
-            f"{path}: cannot be read ({error.strerror}); the scenario needs this file"
-        ) from error
 
 
 def _check_targets(nodes: Any) -> str:

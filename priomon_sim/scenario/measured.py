@@ -14,7 +14,7 @@ from typing import Any
 from pydantic import BaseModel, ValidationError
 
 from priomon_core.errors import SettingError
-from priomon_core.text_files import decode_text
+from priomon_core.text_files import NOT_UNICODE, decode_text
 from priomon_sim.scenario.model import UNHASHED_KEYS, Scenario
 
 VERSION = 1
@@ -64,8 +64,8 @@ def read_exported(scenario: Scenario) -> Scenario | None:
 
 
 def _read_file(path: Path) -> tuple[MeasuredCluster, Scenario]:
-    content = _read_as_exported(path)
     try:
+        content = decode_text(path.read_bytes())
         if (version := _Header.model_validate_json(content).version) > VERSION:
             raise SettingError(
                 f"{path}: this release reads format version {VERSION}, found {version}; "
@@ -73,6 +73,8 @@ def _read_file(path: Path) -> tuple[MeasuredCluster, Scenario]:
             )
         cluster = MeasuredCluster.model_validate_json(content)
         exported = Scenario.model_validate(cluster.settings, context={"folder": None})
+    except UnicodeDecodeError:
+        raise SettingError(f"{path}: {NOT_UNICODE}") from None
     except ValidationError:
         raise SettingError(
             f"{path}: expected a file from `priomon export --scenario`; export the cluster again, "

@@ -29,6 +29,7 @@ from priomon_core.metrics import DEFAULT_FILTER, Metric
 from priomon_core.subclassing import is_built_in
 from priomon_results.measure.fleet import Fleet, Group
 from priomon_sim.faults.targets import NumberedNames, match_nodes, parse_targets
+from priomon_sim.inputs.copies import hash_file
 from priomon_sim.network.links import MAX_LEAN_NODES
 from priomon_sim.scenario.agent_defaults import add_agent_defaults
 from priomon_sim.scenario.budget import DataOrBudget
@@ -41,7 +42,6 @@ from priomon_sim.scenario.fields import (
     OrPeriod,
     Settings,
     Targets,
-    hash_file,
     omit_if_empty,
     yaml_default,
 )

@@ -11,8 +11,8 @@ from typing import Any
 from priomon_results.sweep.outputs import locate_outputs
 from priomon_sim.experiments.input_copies import InputCopies
 from priomon_sim.experiments.outputs import write_settings
+from priomon_sim.inputs.copies import hash_file
 from priomon_sim.scenario.classes import find_classes, find_strings, names_input
-from priomon_sim.scenario.fields import hash_file
 from priomon_sim.sweeps.plan import BaseScenario, Plan
 from priomon_sim.user_code.loading import importing_from, portable_sources, set_aside
 from priomon_sim.user_code.sources import (

@@ -6,7 +6,7 @@ from priomon_sim.inputs.latency_matrix import LatencyMatrix
 from priomon_sim.inputs.trace import read_trace
 from priomon_sim.scenario.graph_import import read_graph
 
-FORMATS = [(",", ".", "utf-8-sig"), (";", ",", "cp1252"), ("\t", ".", "utf-16")] + [
+FORMATS = [(",", ".", "utf-8-sig"), (";", ",", "utf-8"), ("\t", ".", "utf-16")] + [
     (separator, mark, "utf-8") for separator in ("\t", ";\t", "|", " | ", "  ") for mark in ".,"
 ]
 

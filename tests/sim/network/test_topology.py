@@ -217,7 +217,7 @@ def test_graphml_keeps_edges_and_positions(tmp_path: Path) -> None:
             r"links\.txt:2: found 3 words, expected the names of two nodes",
         ),
         ("links.txt", b"0 1\n", "found 2 nodes, expected 3"),
-        ("links.txt", b"0 1\n\x81 2\n", "byte 4 is not UTF-8"),
+        ("links.txt", b"0 1\n\x81 2\n", "save the file as UTF-8"),
         ("g.graphml", b"<graphml>\n<graph\n", r"g\.graphml:2: not XML"),
         ("g.graphml", b"<html/>", "not GraphML"),
         (

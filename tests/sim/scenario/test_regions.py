@@ -32,7 +32,7 @@ def read_latency_matrix(path):
         CLEAN.encode("utf-8-sig"),
         "from,Oslo,São Paulo,Remarks\nOslo,2,110.5,2 probes\nSão Paulo,110.5,4,\n".encode(),
         CLEAN.replace(",", "\t").encode("utf-16"),
-        CLEAN.replace(",", ";").replace(".", ",").replace("\n", "\r\n").encode("cp1252"),
+        CLEAN.replace(",", ";").replace(".", ",").replace("\n", "\r\n").encode(),
         f"Latencies, in ms, one way\n\n{CLEAN},,\n".encode(),
         CLEAN.replace("from", "").replace("110.5", "0.1105 s", 1).encode(),
         ",Oslo,São Paulo\nsão  paulo,,4 ms\nOSLO,2,110.5\n".encode(),

@@ -149,11 +149,11 @@ def test_anchors_and_merges_keep_their_locations(tmp_path: Path) -> None:
         ("a: 1\nb: \x01\n", "it.yaml:2:4: not YAML: the character '\\x01' is not allowed"),
         (
             b"\x89PNG\r\n",
-            "it.yaml:1:1: found byte 0x89, which is not UTF-8 text; expected a scenario in YAML",
+            "it.yaml:1:1: found byte 0x89, expected a scenario in YAML; save the file as UTF-8",
         ),
         (
             b"a: 1\nb: \xff\n",
-            "it.yaml:2:4: found byte 0xff, which is not UTF-8 text; expected a scenario in YAML",
+            "it.yaml:2:4: found byte 0xff, expected a scenario in YAML; save the file as UTF-8",
         ),
         (
             "a: !!python/object:os.system x\n",

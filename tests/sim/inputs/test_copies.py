@@ -1,0 +1,67 @@
+"""A user's file must be Unicode, but a stored copy is read as its run has read it."""
+
+from pathlib import Path
+
+import pytest
+
+from priomon_core.errors import PriomonError
+from priomon_sim.inputs.copies import name_copy
+from priomon_sim.inputs.csv_table import SMALL_FILE_BYTES
+from priomon_sim.inputs.graph_files import read_graph_file
+from priomon_sim.inputs.latency_matrix import LatencyMatrix
+from priomon_sim.inputs.trace import read_trace
+
+ADVICE = "save the file as UTF-8"
+RECORDING = "time,node,cpu\n0,köln,1\n1,köln,2\n"
+LONG = "time,node,cpu\n" + "".join(f"{time},oslo,1\n" for time in range(SMALL_FILE_BYTES // 8))
+
+
+def read_machines(path):
+    return read_trace(path, {"cpu": None}, time="time").nodes
+
+
+FILES = [
+    ("it.csv", RECORDING, read_machines),
+    ("it.csv", "from,köln,oslo\nköln,1,2\noslo,2,1\n", lambda path: LatencyMatrix(path).regions),
+    ("it.txt", "köln oslo\n", read_graph_file),
+    ("it.gml", 'graph [ node [ id "köln" ] ]', read_graph_file),
+]
+
+
+def write(path, text):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text, "cp1252")
+    return path
+
+
+def store(path: Path):
+    (path.parent / "inputs").mkdir()
+    return path.rename(path.parent / "inputs" / name_copy(path))
+
+
+@pytest.mark.parametrize("prefix", ["", "inputs/", "inputs/20260314-"])
+@pytest.mark.parametrize(
+    ("name", "text", "read"), [*FILES, ("it.graphml", "<graphml>köln</graphml>", read_graph_file)]
+)
+def test_users_file_is_refused_with_advice(tmp_path, prefix, name, text, read):
+    with pytest.raises(PriomonError, match=ADVICE):
+        read(write(tmp_path / (prefix + name), text))
+
+
+@pytest.mark.parametrize(("name", "text", "read"), FILES)
+def test_copy_is_read_as_windows_1252(tmp_path, name, text, read):
+    assert "köln" in read(store(write(tmp_path / name, text)))
+
+
+def test_copy_of_a_folder_is_read_as_windows_1252(tmp_path):
+    folder = write(tmp_path / "week" / "a.csv", "time,cpu,größe\n0,1,1\n1,2,1\n").parent
+    with pytest.raises(PriomonError, match=ADVICE):
+        read_machines(folder)
+    assert read_machines(store(folder)) == ["a"]
+
+
+def test_late_stray_byte_is_replaced_only_in_a_copy(tmp_path):
+    file = write(tmp_path / "it.csv", f"{LONG}0,köln,1\n1,köln,1\n")
+    with pytest.raises(PriomonError, match=ADVICE):
+        read_machines(file)
+    assert set(read_machines(store(file))) == {"oslo", "k\ufffdln"}
