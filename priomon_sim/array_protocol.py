@@ -52,7 +52,6 @@ class ArrayProtocol:
     """
 
     has_replica = False
-    uses_arrays = True
 
     size: int
     now: int

@@ -17,7 +17,7 @@ NAME_ALIASES = {
     "lower_bound": "every update once",
     "bytes_over_the_lower_bound": "bytes over every update once",
 }
-"""Maps short and deprecated identifiers to the names of measures."""
+"""Maps short identifiers, which goals and stored scenarios use, to the names of measures."""
 
 LABELS = {
     "start": "warm-up",
@@ -51,6 +51,7 @@ FORMER_LABELS = {
     "bandwidth_saving": "saving over the prototype",
     "filter_s_saving": "filter saving",
 }
+"""The labels by which a stored scenario may name a measure in its plots."""
 
 _RESERVED = """
     99_hold_it_dead age age_of_answers age_of_answers_p50 age_of_answers_p99 age_p50 age_p99 alarm

@@ -191,8 +191,7 @@ class ArrayDriver:
         sources = check_nodes("send", "nodes", nodes, len(self.running))
         targets = check_nodes("send", "peers", peers, len(self.running))
         sizes = np.asarray(size, np.int64)
-        if (smallest := sizes.min(initial=0)) < 0:
-            sizes = np.maximum(sizes, check_size(smallest))
+        check_size(sizes.min(initial=0))
         batch = [sources, *map(np.atleast_1d, columns)]
         if sizes.ndim:
             batch.append(sizes)

@@ -45,7 +45,7 @@ from priomon_sim.host.garbage import gc_disabled, watch_for_garbage
 from priomon_sim.host.progress import wait_progress
 from priomon_sim.host.resources import available_memory, usable_cores
 from priomon_sim.runner.building.replicas import Series, estimate_process_memory
-from priomon_sim.runner.interfaces import RunObserver, Simulation
+from priomon_sim.runner.interfaces import Prober, RunObserver, Simulation
 from priomon_sim.runner.probing import replicas as probes
 from priomon_sim.runner.simulate import open_replicas
 from priomon_sim.scenario.document import Scenario
@@ -108,8 +108,9 @@ class Twin(RunObserver):
         if self._fork is not None:
             self._fork.close()
 
-    def finish(self, simulation: Simulation, prober: Any, summary: Summary) -> None:
+    def finish(self, simulation: Simulation, prober: Prober, summary: Summary) -> None:
         """Keep the totals of the run, to compare the same seconds."""
+        assert isinstance(prober, probes.ReplicaProber)  # only replicas have a filter
         self._totals = list_totals(prober.observer, simulation.scenario.nodes)
 
     def measure(self, summary: Summary) -> dict[str, Any]:

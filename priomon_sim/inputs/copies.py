@@ -48,7 +48,7 @@ def choose_decoding(path: Path, start: bytes) -> tuple[str, str]:
         getincrementaldecoder("utf-8")().decode(start)  # accepts a character that is cut off
     except UnicodeDecodeError:
         if encoding.startswith("utf-8"):
-            encoding = "cp1252"
+            return "cp1252", "replace"
     return encoding, "replace"
 
 

@@ -1,7 +1,4 @@
-"""Finds the settings of a network, a topology or faults that do less than they seem to say.
-
-Earlier releases accepted these settings, so they get a note in the summary instead of an error.
-"""
+"""Finds the settings of a network, a topology or faults that do less than they seem to say."""
 
 from __future__ import annotations
 

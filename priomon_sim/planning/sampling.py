@@ -14,8 +14,8 @@ from priomon_core.alarm_checks import (
     has_own_threshold,
     select_checked,
 )
+from priomon_core.formatting import join_words
 from priomon_sim.inputs.row_means import Averaging
-from priomon_sim.scenario.errors import join_words
 from priomon_sim.scenario.model import Scenario
 
 MAX_REFRESH_SHARE = 1 / 3  # of the samples; more get a note

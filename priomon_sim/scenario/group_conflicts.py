@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from priomon_sim.scenario.errors import join_words, unknown_name_message
+from priomon_core.formatting import join_words
+from priomon_sim.scenario.errors import unknown_name_message
 from priomon_sim.scenario.groups import NodeGroup, are_connected
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.yaml_source import YamlPath

@@ -21,6 +21,7 @@ from pydantic_core import CoreSchema, core_schema
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
+from priomon_core.formatting import join_words
 from priomon_core.units import (
     BUDGET_PATTERN,
     BYTES_BY_PREFIX,
@@ -29,7 +30,7 @@ from priomon_core.units import (
     read_monthly_bytes,
     read_seconds,
 )
-from priomon_sim.scenario.errors import describe_value, join_words
+from priomon_sim.scenario.errors import describe_value
 
 NUMBER = r"[-+]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][-+]?[0-9]{1,3})?"
 QUANTITY = re.compile(rf"\s*({NUMBER})\s*([^\s\d]*)\s*")

@@ -1,7 +1,7 @@
 """Opt-in hooks: methods that the simulator calls only if they are marked with `@sim.hook`.
 
-A protocol may be older than a hook, and use its name for a method of its own. The mark keeps the
-simulator from calling that method, so every new hook must be opt-in.
+A protocol may use a hook's name for a method of its own, which the simulator must not call. For the
+same reason, every new hook must be opt-in.
 """
 
 from __future__ import annotations

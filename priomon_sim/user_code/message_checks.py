@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import reprlib
-import warnings
 from typing import Any
 
 from priomon_core.errors import SettingError
@@ -20,16 +19,13 @@ def check_peer(peer: Any, nodes: int) -> int:
 
 
 def check_size(size: Any) -> int:
-    """Return a size as an int, or warn and return 0 if it is negative. Raises `SettingError`."""
+    """Return a size as an int. Raises `SettingError`."""
     number = size if type(size) is int else _to_int(size)
-    if number is None or number > MAX_MESSAGE_BYTES:
+    if number is None or not 0 <= number <= MAX_MESSAGE_BYTES:
         raise SettingError(
             f"send: found the size {reprlib.repr(size)}, "
-            f"expected a number of bytes up to {MAX_MESSAGE_BYTES:.0e}"
+            f"expected a number of bytes from 0 to {MAX_MESSAGE_BYTES:.0e}"
         )
-    if number < 0:
-        warnings.warn("send: a negative size counts as 0 bytes", RuntimeWarning, stacklevel=2)
-        return 0
     return number
 
 

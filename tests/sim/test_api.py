@@ -282,3 +282,15 @@ def test_query_outlives_its_run():
 def test_grid_asks_for_a_list_instead_of_a_single_value(value):
     with pytest.raises(PriomonError, match=rf"expected a list such as \[{value!r}\]"):
         sim.sweep(grid={"gossip.strategy": value}, **SMALL)
+
+
+@pytest.mark.parametrize("has_folder", [False, True])
+def test_interrupt_names_partial_results_only_if_they_are_kept(tmp_path, has_folder):
+    def press_ctrl_c(env, cluster):
+        yield env.timeout(1)
+        raise KeyboardInterrupt
+
+    folder = tmp_path if has_folder else None
+    with pytest.raises(PriomonError, match="interrupted at 1 s of 3 s") as caught:
+        sim.run(nodes=2, duration="3 s", processes=[press_ctrl_c], folder=folder, quiet=True)
+    assert ("partial results" in str(caught.value)) == has_folder

@@ -144,7 +144,9 @@ def plan_lean_cluster(scenario: Scenario, series: object = None, restarts: int =
     return plan
 
 
-def build_lean_nodes(scenario: Scenario, plan: Plan, stand_in: Any = None) -> LeanSimulation:
+def build_lean_nodes(
+    scenario: Scenario, plan: Plan, stand_in: type | None = None
+) -> LeanSimulation:
     """Create the nodes of a `Protocol`, or of the class `stand_in`. Raises `PriomonError`."""
     clock = Clock()
     samples = Samples(scenario, clock)

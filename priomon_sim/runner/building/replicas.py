@@ -17,6 +17,7 @@ from priomon_core.alarm_checks import select_checked
 from priomon_core.config import UDP_IPV4_HEADERS, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.filter import reload_filters
+from priomon_core.formatting import join_words
 from priomon_core.metrics import Metric
 from priomon_core.state.identity import origin_key
 from priomon_core.strategy import create_strategy
@@ -48,7 +49,6 @@ from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.building.events import EventDispatcher, max_suspicion_time
 from priomon_sim.runner.interfaces import Simulation
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.scenario.errors import join_words
 from priomon_sim.scenario.levels import LEVEL_NAMES
 from priomon_sim.scenario.repairs import add_models
 from priomon_sim.scenario.workload import Synthetic

@@ -1,10 +1,9 @@
-"""The small observers of a run. See also replay.py, processes.py and unfiltered.py."""
+"""The small observers of a run. See also replay.py, processes.py and experiments/twin.py."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
 
 from priomon_results.measure.summary import Summary, compare_with_baseline
 from priomon_sim.runner.interfaces import Prober, Progress, RunObserver, Simulation
@@ -43,7 +42,7 @@ class Saving(RunObserver):
 class KeptState(RunObserver):
     """Keeps the protocol's instances for `Run.state`."""
 
-    state: Any
+    state: object
 
     def finish(self, simulation: Simulation, prober: Prober, summary: Summary) -> None:
         self.state = simulation.driver.protocol_state()

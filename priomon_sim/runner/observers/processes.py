@@ -43,8 +43,7 @@ from priomon_sim.faults.targets import NumberedNames, find_node, is_group, match
 from priomon_sim.host.garbage import watch_for_garbage
 from priomon_sim.runner.building.lean import LeanSimulation
 from priomon_sim.runner.building.replicas import ReplicaSimulation
-from priomon_sim.runner.interfaces import RunObserver, Simulation
-from priomon_sim.runner.probing.lean import LeanProber
+from priomon_sim.runner.interfaces import Prober, RunObserver, Simulation
 from priomon_sim.runner.probing.replicas import ReplicaProber
 from priomon_sim.scenario.errors import unknown_name_message
 from priomon_sim.scenario.graph_import import vertex_name
@@ -91,7 +90,7 @@ class Processes(RunObserver):
     functions: Sequence[Process]
     restarts: int = 1
 
-    def start(self, simulation: Any, prober: Any) -> None:
+    def start(self, simulation: Simulation, prober: Prober) -> None:
         """Start the processes. Raises `SettingError` if one is not a generator function."""
         scenario = simulation.scenario
         # Processes can change anything, so this run must never replace or stand in for another.
@@ -100,14 +99,16 @@ class Processes(RunObserver):
         prober.tables.add_note(f"{PROCESSES_NOTE}: {', '.join(names)}")
         if not scenario.classes:  # otherwise, the run has this listener already
             prober.listeners.append(watch_for_garbage())
-        cluster = (
-            Cluster(simulation, prober, self.restarts)
-            if isinstance(simulation, ReplicaSimulation)
-            else LeanCluster(simulation, prober)
-        )
+        cluster: BaseCluster
+        if isinstance(simulation, ReplicaSimulation):
+            assert isinstance(prober, ReplicaProber)
+            cluster = Cluster(simulation, prober, self.restarts)
+        else:
+            assert isinstance(simulation, LeanSimulation)
+            cluster = LeanCluster(simulation, prober)
         env = SecondsEnvironment(cluster.clock)
         for function in self.functions:
-            generator: Any = function(env, cluster) if callable(function) else None
+            generator = function(env, cluster) if callable(function) else None
             if not isinstance(generator, Generator):
                 raise SettingError(
                     f"processes: found {function!r}, "
@@ -326,7 +327,7 @@ class Cluster(BaseCluster):
 class LeanCluster(BaseCluster):
     """The handle of a cluster without replicas. It allows any number of restarts."""
 
-    def __init__(self, simulation: LeanSimulation, prober: LeanProber) -> None:
+    def __init__(self, simulation: LeanSimulation, prober: Prober) -> None:
         super().__init__(simulation, simulation.plan.names)
         self._simulation = simulation
         self._prober = prober

@@ -142,12 +142,3 @@ def test_summary_names_every_cause_of_loss(protocol):
     assert run.lost == dict.fromkeys(["down", "buffer", "unreachable", "loss", "queue"], 1)
     assert str(run).count(" 1 to ") == 5 and "no packet loss" not in str(run)
     assert "Note: full queues dropped 1 " in str(run)
-
-
-@LEVELS
-def test_negative_size_counts_as_zero(protocol):
-    with pytest.warns(RuntimeWarning, match="negative size"):
-        negative, zero = measure_delays(
-            [Send(1, 1, 4, -MB), Send(2, 1, 4, 0)], protocol, network=HOP
-        )
-    assert negative == pytest.approx(zero)

@@ -102,7 +102,7 @@ def test_array_protocol_may_keep_an_array_called_received(run):
     ("peer", "size", "error"),
     [
         *((peer, 1, "found the peer .* 0 to 2") for peer in (-1, 3, 2**30, 2**160, None, "1")),
-        *((1, size, "found the size") for size in (2**63, float("nan"), "1 kB")),
+        *((1, size, "found the size") for size in (-1, 2**63, float("nan"), "1 kB")),
     ],
 )
 def test_wrong_peer_or_size_is_named(run, base, reliable, peer, size, error):

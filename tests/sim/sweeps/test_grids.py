@@ -1,4 +1,4 @@
-"""Sweeps that scripts for earlier releases ask for, and the defaults that differ between points."""
+"""How a grid combines with its scenario, and the defaults that differ between points."""
 
 from pathlib import Path
 
