@@ -1,6 +1,5 @@
-# The settings of the agents whose state make.py keeps, as far as their release knows them. Whoever adds a setting adds it here.
+# The settings of the agents whose state make.py keeps. Add each new setting here.
 cluster: released
-experiment: off
 tags: role=db,rack=3
 history: 10 MB
 data: 100MB/month

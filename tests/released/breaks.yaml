@@ -1,7 +1,7 @@
 # What the last release offered, and the current one no longer does. An entry has:
 #
 # changelog: words from its line under "When you upgrade" in CHANGELOG.md
-# gone:      patterns for the names that test_names.py misses, by their kind
+# gone:      patterns for the names that the tests miss, by the kind that their failure names
 # rewrite:   the upgrade step for the manual's examples and commands, as {old text: new text}
 #
 # The tests fail on a break that is not listed, and on a listed one that breaks nothing.

@@ -66,9 +66,7 @@ def commands() -> dict[str, list[str]]:
                 yield from walk(f"{words} {name}", inner)
 
     return {
-        words: found
-        for package in filter(find_spec, PROGRAMS)
-        for words, found in walk(package, program(package))
+        words: found for package in PROGRAMS for words, found in walk(package, program(package))
     }
 
 
@@ -143,32 +141,10 @@ def python_names(source: Path) -> dict[str, list[str]]:
 
 
 def public_names(source: Path) -> dict[str, list[str]]:
-    """Return the public top-level names of each module.
-
-    These are the names on the page api.md. In releases without that page, they are all classes,
-    functions and constants without a leading underscore.
-    """
-    if page := next(source.glob("docs/**/api.md"), None):
-        sections = re.findall(r"^## `(.+?)`$(.*?)(?=^## )", page.read_text("utf-8"), re.M | re.S)
-        return {name: sorted(re.findall(r"^\| `(\w+)`", text, re.M)) for name, text in sections}
-    found = {}
-    for file in sorted(source.glob("priomon*/**/*.py")):
-        if file.stem == "__main__":  # importing it would run the program
-            continue
-        names = []
-        for node in ast.parse(file.read_text("utf-8")).body:
-            if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
-                names.append(node.name)
-            elif isinstance(node, ast.Assign | ast.AnnAssign):
-                assigned = [
-                    each
-                    for each in ast.walk(node)
-                    if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Store)
-                ]
-                names += [each.id for each in assigned if each.id.isupper()]
-        module = ".".join(file.relative_to(source).with_suffix("").parts).removesuffix(".__init__")
-        found[module] = sorted({name for name in names if not name.startswith("_")})
-    return found
+    """Return the names that the API reference lists, by module."""
+    page = (source / "docs/reference/api.md").read_text("utf-8")
+    sections = re.findall(r"^## `(.+?)`$(.*?)(?=^## )", page, re.M | re.S)
+    return {name: sorted(re.findall(r"^\| `(\w+)`", text, re.M)) for name, text in sections}
 
 
 def _examples(source: Path) -> Iterator[str]:

@@ -1,0 +1,147 @@
+"""A scenario that a release stored with its results repeats their settings and figures.
+
+The expected values come from the database as that release wrote it, before any migration. A change
+of the protocol gives a seed another trace, so the figures have tolerances and no hash is compared.
+"""
+
+import json
+import sqlite3
+from contextlib import closing
+
+import pytest
+import yaml
+
+import priomon_sim as sim
+from tests.released.archives import extract, snapshots
+from tests.released.test_files import priomon_sim
+
+ARCHIVES = sorted(snapshots().glob("*/copies.tar.gz"))
+DEFAULTS = ("plain", "agent")
+RUNS = [
+    "windows-1252/scenario.yaml",
+    *(
+        f"{defaults}/{output}/scenario.yaml"
+        for defaults in DEFAULTS
+        for output in ("run", "export", "live", "live/runs/1")
+    ),
+]
+# 0.13.0 leaves these settings out of what it stores while they have these values.
+OMITTED = {
+    "align": "time",
+    "average": False,
+    "every": "sample",
+    "exact": False,
+    "join_files": True,
+    "lasting_error": "none",
+    "random_window": False,
+    "suspicion_unit": "none",
+}
+
+pytestmark = [pytest.mark.verify, pytest.mark.essential, pytest.mark.usefixtures("empty_pictures")]
+
+
+@pytest.fixture(params=ARCHIVES, ids=lambda file: file.parent.name)
+def copies(request, tmp_path):
+    extract(request.param, tmp_path / "copies")
+    return tmp_path / "copies"
+
+
+def read_rows(folder, query):
+    """Return the rows of a query on the folder's database, whose cells all hold JSON."""
+    (file,) = folder.glob("*.db")
+    with closing(sqlite3.connect(file)) as database:
+        return [[json.loads(cell) for cell in row] for row in database.execute(query)]
+
+
+def read_simulation(folder):
+    """Return the settings and the summary of the first simulation in a folder's database."""
+    return read_rows(folder, "SELECT parameters, summary FROM run WHERE mode != 'live'")[0]
+
+
+def repeat(copy):
+    """Run a scenario file, and return its settings and its summary."""
+    run = sim.run(copy, quiet=True)
+    (settings,) = run.db.execute("SELECT parameters FROM run").fetchone()
+    return json.loads(settings), run.summary
+
+
+def find_changed_settings(old, new, path=""):
+    """Yield the settings that have another value. Only the figures can judge a new or removed one."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        for key, value in (OMITTED | old).items():
+            # The figures count the nodes of a share, which a later release may store as a number.
+            if key in new and not (key == "nodes" and str(value).endswith("%")):
+                yield from find_changed_settings(value, new[key], f"{path}.{key}")
+    elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        for index, value in enumerate(old):
+            yield from find_changed_settings(value, new[index], f"{path}[{index}]")
+    elif old != new and not path.endswith(".path"):  # the copy names its own copy of an input
+        yield f"{path[1:]}: {old!r} -> {new!r}"
+
+
+def list_figures(summary):
+    """Return the figures that a changed default would move, each with its tolerance."""
+    faults = [(group["kind"], group["count"]) for group in summary["fault_groups"]]
+    published, skipped = (sum(summary[key].values()) for key in ("published", "filtered"))
+    return {
+        "nodes": (summary["nodes"], {}),
+        "faults": (str(faults), {}),
+        "detects failures": (summary["detection"] is not None, {}),
+        "replayed machines": (str(summary.get("replayed_machines")), {}),
+        "traffic": (summary["bytes_per_node_per_second"], {"rel": 0.25}),
+        "published share": (published / (published + skipped), {"abs": 0.06}),
+        "accuracy": (summary["truth"]["accuracy"], {"abs": 0.06}),
+    }
+
+
+def find_changed_figures(old, new):
+    now = list_figures(new)
+    for name, (value, tolerance) in list_figures(old).items():
+        if now[name][0] != pytest.approx(value, **tolerance):
+            yield f"{name}: {value} -> {now[name][0]}"
+
+
+@pytest.mark.parametrize("name", RUNS)
+def test_copy_repeats_its_run(copies, name):
+    settings, summary = read_simulation(copies / name.partition("runs/")[0].rpartition("/")[0])
+    settings_now, summary_now = repeat(copies / name)
+    assert settings.keys() - settings_now.keys() <= {"workload_seed"}  # a live run fixes it
+    assert list(find_changed_settings(settings, settings_now)) == []
+    assert list(find_changed_figures(summary, summary_now)) == []
+
+
+@pytest.mark.parametrize("defaults", DEFAULTS)
+def test_copy_of_a_sweep_repeats_its_points(copies, defaults, tmp_path):
+    old, new = copies / defaults / "sweep", tmp_path / "new"
+    priomon_sim("sweep", old / "copied-sweep.yaml", "--on", "serial", "--quiet", "--output", new)
+
+    settings = (read_rows(folder, "SELECT parameters FROM sweep") for folder in (old, new))
+    assert list(find_changed_settings(*settings)) == []
+    query = "SELECT json_array(json(axes), seed), summary FROM point ORDER BY number, seed"
+    points, points_now = read_rows(old, query), read_rows(new, query)
+    assert len(points) == 4
+    for (point, summary), (point_now, summary_now) in zip(points, points_now, strict=True):
+        assert point_now == point
+        assert list(find_changed_figures(summary, summary_now)) == [], point
+
+
+@pytest.mark.parametrize("defaults", DEFAULTS)
+def test_tuned_scenario_repeats_its_trial(copies, defaults):
+    folder = copies / defaults / "tune"
+    tuned = yaml.safe_load((folder / "copied-tuned.yaml").read_text("utf-8"))
+    gossip = {f"gossip.{key}": value for key, value in tuned["gossip"].items()}
+    trials = read_rows(folder, "SELECT parameters, summary FROM point WHERE seed = 1")
+    summary = next(summary for chosen, summary in trials if chosen.items() <= gossip.items())
+
+    settings_now, summary_now = repeat(folder / "copied-tuned.yaml")
+    assert list(find_changed_settings(tuned, settings_now)) == []
+    assert list(find_changed_figures(summary, summary_now)) == []
+
+
+def test_other_defaults_would_be_noticed_in_both_settings_and_figures(copies):
+    plain, agent = (read_simulation(copies / defaults / "run") for defaults in DEFAULTS)
+    changed = " ".join(find_changed_settings(plain[0], agent[0]))
+    for setting in ("detection.detector", "gossip.sealed", "cpu.average", "workload.every"):
+        assert setting in changed
+    figures = {change.partition(":")[0] for change in find_changed_figures(plain[1], agent[1])}
+    assert {"detects failures", "traffic"} <= figures
