@@ -46,10 +46,7 @@ RootService(host).run()
 # Makes an agent inspect the directory `root` instead of the machine on which it runs.
 INSPECT = """
 from pathlib import Path
-try:
-    from priomon_monitor.health import wiring
-except ImportError:  # before 0.5.0
-    from priomon_node import run as wiring
+from priomon_monitor.health import wiring
 from priomon_node.inspection.host import Host
 wiring.Host = lambda environment, root: Host({{}}, Path({root!r}))
 """
