@@ -75,7 +75,7 @@ def find_changed_settings(old, new, path=""):
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
         for index, value in enumerate(old):
             yield from find_changed_settings(value, new[index], f"{path}[{index}]")
-    elif old != new and not path.endswith(".path"):  # the copy names its own copy of an input
+    elif old != new and not (str(new).startswith("inputs/") and new.endswith(old)):  # a copied file
         yield f"{path[1:]}: {old!r} -> {new!r}"
 
 
