@@ -66,7 +66,7 @@ def repeat(copy):
 
 
 def find_changed_settings(old, new, path=""):
-    """Yield the settings that have another value. Only the figures can judge a new or removed one."""
+    """Yield the settings with another value. Only the figures can judge a new or removed one."""
     if isinstance(old, dict) and isinstance(new, dict):
         for key, value in (OMITTED | old).items():
             # The figures count the nodes of a share, which a later release may store as a number.
