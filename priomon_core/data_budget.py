@@ -98,10 +98,6 @@ class TokenBucket:
         """Return whether a token is available."""
         return self._full_at <= now + (self._capacity - 1) * REFILL_INTERVALS * min(interval, MONTH)
 
-    def is_half_full(self, interval: int, now: int) -> bool:
-        """Return whether at least half of the tokens are available."""
-        return self._full_at <= now + self._capacity // 2 * REFILL_INTERVALS * min(interval, MONTH)
-
     def take(self, interval: int, now: int) -> bool:
         """Take a token, and return whether there was one."""
         if not self.has_token(interval, now):

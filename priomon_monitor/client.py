@@ -118,7 +118,7 @@ def checks(*, url: str | None = None) -> list[Check]:
 def facts(*, url: str | None = None) -> dict[str, Facts]:
     """Return the facts about each machine, by name. Raises `PriomonError` if the request fails.
 
-    Machines that report none, such as those with a release before 0.3.0, are left out.
+    Machines that report none are left out.
     """
     return {
         node["name"]: _from_json(Facts, node["facts"])

@@ -9,7 +9,7 @@ incidents cost no time and no further memory. Episodes and receipts can arrive i
 receipt that is ahead of its episode proves that the episode has advanced, so the ledger then
 reports the receipt's phase.
 
-Only releases before 0.4.0 create records. An open one stands in for the receipts of all channels of
+Records are stored data from before 0.4.0. An open one stands in for the receipts of all channels of
 its scope, so an upgrade repeats no notification and loses no resolution.
 """
 
@@ -78,7 +78,7 @@ class Ledger:
         self._changed_keys = store.watch()
         self._now = 0  # of the last refresh
         self._channels: dict[str, set[str]] = {}  # the result of `watch`, by channel
-        # The open records of releases before 0.4.0: their incidents by key, and the reverse.
+        # The open records: their incidents by key, and the reverse.
         self._old_incidents: dict[str, str] = {}
         self._old_keys: dict[str, set[str]] = {}
 
@@ -166,7 +166,7 @@ class Ledger:
     def receipt(self, incident: str, channel: str, scope: str) -> tuple[Receipt, Stamp]:
         """Return what a channel was last sent about an incident.
 
-        Releases before 0.4.0 kept one record for all channels of a `scope`.
+        A stored record stands in for all channels of its `scope`.
         """
         receipts = self._receipts(incident)
         return receipts.get(channel) or receipts.get(scope) or (Receipt(), Stamp())

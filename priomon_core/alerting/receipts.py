@@ -48,7 +48,7 @@ def receipt_for(episode: Episode, previous: Receipt | None = None) -> Receipt:
         first = previous.former_severity or previous.severity
         if 0 < severity_rank(first) < severity_rank(episode.severity):
             former = first
-    # A machine that boots in 1970 can compute a negative time, which older agents cannot read.
+    # A machine that boots in 1970 can compute a negative time, which a receipt cannot hold.
     return Receipt(episode.phase, episode.severity, max(episode.since, 0), former)
 
 
@@ -66,7 +66,7 @@ def owed(episode: Episode, receipt: Receipt) -> Kind | None:
     if episode.is_firing:
         if not episode.problem:
             return None  # it is known only from a receipt, and no node has described it
-        sent = receipt.severity or episode.severity  # release 0.1.0 did not record it
+        sent = receipt.severity or episode.severity  # a stored record may have none
         is_worse = severity_rank(episode.severity) > severity_rank(sent)
         return Kind.FIRING if receipt.phase != episode.phase or is_worse else None
     if receipt.is_firing:

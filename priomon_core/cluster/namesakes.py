@@ -10,7 +10,7 @@ records a *claim* in the member store, and renews it while the conflict lasts:
     claims HOST:PORT NAME    the text is the machine's generation when it first gave up NAME
 
 The lowest generation wins. A claim outlasts a reboot, and then expires, so that a copy can succeed
-an original that was retired. Agents before 0.7.0 record none, and count by their present name.
+an original that was retired. A machine without a claim counts by its present name.
 """
 
 from __future__ import annotations

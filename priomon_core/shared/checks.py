@@ -48,7 +48,7 @@ class LocalCheck(NamedTuple):
 
 
 def read_check_failures(status: StatusStore, machine: str) -> tuple[tuple[str, str], ...]:
-    """Return the name and reason of each failing check. Agents before 0.3.0 publish none."""
+    """Return the name and reason of each failing check."""
     return tuple(status.get(machine, TOPIC).items())
 
 
@@ -59,7 +59,7 @@ def publish_check_failures(status: StatusStore, reasons: Mapping[str, str], now:
 
 
 def read_local_checks(status: StatusStore, machine: str) -> Mapping[str, LocalCheck]:
-    """Return a machine's checks by name. Agents before 0.3.0 publish none."""
+    """Return a machine's checks by name."""
     return status.get_parsed(machine, DETAILS_TOPIC, _parse_details) or {}
 
 

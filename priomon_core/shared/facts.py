@@ -50,7 +50,7 @@ class Facts(NamedTuple):
 
 
 def read_facts(status: StatusStore, machine: str) -> Facts | None:
-    """Return the facts about a machine, or None. Agents before 0.3.0 publish none."""
+    """Return the facts about a machine, or None."""
     return status.get_parsed(machine, TOPIC, _decode)
 
 

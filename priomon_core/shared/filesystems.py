@@ -41,10 +41,7 @@ class FileSystem(NamedTuple):
 
 
 def read_filesystems(status: StatusStore, machine: str) -> list[FileSystem]:
-    """Return the file systems of a machine, sorted by mount point.
-
-    Agents before 0.3.0 publish none.
-    """
+    """Return the file systems of a machine, sorted by mount point."""
     return list(get_filesystems(status, machine))
 
 
@@ -78,7 +75,7 @@ def publish_filesystems(
 
 
 def read_filesystem_errors(status: StatusStore, machine: str) -> Mapping[str, str]:
-    """Return why storage metrics of a machine have no value. Agents before 0.4.0 publish none."""
+    """Return why storage metrics of a machine have no value."""
     return status.get(machine, ERRORS_TOPIC)
 
 

@@ -64,7 +64,7 @@ class HealthItem(NamedTuple):
     generation: int = 0
     """The generation of the agent that published the item. `publish_health` sets it."""
     causes: tuple[str, ...] = ()
-    """A short code for each thing that is wrong, such as "wear". Empty before 0.4.0."""
+    """A short code for each thing that is wrong, such as "wear"."""
 
     @property
     def key(self) -> ItemKey:
@@ -104,7 +104,7 @@ class Counts(NamedTuple):
     `is_partial` means that there may be more items, because their source cannot be read. The
     source, such as a container engine, then counts as one unknown item.
 
-    `running` and `stopped` count containers, whatever their health. Both are 0 before 0.4.0.
+    `running` and `stopped` count containers, whatever their health.
     """
 
     failing: int = 0
@@ -149,7 +149,7 @@ class Health(NamedTuple):
 
 
 def read_health(status: StatusStore, machine: str) -> Health | None:
-    """Return the health of a machine, or None if it is unknown, as for agents before 0.3.0."""
+    """Return the health of a machine, or None if it is unknown."""
     counts = read_counts(status, machine)
     if counts is None:
         return None

@@ -42,7 +42,7 @@ from priomon_core.shared.ranges import RangeIndex
 
 CLOCK_TICK_NS = SECOND // 10
 COUNTER_HEADROOM = 1 << 20  # for writes after one by a clock that is centuries ahead
-PIECE_BYTES = 192  # key and text of a piece: the most that releases before 0.3.0 accept
+PIECE_BYTES = 192  # the most for the key and text of a piece
 MAX_PIECES = 16
 
 

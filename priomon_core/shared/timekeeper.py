@@ -18,7 +18,7 @@ from priomon_core.shared.status import StatusStore
 from priomon_core.shared.store import Store, Writer
 from priomon_core.shared.sync import EntryItem, Sync
 
-READING = 63  # the store number of a reading on the wire, which releases before 0.5.0 ignore
+READING = 63  # the store number of a reading on the wire
 MIN_CORRECTION_NS = 5 * SECOND
 
 

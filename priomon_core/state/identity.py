@@ -133,7 +133,7 @@ def is_plain_name(name: str) -> bool:
     """Return whether a name is safe to use in a shell, a path, an email and a spreadsheet.
 
     A plain name starts with a letter or digit, and has only letters of any language, digits and
-    . _ - @ : [ ]. Other names are still valid, because earlier releases allowed them.
+    . _ - @ : [ ]. Other names are still valid, because stored state can hold them.
     """
     return name[:1].isalnum() and f"_{name.translate(PLAIN_PUNCTUATION)}".isidentifier()
 

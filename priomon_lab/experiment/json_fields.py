@@ -92,7 +92,7 @@ def reject_value(name: str, value: object, expected: str) -> NoReturn:
 def _type_name(kind: type) -> str:
     """Return the name that identifies a class in the JSON key `type`.
 
-    A renamed class keeps its old name in the attribute `json_type`, for compatibility.
+    The attribute `json_type` takes precedence, so that a class can be renamed.
     """
     return getattr(kind, "json_type", kind.__name__)
 

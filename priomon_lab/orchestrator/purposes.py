@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from priomon_results.measure.purposes import NOT_SPLIT, UNSENT
+from priomon_results.measure.purposes import UNSENT
 
 
 def split_node_traffic(
@@ -16,14 +16,7 @@ def split_node_traffic(
     `sent` is the node's traffic. It differs from what the agents have counted if the kernel
     shapes the uplink, because the kernel does not say which datagrams it has queued or dropped.
     """
-    has_split = False
-    parts: list[tuple[str, Sequence[int]]] = []
-    for snapshot in snapshots:
-        if "purposes" in snapshot:
-            has_split = True
-            parts += snapshot["purposes"].items()
-        elif size := snapshot["bytes_sent"] - snapshot.get("unsent", 0):
-            parts.append((NOT_SPLIT, (snapshot["datagrams_sent"], size, 0)))
+    parts = [part for each in snapshots for part in each.get("purposes", {}).items()]
     yield from parts
     if rest := sent - sum(size for _, (_, size, _) in parts):
-        yield UNSENT if has_split else NOT_SPLIT, (0, rest, 0)
+        yield UNSENT, (0, rest, 0)

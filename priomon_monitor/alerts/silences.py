@@ -16,10 +16,9 @@ from priomon_core.state.identity import strip_address
 from priomon_node.settings.rules import PARENT_RULES, matches, matches_service
 
 MAX_KEY_BYTES = 190
-MAX_SILENCE_BYTES = 192  # for key and reason together; older agents accept no more
+MAX_SILENCE_BYTES = 192  # for key and reason together
 
-# Separators in a key, after the machine pattern. Older agents treat the whole key as the pattern,
-# so a silence with a subject or a rule has no effect on those agents.
+# Separators in a key, after the machine pattern.
 SUBJECT_MARK = " subject="
 RULE_MARK = " rule="
 

@@ -20,8 +20,7 @@ from priomon_node.network.keys import Keyring
 from priomon_node.settings.values import suggest_name
 
 REVISION_BYTES = 3
-# An API check stores its target under this key. Agents of 0.3.0 then keep and forward the check,
-# but skip it; otherwise they would probe without its headers and conditions.
+# A stored check with headers or conditions can have its target under this key.
 API_TARGET_KEY = "url"
 
 
@@ -90,12 +89,7 @@ class CheckCatalog:
         revision = secrets.token_hex(REVISION_BYTES)
         if stored is not None and stored.probes_like(definition):
             revision = stored.revision
-        fields = {**definition.to_fields(), "revision": revision}
-        return _rename_key(fields, "target", API_TARGET_KEY) if definition.is_api_check else fields
-
-
-def _rename_key(fields: Mapping[str, Any], old: str, new: str) -> dict[str, Any]:
-    return {new if key == old else key: value for key, value in fields.items()}
+        return {**definition.to_fields(), "revision": revision}
 
 
 def _blank_to_none(fields: Mapping[str, Any]) -> dict[str, Any]:
@@ -103,7 +97,7 @@ def _blank_to_none(fields: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _parse_stored(name: str, fields: dict[str, Any]) -> CheckDefinition:
-    fields = _rename_key(fields, API_TARGET_KEY, "target")
+    fields = {"target" if key == API_TARGET_KEY else key: value for key, value in fields.items()}
     # A later release may store keys that this one lacks.
     known = {key: value for key, value in fields.items() if key in CHECK_FIELDS}
     return replace(parse_definition(known, name), revision=str(fields["revision"]))

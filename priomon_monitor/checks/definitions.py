@@ -184,11 +184,6 @@ class CheckDefinition:
         """One of http, tcp, ping, dns and tls."""
         return self.target.kind
 
-    @property
-    def is_api_check(self) -> bool:
-        """Whether the check has headers or conditions, which agents before 0.4.0 do not support."""
-        return bool(self.options.headers or self.options.expect)
-
     def to_fields(self) -> dict[str, Any]:
         """Return the fields that differ from their defaults. They include its secrets."""
         return CHECK_FIELDS.dump(self)

@@ -1,7 +1,6 @@
 """Builds the rows for the checks that machines define in their own settings files.
 
-Such a check is a metric, so its state is known even for agents before 0.3.0. Newer agents publish
-its target and reason in the status store.
+Such a check is a metric. Its target and reason are in the status store.
 """
 
 from __future__ import annotations

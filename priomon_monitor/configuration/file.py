@@ -50,7 +50,7 @@ class ConfigurationFile:
         if self._problems:
             raise SettingsError(self._problems)
         try:
-            self.document = strip_version(content)  # agents before 0.5.0 do not know that key
+            self.document = strip_version(content)
         except DocumentError as error:
             raise SettingsError(map(self.locate, error.mistakes)) from None
         # A failed export leaves an empty file, which must not pass for a backup.

@@ -215,7 +215,7 @@ class HealthPublisher:
         return items
 
     def _record_causes(self, accepted: Iterable[Acceptance], health: Health, now: int) -> None:
-        """Add the current causes to acceptances without any, which agents before 0.4.0 write."""
+        """Add the current causes to acceptances that were stored without any."""
         for machine, item in accepted:
             current = health.items.get(item.key)
             if item.causes or not (current and current.causes) or current.may_be_worse_than(item):

@@ -10,7 +10,7 @@ A heartbeat has these entries, each of which any agent may overwrite:
     open ID RUN   a run has started; the text is a JSON list of the `STORED_FIELDS` of a `Run`
     run ID RUN    a run is over; the text is the same kind of list
 
-A ping leaves only `start ID` or `end ID` if the store is full, or if an agent of 0.3.0 receives it.
+A ping leaves only `start ID` or `end ID` if the store is full.
 
 A run's start and end have different keys, so neither can overwrite the other. A removed entry may
 come back from a machine that was off, which is harmless: the next ping removes it again.
@@ -32,10 +32,10 @@ from priomon_core.shared.store import Change, Store, StoreFullError
 from priomon_monitor.heartbeats.runs import (
     AGE_TOLERANCE_SECONDS,
     FAILURE,
-    FROM_OLD_AGENT,
     START,
     SUCCESS,
     UNFINISHED,
+    UNLISTED,
     Run,
     add_ping,
     match_runs,
@@ -263,5 +263,5 @@ def _unlisted_end(end: Entry, runs: Iterable[Run]) -> Run | None:
 
 
 def _as_run(entry: Entry) -> Run:
-    run_id = f"{FROM_OLD_AGENT}{entry.counter:x}"
+    run_id = f"{UNLISTED}{entry.counter:x}"
     return Run(run_id, entry.text, age=entry.age, counter=entry.counter)

@@ -18,8 +18,8 @@ from priomon_core.shared.entry import MAX_COUNTER
 
 START, SUCCESS, FAILURE = "start", "ok", "fail"
 UNFINISHED = "unfinished"  # the run has started, and its end is no longer expected
-# The first letter of a run's ID says where the ID comes from. Release 0.3.0 ignores clients' IDs.
-FROM_CLIENT, ANONYMOUS, FROM_OLD_AGENT = "c", "a", "o"
+# The first letter of a run's ID says where the ID comes from. An unlisted run has lost its own.
+FROM_CLIENT, ANONYMOUS, UNLISTED = "c", "a", "o"
 # An age loses up to a second on each hop, so ages this close do not show which ping came first.
 AGE_TOLERANCE_SECONDS = 5
 # A start without an ID that follows another so soon is a retry: `curl -m 10` waits for 11 s.
@@ -153,7 +153,7 @@ def _find_start(starts: Sequence[Run], end: Run) -> Run | None:
 
 def _may_belong_together(start: Run, end: Run) -> bool:
     origins = {start.id[0], end.id[0]}
-    if FROM_CLIENT in origins and FROM_OLD_AGENT not in origins:
+    if FROM_CLIENT in origins and UNLISTED not in origins:
         return False
     if start.receiver == end.receiver:
         return start.counter < end.counter

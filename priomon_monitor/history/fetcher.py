@@ -3,7 +3,7 @@
     GET /v1/history?tier=exact&before=UNIX
 
 returns the blocks and events of the newest span that starts before a time. The agent requests one
-span after another, back to the start of the period. Releases before 0.8.0 ignore two parameters:
+span after another, back to the start of the period. Two parameters are optional:
 
     node=NAME               leave out the blocks and events of other machines
     incidents_before=UNIX   add the incidents that ended shortly before this time

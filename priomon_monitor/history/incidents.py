@@ -9,8 +9,7 @@ adds no duplicates. A partition causes two exceptions:
 - The other side may end an episode whose alert has returned meanwhile. So while an agent misses a
   peer, it records every end of an alert about its own machine. The latest end counts.
 
-The row is an event without a node, at the time of the end. Timelines and earlier releases ignore
-such events.
+The row is an event without a node, at the time of the end. Timelines ignore such events.
 
     kind   incident KEY
     text   START SEVERITY REASON TITLE
@@ -185,7 +184,7 @@ def _describe(key: str, episode: Episode) -> Json:
         "node": subject.node,
         "subject": {"kind": subject.kind, "name": subject.name or subject.node},
         "severity": episode.severity,
-        "title": episode.problem or key,  # agents before 0.4.0 share no title
+        "title": episode.problem or key,  # an episode known only from a receipt has none
         "started": episode.since,
         "ended": None if episode.is_firing else episode.ended,
         "reason": None if episode.is_firing else episode.reason,

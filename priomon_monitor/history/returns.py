@@ -36,7 +36,7 @@ DISCOVERY_NS = 15 * SECOND  # after a start, a member that is still unknown is u
 SETTLE_NS = NAMESAKE_TIMEOUT_NS
 TURN_NS = SECOND // 10  # between the peers that ask one machine
 RETRY_SECONDS = (15, 60, 600, 3600)  # after failed attempts; the last delay repeats
-# A gap may be dated this much too late, above all by agents before 0.9.0.
+# A gap may be dated this much too late.
 DETECTION_SECONDS, DETECTION_ROUNDS = 60, 10
 
 

@@ -3,7 +3,7 @@
 A value lasts until the next one, so agents go on recording a machine until they learn of its
 failure. They erase those values when they declare it dead, and when the machine reports its
 *downtime* after a restart or a suspend. That report is a row without a node, which travels with the
-history, and which earlier releases pass on but ignore:
+history:
 
     at     the end, which is the agent's start or waking
     kind   downtime NAME

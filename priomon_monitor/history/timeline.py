@@ -23,9 +23,7 @@ from priomon_node.runtime.logs import EVENTS, UP
 DUPLICATE_SECONDS = 30.0  # two agents' records of one event can differ by their clock skew
 GROUP_SECONDS = 60.0  # the same event on several machines within this time is one entry
 RESTART_SECONDS = 300.0  # a machine that is back within this time has restarted
-# The maximum length of an event's text in characters. Releases before 0.3.0 reject a peer's history
-# if one event is longer.
-MAX_TEXT_LENGTH = 200
+MAX_TEXT_LENGTH = 200  # of an event's text, in characters
 
 # Event kinds. These strings are stored in the history, so they cannot change.
 START_KINDS = ("started", "joined", "restarted", "returned")  # peers record all but "started"

@@ -42,7 +42,7 @@ def encode_span(span: Span | None, now: float) -> dict[str, Any]:
         [block.node, metrics.index(block.metrics), b64encode(block.track).decode()]
         for block in blocks
     ]
-    # Earlier releases stored texts that are longer than they accept from a peer.
+    # A stored text can be longer than a peer accepts.
     events = [event._replace(text=shorten(event.text)) for event in events]
     return {
         "unix_seconds": now,
@@ -50,7 +50,6 @@ def encode_span(span: Span | None, now: float) -> dict[str, Any]:
         "metrics": metrics,
         "blocks": rows,
         "events": [event for event in events if event.node],
-        # These have no node, so releases before 0.4.0 would report them as invalid events.
         "incidents": [event for event in events if not event.node],
     }
 

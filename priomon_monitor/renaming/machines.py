@@ -151,8 +151,8 @@ class Renamer:
                 renames.cancel_rename(agent.node.stores.config, old, agent.now_ns())
                 self._end_hold(new)
         elif agent.registry.is_present(agent.registry.find_original(old)):
-            # The announcement stays until the original has its name back. Until then, agents
-            # before 0.7.0 take the name for removed, and would delete its configuration.
+            # The announcement stays until the original has its name back. Until then, it keeps
+            # the configuration of that name from being deleted.
             if host:  # without the address, only an admin can complete it
                 config = agent.node.stores.config
                 renames.begin_rename(config, pending._replace(host=""), agent.now_ns())

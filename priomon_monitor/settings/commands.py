@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import sys
 from typing import TYPE_CHECKING
 
 import click
 
 from priomon_monitor.settings.definitions import CLUSTER_SETTINGS
 from priomon_node.cli import examples
-from priomon_node.cli.common import agent_options, format_columns, print_result
+from priomon_node.cli.common import agent_options, format_columns, print_result, read_input_line
 
 if TYPE_CHECKING:
     from priomon_node.client.http_client import Client
@@ -42,7 +41,7 @@ def settings(
         from priomon_node.cli.run import hide_from_process_list
 
         hide_from_process_list(value)
-        if value == "-" and not (value := sys.stdin.readline().strip()):
+        if value == "-" and not (value := read_input_line().strip()):
             raise click.UsageError("expected the value on standard input")
     if name is not None and (unset or value is not None):
         response = agent.request("POST", "/v1/settings", "settings", {name: value})

@@ -17,6 +17,7 @@ import click
 
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.state.identity import is_plain_name
+from priomon_core.text_files import NOT_UNICODE, decode_text
 from priomon_node.client.nodes import connect
 from priomon_node.network.keys import Keyring
 from priomon_node.network.tokens import (
@@ -215,3 +216,19 @@ class DefaultListGroup(click.Group):
         if not args or (args[0].startswith("-") and args[0] not in ctx.help_option_names):
             args = ["list", *args]
         return super().parse_args(ctx, args)
+
+
+def read_input(path: str) -> str:
+    """Return the text in a file, or in standard input if `path` is "-"."""
+    try:
+        data = sys.stdin.buffer.read() if path == "-" else Path(path).expanduser().read_bytes()
+        return decode_text(data)
+    except OSError as error:
+        raise click.FileError(path, error.strerror) from None
+    except UnicodeDecodeError:
+        raise click.FileError(path, NOT_UNICODE) from None
+
+
+def read_input_line() -> str:
+    """Return a line that the user types, or the first line of a file on standard input."""
+    return sys.stdin.readline() if sys.stdin.isatty() else read_input("-").partition("\n")[0]

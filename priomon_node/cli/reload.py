@@ -36,10 +36,9 @@ def reload(agent: Client, as_json: bool) -> None:
         click.echo(json.dumps(response))
         return
     click.echo("Settings reloaded.")
-    # Agents before 0.3.0 log the warnings and the needed restarts instead of returning them.
-    for warning in response.get("warnings", ()):
+    for warning in response["warnings"]:
         click.echo(f"Warning: {warning}", err=True)
-    if names := response.get("restart_needed"):
+    if names := response["restart_needed"]:
         service = local_service()
         how = "stop the agent and start it again"
         if is_local and service.is_service_active():

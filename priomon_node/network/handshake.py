@@ -33,7 +33,7 @@ Document = dict[str, Any]
 FORMAT = 0xE2  # the first byte, which no gossip message uses
 # Lengths in bytes. A request is padded to the largest length that its response may have.
 REQUEST_LENGTH = 1200
-SHORT_REQUEST_LENGTH = 900  # for paths that drop larger datagrams; releases before 0.3.0 ignore it
+SHORT_REQUEST_LENGTH = 900  # for paths that drop larger datagrams
 SECRET_LENGTH = 10
 ID_LENGTH = 4
 PUBLIC_LENGTH = 32

@@ -86,7 +86,6 @@ def _parse_invitations(content: Any) -> list[Invitation]:
 
 
 def _dump_invitations(invitations: Iterable[Invitation]) -> dict[str, Any]:
-    # The keys are stored separately, because earlier releases refuse unknown fields.
     rows = list(map(asdict, invitations))
     keys = {str(index): row.pop("keys") for index, row in enumerate(rows)}
     return {"invitations": rows, "keys": keys}

@@ -194,8 +194,7 @@ def style_for(event: str, fields: Mapping[str, Any]) -> EventStyle:
 
 def format_event(event: str, fields: Mapping[str, Any]) -> str:
     """Format an event and its fields as one line for people to read."""
-    # If "summary" is present, "text" describes the resolution. Older agents send no summary and
-    # repeat the text of the firing alert.
+    # If "summary" is present, "text" describes the resolution, and otherwise the problem.
     if event == "alert is over" and "summary" in fields:
         return str(fields["text"])
     if event.endswith("is over"):

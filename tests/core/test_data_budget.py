@@ -82,11 +82,3 @@ def test_backoff_grows_and_resets() -> None:
         True,
         True,
     ], "the backoff resets after an idle time"
-
-
-def test_bucket_is_half_full_until_half_of_its_tokens_are_taken() -> None:
-    bucket, halves = TokenBucket(4), []
-    while bucket.take(SECOND, 0):
-        halves.append(bucket.is_half_full(SECOND, 0))
-    assert halves == [True, True, False, False]
-    assert [bucket.is_half_full(SECOND, s * SECOND) for s in (31, 32)] == [False, True]

@@ -2,7 +2,7 @@
 
 A machine has one item for each rule that it assesses, even while all is well. The item names the
 rule's condition and the machine's generation. A reader thus never relies on the result of another
-version of the rule, or on one that a downgraded agent has left behind.
+version of the rule, or on one that an earlier generation has left behind.
 
 If the items exceed their quota, readers judge some rules by the published values instead.
 """

@@ -62,7 +62,7 @@ def _parse_usage(entry: Any) -> Usage:
 
 
 def _encode_usage(usage: Usage) -> dict[str, Any]:
-    if usage.memory_bytes is None:  # agents before 0.5.0 need a number
+    if usage.memory_bytes is None:  # the format has a number and a flag
         return usage._asdict() | {"memory_bytes": 0, "has_memory": False}
     return usage._asdict()
 

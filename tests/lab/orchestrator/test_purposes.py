@@ -5,7 +5,6 @@ from pathlib import Path
 import pytest
 
 import priomon_sim as sim
-from priomon_lab.experiment.traced_agent import TracedAgent
 from priomon_lab.orchestrator.purposes import split_node_traffic
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.runs import Comparison
@@ -52,20 +51,6 @@ def test_parts_sum_to_the_traffic_with_relays_slow_lines_and_a_restart(tmp_path)
     assert min(parts.values()) > 0
     assert comparison.purpose_section() in comparison.findings().sections
     assert not [row for row in comparison.judged if row.measure.name.startswith("traffic for")]
-
-
-def test_bytes_of_an_older_agent_are_not_split(tmp_path, monkeypatch):
-    snapshot, shops = TracedAgent.snapshot, sim.load(**FLEET).group_members()["shops"]
-
-    def as_older_shop(agent):
-        is_older = agent._assignment.node in shops
-        return {k: v for k, v in snapshot(agent).items() if k != "purposes" or not is_older}
-
-    monkeypatch.setattr(TracedAgent, "snapshot", as_older_shop)
-    summary, comparison = play(tmp_path)
-    assert [*summary["node_groups"]["shops"]["traffic_by_purpose"]] == ["not split"]
-    assert "not split" not in summary["node_groups"]["hub"]["traffic_by_purpose"]
-    assert any('are "not split"' in each for each in comparison.findings().sentences)
 
 
 def test_bytes_that_the_kernel_has_dropped_get_a_row():

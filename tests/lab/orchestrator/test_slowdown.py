@@ -1,7 +1,6 @@
 """Tests the slow clock in virtual time, what it refuses, and the factor that a run suggests."""
 
 from contextlib import closing
-from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
@@ -11,7 +10,6 @@ from priomon_core.config import SECOND, DetectionSettings
 from priomon_core.errors import SettingError
 from priomon_lab.cli.main import main
 from priomon_lab.orchestrator import local_agents, slowdown
-from priomon_lab.orchestrator.agents import Member, greet
 from priomon_results.measure.overload import is_overloaded, overload_reason
 from priomon_sim.faults.actions import PauseNode, ResumeNode, SkewClock, StartNode, StopNode
 from tests.lab.experiment.test_participant import LOSSY, NARROW, Cluster, assignments, entries
@@ -61,16 +59,6 @@ def test_what_cannot_be_slowed_is_refused(arguments, reason, tmp_path, monkeypat
     monkeypatch.setattr("priomon_lab.cli.cluster.isolate_process", lambda: None)
     result = CliRunner().invoke(main, f"cluster {arguments} --slowdown 2")
     assert result.exit_code == 2 and f"--slowdown 2: {reason}" in result.stderr
-
-
-def test_older_agents_are_named():
-    answer = {"instance": "", "host": "", "code": "", "wildcard": None, "monotonic": 0, "unix": 0}
-    old = greet(SimpleNamespace(request=lambda *_: answer))
-    greetings = {"new": old._replace(can_slow_down=True), "old": old, "oldest": None}
-    members = [Member(name, None, None, greeting=each) for name, each in greetings.items()]
-    slowdown.check_slowdown(1, sim.load(LOSS20), members=members)
-    with pytest.raises(SettingError, match=r"upgrade old\W.*oldest$"):
-        slowdown.check_slowdown(2, sim.load(LOSS20), members=members)
 
 
 def measure_timers(real_delays_ms, factor):

@@ -8,8 +8,7 @@ import pytest
 from priomon_node.client.http_client import Client
 from tests.support.agent_server import run
 
-OLD_AGENT = {"rules": [{"rule": "down"}], "silences": [], "channels": [], "alerts": []}
-AGENT = OLD_AGENT | {"rules": [], "maintenance": []}
+AGENT = {"rules": [], "silences": [], "channels": [], "alerts": [], "maintenance": []}
 
 
 @pytest.fixture
@@ -39,19 +38,6 @@ def priomon(monkeypatch):
 def test_contradictory_options_are_refused(priomon, line, message):
     result = priomon(f"alerts {line}")
     assert (result.exit_code, message in result.output) == (2, True), result.output
-
-
-@pytest.mark.parametrize(
-    ("line", "release"),
-    [
-        ("silence web /srv", "0.3"),
-        ("rule disk_full --subjects /srv --above 99", "0.3"),
-        ("silence web --at 02:00", "0.4"),
-    ],
-)
-def test_change_that_an_older_agent_would_misread_is_refused(priomon, line, release):
-    result = priomon(f"alerts {line}", OLD_AGENT)
-    assert (result.exit_code, f"upgrade it to PrioMon {release}" in result.output) == (1, True)
 
 
 def test_silence_names_its_subject_and_passes_warnings_on(priomon):

@@ -35,7 +35,6 @@ DOWN = {
     "text": "web-3 is down. 4 machines could not reach it.",
     "since_unix_seconds": 1.7e9,
 }
-OLD_SEND_ARGUMENTS = ("-c", "from priomon_node.alerts.send import main; main()")
 MESSAGE = compose_message([DOWN], "lab", "web-1", "http://10.0.0.1:7947")
 
 
@@ -55,45 +54,19 @@ def test_webhook_gets_the_message_as_json_with_basic_authentication(hook):
     assert headers["Authorization"] == "Basic YW5uOnBhc3NAd29yZA=="
 
 
-@pytest.mark.parametrize(
-    ("arguments", "channel"),
-    [
-        (("-m", "priomon_node.alerts.send"), {"name": "http"}),
-        (OLD_SEND_ARGUMENTS, {"place": "priomon_node.alerts.send:post"}),
-        (OLD_SEND_ARGUMENTS, {"place": "priomon_node.alerts.send:webhook"}),
-        (
-            ("-c", "from priomon_node.alerts.delivery.send import main; main()"),
-            {"place": "priomon_node.alerts.delivery.providers.web:webhook"},
-        ),
-    ],
-    ids=["0.1.0", "0.2.0", "0.3.0", "0.4.0"],
-)
-def test_sender_subprocess_accepts_the_request_format_of_older_agents(hook, arguments, channel):
-    request = channel | {"target": f"http://{hook.address}/", "message": MESSAGE}
+def test_sender_accepts_the_request_of_an_agent_that_started_before_the_upgrade(hook):
+    arguments = "-c", "from priomon_monitor.alerts.delivery.send import main; main()"
+    place = "priomon_monitor.alerts.delivery.providers.web:webhook"
+    request = {"place": place, "target": f"http://{hook.address}/", "message": MESSAGE}
     pipe = subprocess.PIPE
     with subprocess.Popen(
         [sys.executable, *arguments], stdin=pipe, stdout=pipe, text=True
     ) as child:
         print(json.dumps(request), file=child.stdin, flush=True)
-        if "name" in channel:  # later releases close the input only to abort the message
-            child.stdin.close()
         result = json.loads(child.stdout.readline())
-        if "delivery" in arguments[1]:  # 0.4.0 knows these keys too
-            del result["summary"], result["warning"]
+        del result["summary"], result["warning"]
         assert result == {"answer": "200 OK thanks"}
     assert hook.bodies == [MESSAGE]
-
-
-def test_older_agents_get_only_the_error_keys_that_they_know(hook):
-    request = {"place": "priomon_node.alerts.send:webhook", "message": MESSAGE}
-    pipe = subprocess.PIPE
-    with subprocess.Popen(
-        [sys.executable, *OLD_SEND_ARGUMENTS], stdin=pipe, stdout=pipe, text=True
-    ) as child:
-        line = json.dumps(request | {"target": f"http://{hook.address}/500"})
-        print(line, file=child.stdin, flush=True)
-        result = json.loads(child.stdout.readline())
-    assert result.keys() == {"error", "seconds", "is_outdated", "is_silent"}
 
 
 def test_sender_does_not_import_from_the_current_folder(hook, tmp_path, monkeypatch):

@@ -531,19 +531,6 @@ def test_isolated_agent_corrects_its_message_although_its_clock_is_behind(site):
     assert [part["state"] for part in parts if part["rule"] == "memory_full"][-1] == "resolved"
 
 
-def test_incident_of_an_older_agents_own_rule_is_left_to_that_agent(site):
-    site.features = ()  # n3 only gossips
-    site.start("n3")
-    site["n3"].claim_release("0.3.0")
-    site.wait(5)
-    agent = site.agents["n3"]
-    record = {"told memory_full n1": "firing 1 warning 1800000000"}
-    agent.node.stores.incidents.put(record, agent.now_ns(), None)
-    agent.flush()
-    site.wait(90)
-    assert site.titles == []
-
-
 def test_machines_that_disagree_on_the_rule_down_do_not_flap_beside_a_shared_rule_away(site):
     site["n0"].expect("POST", "/v1/alerts/rules", {"rule": "away", "for": "30m"})
     site["n1"].reload(alerts={"down": {"nodes": "n2", "severity": "off"}})

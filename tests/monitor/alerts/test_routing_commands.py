@@ -85,12 +85,6 @@ def test_doctor_names_the_alerts_that_go_nowhere(priomon, monkeypatch):
     assert "✓ Every alert goes to at least one channel" in priomon("doctor").stdout
 
 
-def test_filter_is_not_sent_to_an_older_agent(priomon, monkeypatch):
-    monkeypatch.setattr("priomon_node.cluster.views.__version__", "0.3.0")
-    assert "upgrade it to PrioMon 0.4" in priomon("alerts notify ntfy:a --rules down").stderr
-    assert "no notification channel is set" in priomon("alerts notify").stdout
-
-
 class TestWithOlderMember:
     @pytest.fixture
     def cluster(self, cluster):

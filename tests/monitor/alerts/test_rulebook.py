@@ -116,15 +116,12 @@ def test_episode_has_the_strictest_threshold_while_its_version_is_in_use(
     assert rulebook.may_end(*case) == (may_end or not is_used)
 
 
-@pytest.mark.parametrize(
-    ("release", "their_rules", "expected"),
-    [("0.4.0", {}, ["load"]), ("0.4.0", {"busy": "0badcafe"}, []), ("0.3.0", {}, [])],
-)
-def test_metric_may_wait_only_if_no_member_can_have_a_rule_for_it(release, their_rules, expected):
+@pytest.mark.parametrize(("their_rules", "expected"), [({}, ["load"]), ({"busy": "0badcafe"}, [])])
+def test_metric_may_wait_only_if_no_member_can_have_a_rule_for_it(their_rules, expected):
     status = SimpleNamespace(get=lambda name, topic: their_rules, machines_with=lambda _: ["other"])
     rulebook = make_rulebook(Rule("too_hot", metric="temperature", above=80), status=status)
     rulebook.set_shared([Rule("flat", metric="battery", below=10)])
-    other = Machine("other", 1, Address("127.0.0.1", 1), release=release, version=1)
+    other = Machine("other", 1, Address("127.0.0.1", 1), release="0.13.0", version=1)
     may_wait = rulebook.unwatched({"other": other})
     names = ["load", "temperature", "battery", "storage", "storage_home"]
     assert [name for name in names if may_wait(Metric(name, "", 1.0))] == expected

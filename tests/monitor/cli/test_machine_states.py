@@ -6,7 +6,6 @@ import pytest
 from click.testing import CliRunner
 
 from priomon_node.cli import main
-from priomon_node.web import machines
 from tests.support.programs import Cluster
 
 
@@ -52,20 +51,6 @@ def test_query_and_show_give_the_state(end, state, text):
         assert all(row.startswith("db ") == row.endswith(f"({state})") for row in rows)
         assert json.loads(run(*query, "--json"))["state"] == state
         assert cluster["a"].expect("GET", "/v1/query/db?level=local")["query"]["state"] == state
-
-
-def test_query_gives_the_state_that_an_older_agent_leaves_out(monkeypatch):
-    def describe(*arguments, original=machines.describe_query):
-        return {key: value for key, value in original(*arguments).items() if "state" not in key}
-
-    monkeypatch.setattr(machines, "describe_query", describe)
-    with Cluster(()) as cluster:
-        cluster.start("a", "db")
-        cluster.direct_commands_to("a")
-        cluster.wait(3)
-        cluster.stop("db")
-        wait_for(cluster, "left")
-        assert "db was stopped" in run("query", "db", "--level", "local")
 
 
 @pytest.mark.parametrize("delay", [0, 1, 2])

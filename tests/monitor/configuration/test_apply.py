@@ -3,13 +3,10 @@
 import pytest
 
 from priomon_core.shared.kinds import ConfigStore
-from priomon_core.state.description import Release, format_description
 from priomon_monitor.alerts import maintenance
 from priomon_monitor.checks import section as checks
 from priomon_monitor.configuration import ENCRYPTION_PURPOSE
 from priomon_monitor.configuration.plan import MAX_PROBLEMS
-from priomon_node.cluster import releases
-from priomon_node.cluster.machines import Machine
 
 TOKEN = "ab" * 16
 
@@ -263,32 +260,6 @@ def test_machines_that_have_not_joined_cause_only_a_warning(cluster):
         "rules.low.metric: no machine measures memroy; did you mean memory?",
         "no machine, check or heartbeat matches nas and router yet",
     ]
-
-
-def test_older_agents_are_named_if_they_would_ignore_an_item(cluster, everything, monkeypatch):
-    missing = releases.REQUIRED_ITEMS, releases.PLANNED_SILENCES
-    monkeypatch.setattr(Machine, "lacks", lambda self, each: self.name == "n1" and each in missing)
-    assert cluster.apply(everything)["warnings"][1:] == [
-        "agents before 0.4.0 ignore planned silences; upgrade n1",
-        "agents before 0.4.0 ignore required items; upgrade n1",
-    ]
-
-
-def test_older_agent_is_named_and_shown_with_its_own_bound(cluster):
-    agent = cluster.agents["n1"]
-    about = format_description(agent.metrics, release=Release("0.5.0", 1, 3))
-    agent.set_description(agent.metrics, about)
-    cluster.wait(5)
-    assert cluster.apply({"metrics": {"cpu": {"bound": 1}, "gpu": {"bound": 1}}})["warnings"] == [
-        "metrics.gpu: no machine measures this metric yet",
-        "agents before 0.6.0 ignore the section metrics; upgrade n1",
-    ]
-    (node,) = cluster.call("GET", "/v1/nodes/n1")[1]["nodes"]
-    assert node["metric_settings"]["cpu"]["bound"] == {
-        "value": 5,
-        "origin": "default",
-        "cluster": 1,
-    }
 
 
 def test_export_says_what_it_cannot_read(cluster, everything):

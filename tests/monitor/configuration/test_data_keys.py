@@ -1,7 +1,6 @@
 """Tests that secret entries survive every way of changing the key, without being rewritten."""
 
 from random import Random
-from types import SimpleNamespace
 
 import pytest
 
@@ -74,20 +73,6 @@ def test_new_entry_can_be_read_with_each_cluster_key_alone_as_older_agents_do():
     ((key, entry),) = machine.store.find_long("check ", 0).items()
     for cluster_key in (OLD, NEW):
         assert Keyring((cluster_key,)).decrypt(entry.text, key) == '["shop",{}]'
-
-
-@pytest.mark.parametrize(("release", "is_reported"), [("0.3.0", True), ("0.4.0", False)])
-def test_older_agent_that_cannot_read_entries_after_a_key_change_is_reported(
-    monkeypatch, release, is_reported
-):
-    peer = SimpleNamespace(name="nas", release=SimpleNamespace(version=release))
-    monkeypatch.setattr("priomon_node.cluster.data_keys.live_peers", lambda agent: [peer])
-    machine = Machine(OLD)
-    machine.table.put("shop", {})
-    machine.restart(NEW, OLD)
-    assert not [*machine.data_keys.warnings()]
-    machine.restart(NEW)
-    assert any("Upgrade nas" in text for text in machine.data_keys.warnings()) == is_reported
 
 
 def test_entry_without_a_key_is_reported_until_the_key_is_back_or_the_entry_is_discarded():

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import math
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -16,7 +15,6 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN
-from priomon_core.state.description import Release, format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_monitor.history import backfill, fetcher
 from priomon_monitor.history.backfill import Backfill
@@ -191,86 +189,6 @@ def test_backfill_fills_the_gap_from_a_peer_after_retries(
 
     asyncio.run(scenario())
     assert {*urls} == {"http://10.0.0.2:7947"}
-
-
-@pytest.mark.parametrize("has_new_peer", [False, True])
-def test_history_of_an_old_peer_is_fetched_after_its_upgrade(
-    still_agent: Callable[..., Any],
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-    has_new_peer: bool,
-) -> None:
-    """A new peer that has no history itself does not close the gap."""
-    agent: Any = still_agent()
-    agent.is_alone = False
-    log: Any = SimpleNamespace(info=lambda *_, **__: None, listeners=[])
-    history = History(tmp_path, 10, log, lambda: NOW * SECOND)
-    history.start(agent)
-    peers = {
-        "old": Identity(
-            "old", 1, PEER.address, format_description(BUILT_IN, release=Release("0.1.0", 1, 2))
-        )
-    }
-    if has_new_peer:
-        peers["new"] = Identity("new", 2, PEER.address, format_description(BUILT_IN))
-
-    def ask(url: str, path: str, field: str) -> Any:
-        if peers[url].release.version == "0.1.0":
-            raise http_client.ClientError("a valid token is needed")
-        has_span = url == "old" and path.endswith(
-            f"exact&before={EXACT.span_start(NOW) + EXACT.span}"
-        )
-        return response() if has_span else encode_span(None, NOW)
-
-    peer_client: Any = SimpleNamespace(url_of=lambda peer: peer.name, get=ask)
-    monkeypatch.setattr(backfill, "live_peers", lambda _: [*peers.values()])
-    monkeypatch.setattr(fetcher, "REQUEST_PAUSE_SECONDS", 0)
-    monkeypatch.setattr(backfill, "POLL_SECONDS", 0.01)
-    # Only the upgrade can cause the second request.
-    monkeypatch.setattr(backfill, "RETRY_SECONDS", (math.inf,))
-
-    async def scenario() -> None:
-        filling = asyncio.ensure_future(Backfill(agent, history, peer_client, log).run())
-        async with asyncio.timeout(WAIT_SECONDS):
-            while not history.awaited_upgrades:
-                await asyncio.sleep(0)
-            assert history.status()["gap"]["awaited_upgrades"] == ["old"]
-            peers["old"] = Identity("old", 3, PEER.address, format_description(BUILT_IN))
-            while history.status()["gap"] is not None:
-                await asyncio.sleep(0)
-        filling.cancel()
-        assert (await history.query_node("b", NOW - 310, NOW - 10, 1))["metrics"]["cpu"][
-            "mean"
-        ] == [5]
-
-    asyncio.run(scenario())
-
-
-@pytest.mark.parametrize(
-    ("has_answer", "before", "changes_at", "after", "seconds"),
-    [
-        (False, "0.1.0", 0, "0.1.0", 60),
-        (False, "0.1.0", 20, "0.4.0", 20),
-        (False, "0.4.0", 0, "0.4.0", 60),  # it has been asked since its upgrade
-        (False, "0.1.0", 20, None, 60),
-        (True, "0.1.0", 500, "0.4.0", 500),
-        (True, "0.1.0", 500, None, 500),
-        (True, "0.1.0", 20, None, 60),
-    ],
-)
-def test_retry_waits_for_its_delay_or_for_an_awaited_upgrade(
-    virtual_loop, monkeypatch, has_answer, before, changes_at, after, seconds
-):
-    began = virtual_loop.time()
-
-    def live_peers(_):
-        version = before if virtual_loop.time() < began + changes_at else after
-        return [SimpleNamespace(name="old", release=Release(version, 1, 2))] if version else []
-
-    monkeypatch.setattr(backfill, "live_peers", live_peers)
-    task = Backfill(None, SimpleNamespace(awaited_upgrades=["old"]), None, None)
-    virtual_loop.run_until_complete(asyncio.wait_for(task._wait_for_retry(60, has_answer), 1000))
-    assert seconds <= virtual_loop.time() - began <= seconds + backfill.POLL_SECONDS
 
 
 def test_events_from_just_after_a_start_are_fetched_later_and_not_doubled(

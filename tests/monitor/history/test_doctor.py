@@ -11,6 +11,7 @@ STATUS = {
     "oldest_unix_seconds": NOW - 4 * DAY,
     "problem": None,
     "gap": None,
+    "machine_gaps": [],
 }
 GAP = {"since_unix_seconds": NOW - DAY, "awaited_upgrades": [], "error": "db: timeout"}
 
@@ -22,19 +23,9 @@ GAP = {"since_unix_seconds": NOW - DAY, "awaited_upgrades": [], "error": "db: ti
         ({"bytes": 99e6}, None, "The history is full and reaches back only 4 days"),
         ({"bytes": 99e6, "oldest_unix_seconds": NOW - 40 * DAY}, True, "reaches back 40 days"),
         ({"gap": GAP}, None, "no machine has sent it (db: timeout)"),
-        (
-            {"gap": GAP | {"awaited_upgrades": ["db", "web"]}},
-            None,
-            "PrioMon 0.1.0 on db and web does not send history",
-        ),
     ],
 )
 def test_doctor_reports_retention_a_full_history_and_gaps(changes, fine, text):
     *_, (found_fine, found_text, _) = history_findings(STATUS | changes, NOW)
     assert found_fine is fine
     assert text in found_text
-
-
-@pytest.mark.parametrize("status", [None, {"bytes": 0, "problem": None, "advice": ""}])
-def test_agent_without_history_or_of_an_older_release_has_no_findings(status):
-    assert list(history_findings(status, NOW)) == []

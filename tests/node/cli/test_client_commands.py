@@ -55,18 +55,20 @@ def service(agent: Any) -> Iterator[Service]:
 
 
 def test_nodes_command_shows_release_versions_if_they_differ(agent: Any) -> None:
-    agent.add_node(Identity("old", 1, Address("10.0.0.8", 7946), "t\trole\tdb"), 3, ((0, 100),))
+    agent.add_node(
+        Identity("old", 1, Address("10.0.0.8", 7946), "v\t0.13.0\t4\nt\trole\tdb"), 3, ((0, 100),)
+    )
     with Service(agent, None).running() as service:
         lines = run("nodes", "--url", service.url).stdout.splitlines()[2:]
     rows = [re.split(" {2,}", line.strip("* "))[8:] for line in lines]
-    assert rows == [["release", "tags"], [__version__], [__version__], ["older", "role=db"]]
+    assert rows == [["release", "tags"], [__version__], [__version__], ["0.13.0", "role=db"]]
 
 
 @pytest.mark.parametrize("arguments", [["a/b c"], []])
 def test_show_command_prints_table_and_json(agent: Any, arguments: list[str]) -> None:
     with Service(agent, None, parts={"monitor": None}).running() as service:
-        lines = run("state", *arguments, "--url", service.url).stdout.splitlines()
-        output = json.loads(run("state", *arguments, "--url", f"{service.url}/", "--json").stdout)
+        lines = run("show", *arguments, "--url", service.url).stdout.splitlines()
+        output = json.loads(run("show", *arguments, "--url", f"{service.url}/", "--json").stdout)
     assert [line.split() for line in lines] == [
         ["node", "metric", "value", "between", "age"],
         ["a/b", "c", "cpu", "50%", "45%", "to", "55%", "2.0", "s"],
@@ -78,7 +80,7 @@ def test_show_command_prints_table_and_json(agent: Any, arguments: list[str]) ->
 def test_show_command_reports_how_long_a_metric_has_been_missing(agent: Any) -> None:
     agent.replica.publish(((0, ABSENT + 60),), 0)
     with Service(agent, None, parts={"monitor": None}).running() as service:
-        (_, line) = run("state", "me", "--url", service.url).stdout.splitlines()
+        (_, line) = run("show", "me", "--url", service.url).stdout.splitlines()
     assert line.split() == ["me", "cpu", "-", "not", "measured", "for", "62", "s", "2.0", "s"]
 
 
@@ -128,7 +130,7 @@ def test_missing_field_or_route_is_reported_as_release_mismatch(
 
 
 def test_unknown_node_error_suggests_a_similar_name(service: Service) -> None:
-    result = run("state", "a/b", "--url", service.url)
+    result = run("show", "a/b", "--url", service.url)
     assert (result.exit_code, result.stdout) == (1, "")
     assert result.stderr == "Error: unknown node 'a/b'; did you mean 'a/b c'?\n"
 
@@ -210,19 +212,18 @@ def test_token_file_is_sent_as_credential(agent: Any, tmp_path: Path) -> None:
     path.write_text("s3cret\n")
     path.chmod(0o600)
     with Service(agent, "s3cret").running() as service:
-        assert run("members", "--url", service.url, "--token-file", str(path)).exit_code == 0
+        assert run("nodes", "--url", service.url, "--token-file", str(path)).exit_code == 0
         assert run("healthcheck", "--url", service.url).exit_code == 0
-        refused = run("members", "--url", service.url)
+        refused = run("nodes", "--url", service.url)
         assert refused.exit_code == 1
         assert "a valid token is required" in refused.stderr and "--token-file" in refused.stderr
         path.write_text("other")
         assert (
             "a valid token is required"
-            in run("members", "--url", service.url, "--token-file", str(path)).stderr
+            in run("nodes", "--url", service.url, "--token-file", str(path)).stderr
         )
     assert (
-        "cannot read the token file"
-        in run("members", "--token-file", str(tmp_path / "none")).stderr
+        "cannot read the token file" in run("nodes", "--token-file", str(tmp_path / "none")).stderr
     )
 
 
@@ -246,7 +247,7 @@ def test_client_verifies_the_agents_certificate(agent: Any, tmp_path: Path) -> N
         )
         assert (
             "expected a file of certificates in PEM"
-            in run("members", "--url", service.url, "--ca-file", str(authority.key)).stderr
+            in run("nodes", "--url", service.url, "--ca-file", str(authority.key)).stderr
         )
 
 
@@ -285,7 +286,7 @@ def test_completion_uses_ca_file_from_environment(
         assert complete_machine_name(parameter, parameter, "m") == ["me"]
 
 
-@pytest.mark.parametrize("command", ["members", "state", "watch", "status", "leave", "healthcheck"])
+@pytest.mark.parametrize("command", ["nodes", "show", "watch", "status", "leave", "healthcheck"])
 def test_unreachable_agent_error_gives_advice(command: str) -> None:
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # bound but not listening, so the port refuses
@@ -356,7 +357,7 @@ def test_request_to_hanging_agent_times_out(monkeypatch: pytest.MonkeyPatch) -> 
 
 @pytest.mark.parametrize("url", ["127.0.0.1:7947", "file:///etc/passwd", "http://", "ftp://host/"])
 def test_invalid_url_is_a_usage_error(url: str) -> None:
-    result = run("members", "--url", url)
+    result = run("nodes", "--url", url)
     assert result.exit_code == 2
     assert f"--url {url}: expected something like http://127.0.0.1:7947" in result.stderr
 

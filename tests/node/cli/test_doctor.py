@@ -21,6 +21,7 @@ from priomon_node.network.udp import bind
 from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS
 
+DATA = {"smallest_bytes": None, "gateway": False}
 HEALTHY = {
     "name": "me",
     "address": "10.0.0.1:7946",
@@ -29,6 +30,15 @@ HEALTHY = {
     "uptime_seconds": 3600.0,
     "unresolved_seeds": [],
     "keys": [],
+    "unmeasured": [],
+    "checks": [],
+    "data": DATA,
+    "slow_lines": [],
+    "paths": {},
+    "behind": None,
+    "blocked": [],
+    "relays": [],
+    "period_seconds": 1.0,
 }
 NODES = [
     {"name": name, "address": f"10.0.0.{i}:7946", "release": "1", "state": "alive", "self": i == 1}
@@ -243,14 +253,12 @@ def test_doctor_does_not_report_all_machines_alive_if_one_is_missing(
     assert not any("machines are alive" in text for text in results)
 
 
-def test_doctor_reports_peers_that_run_other_releases(run_doctor: Any) -> None:
-    nodes = [NODES[0], NODES[1] | {"release": None}, NODES[2] | {"release": "2"}]
-    expected = [
-        text.partition(" →")[0]
-        for fine, text in run_doctor({"/v1/overview": {"nodes": nodes, "notices": []}})
-        if fine is None
-    ]
-    assert expected == ["An older PrioMon runs on a", "PrioMon 2 runs on b"]
+@pytest.mark.parametrize(("release", "advice"), [("0.12.0", "upgrade it"), ("0.13.0", "different")])
+def test_doctor_names_agents_of_other_releases_but_no_minimal_client(run_doctor, release, advice):
+    nodes = [NODES[0], NODES[1] | {"release": None}, NODES[2] | {"release": release}]
+    findings = run_doctor({"/v1/overview": {"nodes": nodes, "notices": []}})
+    (text,) = [text for fine, text in findings if fine is None]
+    assert text.startswith(f"PrioMon {release} runs on b → {advice}")
 
 
 def test_machine_without_live_peers_is_reported_as_cut_off(run_doctor: Any) -> None:
@@ -338,11 +346,11 @@ def test_answers_ping_helper_distinguishes_open_from_closed_ports(
             [(None, "Not measuring gpu: none → ")],
         ),
         (
-            {"nodes": 30, "data": {"smallest_bytes": 12_000_000}},
+            {"nodes": 30, "data": DATA | {"smallest_bytes": 12_000_000}},
             [(False, "The data budget is too small for 30 machines → give it at least --data 12")],
         ),
         (
-            {"data": {"gateway": True}},
+            {"data": DATA | {"gateway": True}},
             [(None, "The data budget may be exceeded, because this machine is the only way")],
         ),
     ],

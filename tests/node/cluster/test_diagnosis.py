@@ -59,7 +59,7 @@ class SilentAgent:
         self.is_cut_off = True
         self.registry = SimpleNamespace(is_last_member=lambda _: False)
         self.datagram_errors = DatagramErrors()
-        self.other_releases = SimpleNamespace(identity_at=lambda _: None, legacy_addresses=list)
+        self.other_releases = SimpleNamespace(identity_at=lambda _: None)
         for what, cause, at in noted:
             self.datagram_errors.record(what, cause, str(PEER), round(at * SECOND))
 

@@ -42,13 +42,11 @@ function FileSystems({ filesystems, notices, isStale }) {
 
 /** @param {{ machine: Machine, facts?: { label: string, text: string }[] }} props */
 function Facts({ machine, facts = [] }) {
-  // The release is unknown if the machine has sent nothing since this agent started.
-  const release = machine.release ?? (machine.sampledAt === null ? "" : "an older release");
   const rows = [
     ...facts,
     { label: "Address", text: machine.address },
     { label: "Tags", text: formatTags(machine).join(", ") },
-    { label: "PrioMon", text: release },
+    { label: "PrioMon", text: machine.release ?? "" },
   ].filter(({ text }) => text);
   return html`
     <${Card} id="facts" title="About this machine">
