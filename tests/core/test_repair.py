@@ -83,7 +83,7 @@ def test_large_digest_is_split_and_continues_in_the_next_round(rate, burst, coun
     settings = GossipSettings(datagram_limit=512, burst=burst, settling=9)
     strategy = Scuttlebutt(replica, settings)
     strategy.congestion_control.is_active = True
-    strategy.congestion_control.sharing.rate = rate
+    strategy.congestion_control.controller.sharing.rate = rate
     for _ in range(3):
         strategy.round(["peer"], 0)
     parts = [digest for _, digest in strategy.outbox]
@@ -96,20 +96,20 @@ def test_delta_for_a_slow_peer_takes_at_most_half_a_second_and_leaves_a_backlog(
     replica, keys = replica_with_peers(100)
     strategy = Scuttlebutt(replica, GossipSettings())
     congestion = strategy.congestion_control
-    congestion.sharing.key_at = replica.key_at
-    congestion.add_report(report_of(keys[0], 1000), 0)
+    congestion.controller.sharing.key_at = replica.key_at
+    congestion.controller.add_report(report_of(keys[0], 1000), 0)
     strategy.request(range(101), replica.peer_of(keys[0]), keys[0], 0)
     ((_, delta),) = strategy.outbox
     assert 0 < delta.requests < 100
     assert delta.size <= 500
-    assert congestion.backlogs.of(keys[0]) > SECOND
+    assert congestion.controller.backlogs.of(keys[0]) > SECOND
 
 
 def test_late_request_from_an_earlier_partner_starts_a_congestion_check():
     replica, _ = replica_with_peers(2)
     for source, is_late in [("partner", False), ("other", True)]:
         strategy = Scuttlebutt(replica, GossipSettings(settling=1))
-        strategy.congestion_control.is_enabled = True
+        strategy.congestion_control.controller.is_enabled = True
         strategy.request([replica.own], source, replica.key, 0)
         ((_, request),) = strategy.outbox
         strategy.round(["partner"], 0)

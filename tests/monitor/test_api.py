@@ -23,8 +23,8 @@ from tests.support.fake_agent import fake_app, fake_program
 def test_silences_endpoint_filters_by_node_and_reports_whether_the_client_may_edit(
     agent: Any,
 ) -> None:
-    start_silence(agent.node.notes, "a/*", 3600, "upgrade", agent.now_ns())
-    start_silence(agent.node.notes, "db-*", 60, "", agent.now_ns())
+    start_silence(agent.node, "a/*", 3600, "upgrade", agent.now_ns())
+    start_silence(agent.node, "db-*", 60, "", agent.now_ns())
     tokens = Tokens()
     tokens.permissions, tokens.trusts_localhost = (
         {"reader": Permission.READ, "commander": Permission.COMMAND},

@@ -74,8 +74,8 @@ class LoneNode:
         self.now = 1000 * SECOND
         self.outbox = []
         self.congestion = Congestion(self.replica)
-        self.congestion.is_enabled = True
-        self.sharing = self.congestion.sharing
+        self.congestion.controller.is_enabled = True
+        self.sharing = self.congestion.controller.sharing
         self.sharing.key_at = self.replica.key_at
         self.monitor = LineMonitor(
             self.replica,
@@ -99,19 +99,19 @@ class LoneNode:
     def measure(self, key, round_trip, times=1):
         """Record round trips that end now."""
         for _ in range(times):
-            self.congestion.note_path(key, self.now - round_trip, self.now)
+            self.congestion.controller.note_path(key, self.now - round_trip, self.now)
 
     def wait(self, seconds):
         """Let time pass, in which 1,000 bytes arrive per second."""
         for _ in range(round(seconds * 10)):
             self.now += 100 * MS
-            self.congestion.count_received(100 - DATAGRAM_OVERHEAD, self.now)
+            self.congestion.controller.count_received(100 - DATAGRAM_OVERHEAD, self.now)
 
     def block(self):
         """Leave four echoes unanswered for two seconds, while other messages arrive."""
         self.congestion.note_trouble(self.now)
         for _ in range(4):
-            self.congestion.note_echo(self.now)
+            self.congestion.controller.note_echo(self.now)
         self.wait(2)
 
     def limit(self):
@@ -119,7 +119,7 @@ class LoneNode:
         sent_at = self.now
         self.block()
         for _ in range(3):
-            self.congestion.note_round_trip(self.keys[0], 2 * SECOND, sent_at, self.now)
+            self.congestion.controller.note_round_trip(self.keys[0], 2 * SECOND, sent_at, self.now)
 
     def sent(self):
         """Empty the outbox, and return its messages as (the recipient's key, message)."""
@@ -157,8 +157,8 @@ class Prober:
         self.replica, self.keys = replica_with_peers(peers, budget=budget)
         strategy = Scuttlebutt(self.replica, GossipSettings())
         self.congestion = strategy.congestion_control
-        self.congestion.is_enabled = True
-        self.congestion.sharing.key_at = self.replica.key_at
+        self.congestion.controller.is_enabled = True
+        self.congestion.controller.sharing.key_at = self.replica.key_at
         self.detection = FailureDetection(
             self.replica,
             strategy,
@@ -183,7 +183,7 @@ class Prober:
         return Counter(self.number(address) for partners in chosen for address in partners)
 
     def slow_down(self, peer, **fields):
-        self.congestion.add_report(report_of(self.keys[peer], **fields), self.now)
+        self.congestion.controller.add_report(report_of(self.keys[peer], **fields), self.now)
 
     def sent(self):
         sent = [(self.number(address), message) for address, message in self.detection.outbox]

@@ -41,8 +41,8 @@ class LoneTree:
         self.tree = Tree(self.replica, GossipSettings(**settings))
         self.tree.choose = lambda: [peers - 1]
         self.congestion = self.tree.congestion_control
-        self.congestion.is_enabled = True
-        self.congestion.sharing.key_at = self.keys.__getitem__
+        self.congestion.controller.is_enabled = True
+        self.congestion.controller.sharing.key_at = self.keys.__getitem__
         self.now = self._round_at = 1000 * SECOND
         self.log = []
         self._numbers = Counter()  # of each peer's last push

@@ -49,9 +49,9 @@ class TreeRules:
 
     def limit_rate(self, rate):
         """Give the node a rate limit that its peers lack, and let it draw the conclusions."""
-        self.congestion.sharing.rate = rate
+        self.congestion.controller.sharing.rate = rate
         self.congestion.is_active = True
         for key in self.keys[:3]:
-            self.congestion.sharing.note_peer(key)
+            self.congestion.controller.sharing.note_peer(key)
         self.admission.check_speed(self.now)
         self.election.decline_if_unfit()

@@ -155,7 +155,7 @@ def test_guest_member_is_dropped_after_leaving_or_timing_out() -> None:
 def test_registry_writes_no_shared_state_while_all_members_are_present() -> None:
     harness = MemberCluster(5)
     harness.run(60)
-    assert not any(member.node.notes for member in harness.cluster.members.values())
+    assert not any(member.node.stores.members for member in harness.cluster.members.values())
 
 
 @pytest.mark.parametrize("tags", [(), ("role=db", "site=a b", "rack=" + "x" * 150, "room=1")])
@@ -198,12 +198,12 @@ def test_node_without_a_majority_does_not_publish_missing_members() -> None:
     harness = MemberCluster(2)
     harness.run(20)
     harness.cluster.crash("n1")
-    registry, notes = harness.registries["n0"], harness.cluster.members["n0"].node.notes
+    registry, store = harness.registries["n0"], harness.cluster.members["n0"].node.stores.members
     for may_share in (False, True):
         for _ in range(SHARE_DELAY_SECONDS + SHARE_JITTER_SECONDS + 20):
             harness.cluster.run(1)
             registry.update(harness.cluster.now, harness.clock, may_share)
-        assert bool(notes.find("missing", harness.cluster.now)) == may_share
+        assert bool(store.find("missing", harness.cluster.now)) == may_share
 
 
 def test_identities_are_read_again_only_after_a_change(monkeypatch) -> None:

@@ -44,7 +44,7 @@ def node():
 
 
 def test_saturated_line_drops_only_what_anti_entropy_will_repeat(node):
-    node.congestion.add_report(report_of(node.keys[0]), node.now)
+    node.congestion.controller.add_report(report_of(node.keys[0]), node.now)
     node.sharing.admit_bulk(node.peer(node.keys[0]), 1000, node.now)
     assert MESSAGES.keys() - admitted(node, MESSAGES) == {"delta", "digest", "buckets"}
     assert admitted(node, ["delta", "digest"], answers_probe=True) == ["delta"]

@@ -83,13 +83,13 @@ def test_users_see_the_confirmed_limits_of_known_nodes_and_the_own_limit():
     node = LoneNode()
     slow, guessed, gone = node.keys[:3]
     node.limit()
-    assert not node.congestion.add_report(report_of(KEY), node.now)
+    assert not node.congestion.controller.add_report(report_of(KEY), node.now)
     for report in (
         report_of(slow, 500, behind=90, is_bottleneck=True),
         report_of(guessed, number=HEARSAY),
         report_of(gone),
     ):
-        assert node.congestion.add_report(report, node.now)
+        assert node.congestion.controller.add_report(report, node.now)
     node.replica.forget(gone)
     assert node.congestion.slow_lines(node.now) == {
         slow: LineStatus(500, True, False, decode_age(90)),
@@ -124,5 +124,5 @@ def test_own_status_remembers_a_backlog_for_35_seconds(
     node.limit()
     node.congestion.note_backlog(KEY, waited * SECOND, node.now, critical_waited * SECOND)
     later = node.now + seconds_later * SECOND
-    node.congestion.expire(later)
+    node.congestion.controller.expire(later)
     assert node.congestion.status(later) == LineStatus(700, *status)

@@ -36,15 +36,15 @@ def test_timely_answer_of_the_nearest_peer_ends_a_check(node):
     sent = node.round()
     assert recipients(node, sent) == [0]
     assert node.answer(sent, after=0.1) == []
-    assert node.congestion.state is State.OPEN
+    assert node.congestion.controller.state is State.OPEN
 
 
 def test_local_peer_is_asked_even_if_the_budget_is_used_up(node):
     key = node.keys[0]
     node.measure(key, SECOND // 1000)
-    node.congestion.back_off(4 * SECOND, node.now)
-    node.congestion.budget.note_round_trip(key, SECOND)
-    node.congestion.budget.spend(Kind.ECHO, key, False, 10_000, node.now)
+    node.congestion.controller.back_off(4 * SECOND, node.now)
+    node.congestion.controller.budget.note_round_trip(key, SECOND)
+    node.congestion.controller.budget.spend(Kind.ECHO, key, False, 10_000, node.now)
     assert recipients(node, node.round()) == [0]
 
 
@@ -60,7 +60,7 @@ def test_nearest_and_random_peers_take_turns_however_many_echoes_are_unanswered(
     node.congestion.note_trouble(node.now)
     node.sharing.rate = rate
     for _ in range(2 * MAX_UNCONFIRMED):
-        node.congestion.note_echo(node.now)
+        node.congestion.controller.note_echo(node.now)
     assert {i for _ in range(6) for i in recipients(node, node.round(after=1))} == {0, 7}
 
 
@@ -83,10 +83,10 @@ def test_answer_that_cannot_be_timed_is_ignored(node, flaw):
     ((key, echo),) = node.round()
     node.wait(0.1)
     if flaw == "node was paused":
-        node.congestion.note_stall(node.now)
+        node.congestion.controller.note_stall(node.now)
     sender = node.keys[1] if flaw == "other sender" else key
     node.receive(sender, number=echo.number + (flaw == "other number"), is_answer=True)
-    assert node.congestion.state is State.CHECKING
+    assert node.congestion.controller.state is State.CHECKING
 
 
 @pytest.mark.parametrize(("slow_peers", "confirming"), [(1, 0), (4, 2)])
@@ -94,7 +94,7 @@ def test_late_answer_of_a_slow_peer_is_its_own_fault_unless_many_are_slow(
     node, slow_peers, confirming
 ):
     for key in node.keys[:slow_peers]:
-        node.congestion.add_report(report_of(key), node.now)
+        node.congestion.controller.add_report(report_of(key), node.now)
     node.congestion.note_trouble(node.now)
     assert len(node.answer(node.round(), after=2)) == confirming
 
@@ -103,7 +103,7 @@ def test_random_peer_is_one_that_is_fast_and_can_afford_and_understand_echoes(no
     older = introduce(node.replica, identity_of(20, release=Release("0.2.0", 1, 2)))
     metered = introduce(node.replica, identity_of(21, budget=BUDGET))
     slow, fast = node.keys[1:3]
-    node.congestion.add_report(report_of(slow), node.now)
+    node.congestion.controller.add_report(report_of(slow), node.now)
     for live, chosen in [
         ([older, metered, slow, fast], [fast]),
         ([older, metered, slow], [slow]),
@@ -117,7 +117,7 @@ def test_random_peer_is_one_that_is_fast_and_can_afford_and_understand_echoes(no
 def test_limited_node_spends_little_on_echoes_but_measures_every_five_seconds(node, rate, seconds):
     node.limit()
     for _ in range(3):
-        node.congestion.note_round_trip(node.keys[0], 0, node.now - 100 * MS, node.now)
+        node.congestion.controller.note_round_trip(node.keys[0], 0, node.now - 100 * MS, node.now)
     node.sharing.rate = rate
     assert node.round()
     waited = next(tenths / 10 for tenths in range(1, 100) if node.round(after=0.1))
@@ -133,7 +133,7 @@ def test_limited_node_measures_its_uplink_with_trains_and_stays_below_it(node):
         node.answer([first], after=0.1)
         node.answer([last], after=0.5)
     uplink = 2 * (filler[1].size + last[1].size + 2 * DATAGRAM_OVERHEAD)
-    assert node.congestion.capacity.uplink == uplink
+    assert node.congestion.controller.capacity.uplink == uplink
     assert node.congestion.rate == int(0.95 * uplink)
 
 
@@ -148,7 +148,7 @@ def test_backlog_of_an_unlimited_peer_is_due_to_the_own_limit(
     if is_limited:
         node.limit()
     ((_, answer),) = node.receive(key, *[report_of(key)] * is_sender_limited, backlog=backlog)
-    assert node.congestion.backlogs.of(key) == decode_age(backlog) * is_recorded
+    assert node.congestion.controller.backlogs.of(key) == decode_age(backlog) * is_recorded
     assert answer.backlog == backlog * is_recorded
 
 
@@ -159,8 +159,8 @@ def test_long_round_trip_is_measured_again_until_it_has_proved_to_be_distance(no
         sent = node.answer(sent, after=1.5)
         counts.append(len(sent))
     assert counts == [1, 1, 0]
-    assert node.congestion.paths.own_delay(node.keys[1]) == 0
-    assert node.congestion.state is State.OPEN
+    assert node.congestion.controller.paths.own_delay(node.keys[1]) == 0
+    assert node.congestion.controller.state is State.OPEN
 
 
 def test_at_most_four_late_peers_are_measured_within_five_seconds(node):
@@ -172,7 +172,7 @@ def test_at_most_four_late_peers_are_measured_within_five_seconds(node):
 @pytest.mark.parametrize("reason", ["own limit", "shared queue", "data budget", "disabled"])
 def test_late_peer_is_not_measured_without_need_or_means(reason):
     node = LoneNode(budget=BUDGET * (reason == "data budget"))
-    node.congestion.is_enabled = reason != "disabled"
+    node.congestion.controller.is_enabled = reason != "disabled"
     if reason == "own limit":
         node.limit()
     if reason == "shared queue":
@@ -205,7 +205,9 @@ def test_tree_link_with_a_queue_is_measured_less_often_as_the_queue_grows(
     node.sharing.neighbours = [key] * is_neighbour
     node.measure(key, 10 * MS)
     node.measure(key, round_trip * SECOND)
-    node.congestion.note_round_trip(node.keys[0], 0, node.now, node.now)  # its own line is clear
+    node.congestion.controller.note_round_trip(
+        node.keys[0], 0, node.now, node.now
+    )  # its own line is clear
     sent = [(second, to) for second in range(1, 14) for to, _ in node.round(after=1)]
     assert sent == [(second, key) for second in seconds]
 
@@ -222,7 +224,7 @@ def test_neighbour_is_limited_for_a_long_queue_on_another_path_until_it_answers_
 
 def test_reports_spread_only_on_the_local_network_after_a_slow_answer(node):
     node.measure(node.keys[2], MS)
-    node.congestion.paths.note_peak(SECOND, node.now)
+    node.congestion.controller.paths.note_peak(SECOND, node.now)
     node.receive(node.keys[3], report_of(node.keys[3]))
     assert recipients(node, node.round()) == [2]
     assert recipients(node, node.round(after=61)) == [7]

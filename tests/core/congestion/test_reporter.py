@@ -25,7 +25,7 @@ def notified(node, after=0):
 def test_neighbours_are_told_the_limit_and_only_unlimited_ones_must_reply(node):
     fast, slow = node.sharing.neighbours = node.keys[:2]
     node.limit()
-    node.congestion.add_report(report_of(slow), node.now)
+    node.congestion.controller.add_report(report_of(slow), node.now)
     node.congestion.note_backlog(fast, 6 * SECOND, node.now, critical_waited=6 * SECOND)
     own = report_of(
         node.replica.key,
@@ -44,7 +44,7 @@ def test_notice_is_not_taken_for_the_answer_to_any_lost_request(node):
     peer = node.keys[1]
     node.limit()
     node.sharing.neighbours = [peer]
-    node.congestion.add_report(report_of(peer), node.now)
+    node.congestion.controller.add_report(report_of(peer), node.now)
     ((_, notice),) = notified(node)
 
     other = LoneNode()
@@ -81,7 +81,7 @@ def test_neighbour_is_told_once_that_the_limit_has_ended(node):
     node.limit()
     node.sharing.neighbours = node.keys[:1]
     notified(node)
-    node.congestion.expire(node.now + 121 * SECOND)
+    node.congestion.controller.expire(node.now + 121 * SECOND)
     ((_, echo),) = notified(node, after=121)
     assert echo.reports == (report_of(node.replica.key, 0, number=2, is_bottleneck=True),)
     assert notified(node, after=60) == []
@@ -135,7 +135,7 @@ def test_fast_node_spreads_guesses_and_denials_at_once_but_once_per_round(
 def test_random_peer_is_asked_about_a_guess_that_it_is_slow(node, number, is_asked):
     report = report_of(node.live[0], number=number)
     for each in (report, report_of(node.keys[7], number=HEARSAY)):
-        node.congestion.add_report(each, node.now)
+        node.congestion.controller.add_report(each, node.now)
     asked = [echo.reports for key, echo in node.round() if key == report.key]
     assert asked == [(report,)] * is_asked
 
@@ -160,7 +160,7 @@ def test_node_behind_a_shared_queue_lets_a_guess_stand(node):
         node.measure(key, 5 * SECOND)
     node.receive(node.keys[1], report_of(node.replica.key, number=HEARSAY))
     assert not any(echo.reports for _, echo in node.answer(node.round(), after=0.1))
-    assert not node.congestion.reports  # it has published no denial
+    assert not node.congestion.controller.reports  # it has published no denial
 
 
 @pytest.mark.parametrize(
@@ -178,7 +178,7 @@ def test_fast_accuser_of_a_slow_node_is_sent_its_report(
 ):
     reports = [report_of(key) for key in node.keys[1:3]]
     for report in reports:
-        node.congestion.add_report(report, node.now)
+        node.congestion.controller.add_report(report, node.now)
     key, claims = node.keys[sender], (Claim(node.keys[about], state, 1),)
     message = Echo(key, 1, False, 0, (), claims) if is_echo else Message(key, 0, False, claims)
     node.monitor.reporter.defend_slow_suspects(message, node.peer(key), node.now)

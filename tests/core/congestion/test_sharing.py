@@ -102,7 +102,7 @@ def count_bulk(node, key, seconds):
 
 def test_bulk_messages_take_three_tenths_of_a_slow_peers_rate(node):
     slow, fast = node.keys[:2]
-    node.congestion.add_report(report_of(slow, 1000), node.now)
+    node.congestion.controller.add_report(report_of(slow, 1000), node.now)
     assert count_bulk(node, slow, 1) == 6  # a second's backlog is allowed
     node.sharing.expire(node.now)
     assert count_bulk(node, slow, 5) == pytest.approx(15, abs=1)
@@ -116,7 +116,7 @@ def test_bulk_messages_take_three_tenths_of_a_slow_peers_rate(node):
 def test_bulk_messages_get_three_tenths_of_a_saturated_line(node, backlog, admitted):
     node.limit()
     node.sharing.rate = 1000
-    node.congestion.count_sent(backlog - DATAGRAM_OVERHEAD, node.now)
+    node.congestion.controller.count_sent(backlog - DATAGRAM_OVERHEAD, node.now)
     assert count_bulk(node, node.keys[0], 1) == admitted
 
 
@@ -125,7 +125,7 @@ def test_bulk_messages_get_three_tenths_of_a_saturated_line(node, backlog, admit
 def test_anti_entropy_waits_for_a_backlog_of_a_quarter_second(node, direction, size, has_room):
     node.limit()
     node.sharing.rate = 1000
-    getattr(node.congestion, direction)(size - DATAGRAM_OVERHEAD, node.now)
+    getattr(node.congestion.controller, direction)(size - DATAGRAM_OVERHEAD, node.now)
     assert node.congestion.has_room(None, node.now) is has_room
 
 

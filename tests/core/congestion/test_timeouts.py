@@ -12,7 +12,9 @@ from tests.support.lone_node import MS, LoneNode, report_of
 
 
 def reported(peer, **fields):
-    return lambda node: node.congestion.add_report(report_of(node.keys[peer], **fields), node.now)
+    return lambda node: node.congestion.controller.add_report(
+        report_of(node.keys[peer], **fields), node.now
+    )
 
 
 def guessed(*peers):
@@ -108,9 +110,9 @@ def test_slow_answer_lengthens_probes_for_a_while_except_on_the_local_network():
 def test_suspect_that_answers_late_is_guessed_to_be_slow_but_not_shown_as_slow():
     node = LoneNode()
     key = node.keys[1]
-    timeouts.note_slow_suspect(node.congestion, key, node.now)
+    timeouts.note_slow_suspect(node.congestion.controller, key, node.now)
     guess = report_of(key, 300, HEARSAY, round_trip=encode_age(4 * SECOND))
-    assert node.congestion.reports.limited == {key: guess}
+    assert node.congestion.controller.reports.limited == {key: guess}
     assert node.congestion.slow_lines(node.now) == {}
 
 
@@ -119,15 +121,15 @@ def test_suspect_that_answers_late_is_guessed_to_be_slow_but_not_shown_as_slow()
     [
         LoneNode.limit,
         guessed(2, 3, 4, 5),
-        lambda node: setattr(node.congestion, "is_enabled", False),
+        lambda node: setattr(node.congestion.controller, "is_enabled", False),
     ],
     ids=["own limit", "many are slow", "disabled"],
 )
 def test_no_guess_is_made_if_the_delay_may_have_another_cause(prepare):
     node = LoneNode()
     prepare(node)
-    timeouts.note_slow_suspect(node.congestion, node.keys[1], node.now)
-    assert node.keys[1] not in node.congestion.reports.limited
+    timeouts.note_slow_suspect(node.congestion.controller, node.keys[1], node.now)
+    assert node.keys[1] not in node.congestion.controller.reports.limited
 
 
 @pytest.mark.parametrize(

@@ -82,7 +82,9 @@ def test_suspect_gets_more_time_only_for_a_late_answer(node, kind, is_slow):
     node.detection.accuse(node.keys[1], node.now, "no answer")
     node.now += 2 * SECOND
     node.receive(1, kind)
-    assert (suspicion_factor(node.congestion, node.keys[1], SECOND, node.now) > 1) is is_slow
+    assert (
+        suspicion_factor(node.congestion.controller, node.keys[1], SECOND, node.now) > 1
+    ) is is_slow
     assert node.congestion.is_backing_off() is is_slow
 
 
@@ -92,7 +94,7 @@ def test_new_node_gives_a_suspect_that_only_sends_more_time_but_assumes_no_delay
     for _ in range(3):
         node.now += 2 * SECOND
         node.receive(1, Ask.PING)
-    assert suspicion_factor(node.congestion, node.keys[1], SECOND, node.now) > 1
+    assert suspicion_factor(node.congestion.controller, node.keys[1], SECOND, node.now) > 1
     assert not was_ever_slow(node.congestion)
 
 

@@ -87,8 +87,8 @@ def test_suspect_that_sends_but_is_late_to_refute_is_guessed_to_be_slow(millisec
     node.now += milliseconds * MS
     node.receive(1)
     node.receive(0)
-    assert list(node.congestion.reports.limited) == [node.keys[0]] * is_guessed
-    assert list(node.congestion.paths.slow) == [node.keys[0]] * is_guessed
+    assert list(node.congestion.controller.reports.limited) == [node.keys[0]] * is_guessed
+    assert list(node.congestion.controller.paths.slow) == [node.keys[0]] * is_guessed
 
 
 def test_about_five_nodes_probe_each_new_suspect():

@@ -18,7 +18,7 @@ class SlowLink:
     def __init__(self, rate=1000):
         self.replica, self.keys = replica_with_peers(100, METRICS)
         self.congestion = Congestion(self.replica)
-        self.congestion.add_report(report_of(self.keys[0], rate), 0)
+        self.congestion.controller.add_report(report_of(self.keys[0], rate), 0)
         self.group = self.replica.add_peer_group()
         self.flow = Flow(self.replica, GossipSettings())
         self.now = 0
@@ -65,7 +65,7 @@ def test_ordinary_updates_wait_for_a_batch_of_one_period_and_fill_it(rate, milli
     assert link.select(after=1)
     batch = rate * milliseconds // 1000
     assert batch - 12 < PUSH_OVERHEAD + link.size <= batch
-    assert link.congestion.backlogs.of(link.keys[0]) == milliseconds * MS
+    assert link.congestion.controller.backlogs.of(link.keys[0]) == milliseconds * MS
     assert link.select(after=10 * milliseconds)
     assert PUSH_OVERHEAD + link.size <= batch  # idle time earns no more
 

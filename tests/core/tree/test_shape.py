@@ -23,7 +23,7 @@ def node():
 
 
 def limit(node, rate):
-    node.congestion.sharing.rate = rate
+    node.congestion.controller.sharing.rate = rate
     node.congestion.is_active = True
 
 
@@ -186,7 +186,7 @@ def test_only_slow_node_takes_no_more_children_or_becomes_a_leaf(
     limit(node, rate)
     node.tree.guests = guests
     for key in node.keys[:3]:
-        node.congestion.sharing.note_peer(key)
+        node.congestion.controller.sharing.note_peer(key)
     node.run(1)
     assert list(node.tree.links) == [PARENT, CHILD][: 1 + keeps_child]
     assert node.add_child(OTHER) is accepts
@@ -195,7 +195,7 @@ def test_only_slow_node_takes_no_more_children_or_becomes_a_leaf(
 def test_slow_root_steps_down_until_its_limit_ends():
     node = LoneTree()
     for key in node.keys[:3]:
-        node.congestion.sharing.note_peer(key)
+        node.congestion.controller.sharing.note_peer(key)
     for rate, root in [(500, NO_ROOT), (5000, NO_ROOT), (0, node.replica.key)]:
         limit(node, rate)
         node.run(1)
@@ -362,6 +362,6 @@ def test_node_on_a_full_line_still_looks_for_a_better_parent():
     node.follow(0)
     node.tree.choose = lambda: [5]
     node.congestion.note_trouble(node.now)
-    node.congestion.sharing.received.count(10_000, 1000, node.now)
+    node.congestion.controller.sharing.received.count(10_000, 1000, node.now)
     assert not node.congestion.has_room(None, node.now + SECOND)
     assert (5, "offer") in node.run(1)

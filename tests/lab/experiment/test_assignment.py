@@ -37,7 +37,6 @@ from priomon_sim.faults.actions import (
     StopNode,
     TimedAction,
 )
-from priomon_sim.faults.spikes import Spike
 from priomon_sim.network.latency import Distribution
 from priomon_sim.network.links import LinkModel, Loss
 from tests.support.delays import constant, empirical, lognormal, normal, uniform
@@ -482,12 +481,6 @@ def test_filter_is_imported_before_the_run_starts() -> None:
     metrics = [each | {"filter": "their_module:Theirs"} for each in document()["metrics"]]
     with pytest.raises(SettingError, match="No module named 'their_module'"):
         read_assignment(document(metrics=metrics), may_import=True)
-
-
-def test_spike_that_counts_samples_is_converted_to_times() -> None:
-    counted = {"type": "SpikedSamples", "node": 1, "metric": 0, "value": 9.0, "first": 2, "end": 5}
-    assignment = read_assignment(document(spikes=[counted], sample_every=SECOND))
-    assert assignment.spikes == (Spike(0, 9.0, 2 * SECOND, 5 * SECOND),)
 
 
 def test_emulated_links_use_the_assigned_link_models_and_hop_counts() -> None:

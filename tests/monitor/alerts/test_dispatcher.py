@@ -5,7 +5,6 @@ import pytest
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery.providers.web import alertmanager
 from priomon_monitor.alerts.silences import active_silences, end_silence, start_silence
-from priomon_node.cluster.shared_state import SharedState
 from priomon_node.runtime.logs import NO_AGENT
 from tests.support.programs import (
     ALERTS,
@@ -231,18 +230,6 @@ def test_reload_applies_the_channels_in_the_settings_file(cluster, phone):
     cluster.crash("n2")
     cluster.wait(30)
     assert (phone.titles, pager.titles) == ([], ["n2 is down"])
-
-
-def test_storage_alert_names_the_full_disk_of_an_agent_that_publishes_no_disks(monkeypatch):
-    monkeypatch.setattr(SharedState, "publish", lambda *_: None)  # as before 0.3.0
-    with Cluster(ALERTS, alerts={"disk_full": {"for": "0s"}}) as cluster:
-        cluster.start("n0", "n2")
-        cluster.start("n1", notify=None)
-        cluster["n1"].hardware.set_disks({"/": 10, "/var": 96})
-        cluster.until(lambda: cluster.channel.messages, 30)
-    assert cluster.channel.titles == ["storage on n1 is 96% full"]
-    text = cluster.channel.messages[0]["text"]
-    assert text.startswith("storage on n1 is 96% full. /var is 96% full: 4 GB free. ")
 
 
 def test_agent_whose_sending_crashes_leaves_the_message_to_the_others(cluster, phone):

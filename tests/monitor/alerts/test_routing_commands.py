@@ -83,19 +83,3 @@ def test_doctor_names_the_alerts_that_go_nowhere(priomon, monkeypatch):
     assert "nothing is known by the name or tag shpo" in report
     priomon("alerts notify ntfy:b --severity critical")
     assert "✓ Every alert goes to at least one channel" in priomon("doctor").stdout
-
-
-class TestWithOlderMember:
-    @pytest.fixture
-    def cluster(self, cluster):
-        cluster.start("old")
-        cluster["old"].claim_release("0.3.0")
-        cluster.wait(3)
-        return cluster
-
-    def test_filter_gives_a_lasting_warning(self, priomon, monkeypatch):
-        monkeypatch.setattr("priomon_node.cli.doctor._check_reachability", lambda *_: ())
-        warning = "ignore filters, and may send any alert to ntfy. Upgrade old."
-        assert warning not in priomon("alerts notify ntfy:a").output + priomon("doctor").stdout
-        assert warning in priomon("alerts notify ntfy:a --severity critical").stderr
-        assert warning in priomon("doctor").stdout

@@ -61,18 +61,16 @@ def test_latest_sample_is_in_the_range_once_its_updates_have_arrived(metric, int
 
 
 @pytest.mark.parametrize(
-    ("metric", "version", "value", "ranges"),
+    ("metric", "value", "ranges"),
     [
-        (TEMPERATURE, THIS_RELEASE.version, 60, [(35, 85), (45, 75), (55, 65)]),
-        (TEMPERATURE, "0.4.0", 60, [(55, 65)] * 3),
-        (BOUNDED, THIS_RELEASE.version, 60, [(55, 65)] * 3),
-        (DISK, THIS_RELEASE.version, 0, [(0, 2e6)] * 3),
-        (DISK, THIS_RELEASE.version, 16e6, [(4e6, 64e6), (4e6, 64e6), (8e6, 32e6)]),
-        (DISK, "0.5.0", 16e6, [(0, 512e6), (2e6, 128e6), (8e6, 32e6)]),
+        (TEMPERATURE, 60, [(35, 85), (45, 75), (55, 65)]),
+        (BOUNDED, 60, [(55, 65)] * 3),
+        (DISK, 0, [(0, 2e6)] * 3),
+        (DISK, 16e6, [(4e6, 64e6), (4e6, 64e6), (8e6, 32e6)]),
     ],
 )
-def test_range_narrows_as_the_filter_of_the_measuring_machine_does(metric, version, value, ranges):
-    peer = Peer(metric, version)
+def test_range_narrows_as_the_filter_of_the_measuring_machine_does(metric, value, ranges):
+    peer = Peer(metric)
     peer.sample(value, 0)
     assert [peer.shown_at(second) for second in (0, 31, 61)] == [*map(pytest.approx, ranges)]
 

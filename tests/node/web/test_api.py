@@ -78,20 +78,25 @@ def test_delete_removes_only_a_machine_that_is_gone(agent: Any) -> None:
     assert ask(app, "/v1/nodes/nas", **COMMAND)[2]["nodes"][0]["state"] == "suspect"
     assert ask(app, "/v1/nodes/nas", "DELETE", **COMMAND)[2] == {"forgotten": "nas"}
     assert ask(app, "/v1/nodes/nas", **COMMAND)[0] == 404
-    assert agent.notes.find("removed nas", agent.now)
+    assert agent.stores.members.find("removed nas", agent.now)
 
 
 def test_leave_removes_this_machine_from_the_cluster(agent: Any) -> None:
     app = fake_app(fake_program(agent), admin_tokens("t"))
     agent.registry.update(0, 1_800_000_000)
     assert ask(app, "/v1/leave", "POST", **COMMAND)[0] == 202
-    assert agent.notes.find("removed me", agent.now) and "me" not in agent.registry.members
+    assert agent.stores.members.find("removed me", agent.now) and "me" not in agent.registry.members
 
 
 def test_nodes_and_status_describe_the_agent(agent: Any, app: App) -> None:
     assert ask(app, "/v1/nodes")[2] == {"nodes": as_json(describe_nodes(agent))}
     assert ask(app, "/v1/nodes/a/b")[2] == {"nodes": as_json(describe_nodes(agent, "a/b"))}
-    data = {"spent_bytes": 3_100_000, "budget_bytes": 10_000_000, "smallest_bytes": None}
+    data = {
+        "spent_bytes": 3_100_000,
+        "budget_bytes": 10_000_000,
+        "smallest_bytes": None,
+        "gateway": False,
+    }
     around = {
         "machine": describe_capacity(MACHINE),
         "state_dir_trouble": None,
