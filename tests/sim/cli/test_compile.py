@@ -76,7 +76,7 @@ def test_read_only_installation_is_refused_before_the_build(monkeypatch):
 
 @pytest.mark.parametrize("name", ["loss20", "million"])
 def test_run_that_does_not_fit_is_refused_before_the_build(monkeypatch, name):
-    for module in ("build", "lean_build"):
-        monkeypatch.setattr(f"priomon_sim.runner.{module}.available_memory", lambda: 10**6)
+    for module in ("replicas", "lean"):
+        monkeypatch.setattr(f"priomon_sim.runner.building.{module}.available_memory", lambda: 10**6)
     monkeypatch.delattr("priomon_sim.cli.main.compile_if_quicker")
     assert "GB of memory" in invoke("run", ROOT / f"scenarios/{name}.yaml").output
