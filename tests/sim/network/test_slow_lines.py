@@ -98,10 +98,10 @@ def test_fast_node_promptly_corrects_a_false_report_that_its_link_is_slow():
     driver = cluster(nodes=12, network={"latency": "20 ms"})
     driver.clock.run_to(20 * SECOND)
     guesser, subject = driver.nodes[:2]
-    note_slow_suspect(guesser.congestion, subject.replica.key, driver.now)
-    assert guesser.congestion.reports.has_hearsay()
+    note_slow_suspect(guesser.congestion.controller, subject.replica.key, driver.now)
+    assert guesser.congestion.controller.reports.has_hearsay()
     driver.clock.run_to(30 * SECOND)  # an undenied guess would last 40 s
-    assert not any(node.congestion.reports.has_hearsay() for node in driver.nodes)
+    assert not any(node.congestion.controller.reports.has_hearsay() for node in driver.nodes)
 
 
 @pytest.mark.verify

@@ -89,7 +89,7 @@ def test_site_behind_a_satellite_sets_no_limit_and_is_soon_no_longer_suspected()
     assert run_to(driver, 60) == 0
     driver.clock.run_to(120 * SECOND)
     assert driver.take_membership_events() == []
-    assert not any(node.congestion.has_congested_paths() for node in driver.nodes)
+    assert not any(node.congestion.controller.has_congested_paths() for node in driver.nodes)
 
 
 def test_rate_limit_ends_when_a_longer_route_turns_out_to_be_the_cause():
