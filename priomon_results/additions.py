@@ -20,10 +20,12 @@ from priomon_results.renaming import (
     quote as quote,
 )
 from priomon_results.schema import MIGRATIONS
+from priomon_results.stored_settings import convert_parameters
 
 Layout = dict[str, dict[str, str]]  # the columns' types by table; views and indexes have none
 Migrations = tuple[tuple[str, ...], ...]
 SUFFIX = "_user"
+SPELLED_OUT_SCHEMA = 16
 DROPPED_VIEW = re.compile(r"DROP VIEW (\w+)")
 
 
@@ -99,6 +101,8 @@ def upgrade(
                 connection.execute(sql)
         for statement in chain(*migrations[version:]):
             connection.execute(statement)
+    if version < SPELLED_OUT_SCHEMA <= len(migrations):
+        convert_parameters(connection)
     return renamed
 
 

@@ -567,6 +567,10 @@ _GROUPS = (
 
 MIGRATIONS += ((*_TRAFFIC_BY_PURPOSE, *_TREE, *_GROUPS),)
 
+# Schema 16, of 0.14.0. After its statements, `stored_settings.convert_parameters` runs.
+_SCHEMA_16: tuple[str, ...] = ()
+MIGRATIONS += (_SCHEMA_16,)
+
 TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",
     "node_sample": "a probe and node: the node's traffic, known nodes and mean lag",

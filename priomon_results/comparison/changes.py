@@ -16,7 +16,7 @@ from priomon_results.slowdown import read_slowdown
 from priomon_results.sweep.store import Sweep
 
 # These settings label a run or choose its seed, and do not describe the cluster.
-INCIDENTAL_SETTINGS = ("name", "description", "seed", "sweep", "plots")
+INCIDENTAL_SETTINGS = ("name", "description", "seed", "sweep", "plots", "stored_format")
 INPUT_SEEDS = ("fault_seed", "workload_seed")
 UNNAMED_INPUT = "perhaps a file or custom code that the scenario uses"
 MAX_LISTED_UNKNOWN = 6

@@ -30,7 +30,8 @@ from priomon_sim.scenario.model import Scenario as Scenario
 from priomon_sim.scenario.model import find_source_file as find_source_file
 from priomon_sim.scenario.overridden_list import drop_overridden_list
 from priomon_sim.scenario.repairs import PLACEHOLDERS, add_models
-from priomon_sim.scenario.yaml_source import Source, format_path, parse_scalar, read_yaml
+from priomon_sim.scenario.stored_copies import read_scenario
+from priomon_sim.scenario.yaml_source import Source, format_path, parse_scalar
 from priomon_sim.shipped import locate_scenario
 from priomon_sim.user_code.copies import offer_copies
 
@@ -80,7 +81,7 @@ def read_source(
     Also returns the problems of overrides that could not be applied. Raises `ScenarioError` if the
     file is not valid YAML.
     """
-    source = read_yaml(path)
+    source = read_scenario(path)
     groups = list_groups(source)
     problems: list[Problem] = []
     for name, text in overrides:

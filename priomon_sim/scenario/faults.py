@@ -23,7 +23,6 @@ from priomon_sim.scenario.fields import (
     Settings,
     Shorthand,
     Targets,
-    omit_if_empty,
     yaml_default,
 )
 from priomon_sim.scenario.network import Conditions
@@ -76,8 +75,6 @@ class Leave(Fault):
 
     Default: false.
     """
-
-    _omit_unused = omit_if_empty("removed")
 
 
 class Join(Fault):
@@ -333,8 +330,6 @@ class Spike(TimedFault):
 
     Default: false.
     """
-
-    _omit_unused = omit_if_empty("exact")
 
 
 Faults = Annotated[

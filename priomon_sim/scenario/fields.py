@@ -101,17 +101,12 @@ def yaml_default(default: Any) -> Any:
     return Field(default=default)
 
 
-def omit_if_empty(*keys: str, **words: str | bool) -> Any:
-    """Return a serializer that leaves settings out of dumps and hashes while they are off.
-
-    One of `keys` is off if it is false or empty, and one of `words` only if it has that `Keyword`.
-    """
+def omit_if_empty(*keys: str) -> Any:
+    """Return a serializer that leaves optional sections out of dumps and hashes while empty."""
 
     def serialize(self: Settings, handler: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        values = handler(self)
-        off = {key for key in values if key in keys and not getattr(self, key)}
-        off |= {key for key, word in words.items() if values.get(key) in (None, word)}
-        return {key: value for key, value in values.items() if key not in off}
+        empty = {key for key in keys if not getattr(self, key, None)}
+        return {key: value for key, value in handler(self).items() if key not in empty}
 
     return model_serializer(mode="wrap")(serialize)
 

@@ -90,8 +90,6 @@ class GroupMetric(Settings):
     Default: auto.
     """
 
-    _omit_unused = omit_if_empty(priority="auto", silence="auto")
-
     def override(self, shared: MetricSettings) -> MetricSettings:
         """Return the scenario's settings of the metric, with the group's changes."""
         changes = {key: value for key, value in self if value is not None}

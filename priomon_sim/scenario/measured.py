@@ -15,6 +15,7 @@ from pydantic import BaseModel, ValidationError
 
 from priomon_core.errors import SettingError
 from priomon_core.text_files import NOT_UNICODE, decode_text
+from priomon_results.stored_settings import FORMAT_KEY, convert_as_written
 from priomon_sim.scenario.model import UNHASHED_KEYS, Scenario
 
 VERSION = 1
@@ -72,6 +73,8 @@ def _read_file(path: Path) -> tuple[MeasuredCluster, Scenario]:
                 "upgrade PrioMon, or remove the setting measured"
             )
         cluster = MeasuredCluster.model_validate_json(content)
+        if FORMAT_KEY not in cluster.settings:
+            convert_as_written(cluster.settings)
         exported = Scenario.model_validate(cluster.settings, context={"folder": None})
     except UnicodeDecodeError:
         raise SettingError(f"{path}: {NOT_UNICODE}") from None
@@ -90,5 +93,5 @@ def _read_as_exported(path: Path) -> bytes:
 
 def _dump(scenario: Scenario, hash_input: Callable[[str], str | None]) -> dict[str, Any]:
     """Return the settings that affect a run, with hashes in place of the files' names."""
-    ignored = {*UNHASHED_KEYS, "fault_seed", "workload_seed", "measured"}
+    ignored = {*UNHASHED_KEYS, "fault_seed", "workload_seed", "measured", FORMAT_KEY}
     return scenario.model_dump(mode="json", exclude=ignored, context=hash_input)

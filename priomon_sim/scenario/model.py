@@ -28,6 +28,7 @@ from priomon_core.errors import SettingError
 from priomon_core.metrics import DEFAULT_FILTER, Metric
 from priomon_core.subclassing import is_built_in
 from priomon_results.measure.fleet import Fleet, Group
+from priomon_results.stored_settings import EARLIER_FORMAT, FORMAT, FORMAT_KEY
 from priomon_sim.faults.targets import NumberedNames, match_nodes, parse_targets
 from priomon_sim.inputs.copies import hash_file
 from priomon_sim.network.links import MAX_LEAN_NODES
@@ -124,8 +125,7 @@ class Scenario(Settings):
     """
     duration: PositiveDuration
     """The virtual time to simulate. No default."""
-    # Dumps and the hash have the settings that this one stands for.
-    defaults: Literal["simulator", "agent"] = Field(default="simulator", exclude=True)
+    defaults: Literal["simulator", "agent"] = "simulator"
     """The values of omitted settings. simulator: the defaults in this reference; agent: those of an
     installed agent, with encryption, failure detection, its samples and filters, and a workload
     whose speed does not follow the gossip period.
@@ -232,6 +232,11 @@ class Scenario(Settings):
     """
     plots: dict[PlotName, Plot] = yaml_default({})
     """Your own plots, by file name. Changing them does not repeat a sweep's runs. Default: none."""
+    stored_format: int = Field(default=FORMAT, ge=EARLIER_FORMAT)
+    """The format version of a scenario that PrioMon has stored with its results. Do not set it.
+
+    Such a copy is never refused for a setting that has no effect. Default: 2.
+    """
     # The sweep does not affect a single run, so dumps and the hash exclude it.
     sweep: OrNone[Sweep] = Field(default="none", exclude=True)  # type: ignore[assignment]
     """The variants that the subcommand `sweep` runs.
@@ -239,14 +244,7 @@ class Scenario(Settings):
     A single run ignores this section. Default: none.
     """
 
-    _omit_unused = omit_if_empty(
-        "groups",
-        "filter_parameters",
-        "measured",
-        shared_state="auto",
-        alarm_every="auto",
-        workload_seed="auto",
-    )
+    _omit_unused = omit_if_empty("groups", "filter_parameters", "measured")
     _folder: Path = PrivateAttr(default=Path())
     _origin: _Origin = PrivateAttr(default=_Origin(Source({}), {}))
 
@@ -304,10 +302,27 @@ class Scenario(Settings):
             raise SettingError(f"found {DURATION.format(interval)}, expected at least 1 ms")
         return interval
 
+    @field_validator("stored_format")
+    @classmethod
+    def _check_format(cls, version: int) -> int:
+        if version > FORMAT:
+            raise SettingError(f"found {version}, but this release reads {FORMAT}; update PrioMon")
+        return version
+
     def _set_origin(self, source: Source, folder: Path) -> None:
         """Store the scenario's parsed YAML, and the folder that file paths are relative to."""
         self._folder = folder
         self._origin = _Origin(source, dict(vars(self)))
+
+    @property
+    def is_stored_copy(self) -> bool:
+        """Whether PrioMon stored this scenario, so that no idle or doubtful setting is refused."""
+        return FORMAT_KEY in self.model_fields_set
+
+    @property
+    def is_earlier_copy(self) -> bool:
+        """Whether a release up to 0.13.0 stored this scenario, or the one that it is a copy of."""
+        return self.stored_format == EARLIER_FORMAT
 
     @property
     def level(self) -> Level:

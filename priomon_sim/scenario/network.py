@@ -373,7 +373,7 @@ class Regions(Settings):
     Default: none.
     """
 
-    _omit_unused = omit_if_empty("jitter", "loss", unit="ms")
+    _omit_unused = omit_if_empty("loss")
 
 
 class Network(Conditions):

@@ -400,7 +400,7 @@ class ImportedTopology(BaseTopology):
     false.
     """
 
-    _omit_unused = omit_if_empty("vertex_attributes", "vertex_data")
+    _omit_unused = omit_if_empty("vertex_data")
 
     def names(self, nodes: int, locate: Locate) -> Sequence[str]:
         return self.build(nodes, 0, locate).names or ()

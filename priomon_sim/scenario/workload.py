@@ -28,7 +28,6 @@ from priomon_sim.scenario.fields import (
     Settings,
     Shorthand,
     at_least,
-    omit_if_empty,
     yaml_default,
 )
 from priomon_sim.scenario.units import PositiveDuration
@@ -143,8 +142,6 @@ class Trace(Settings):
     """
     join_files: bool = True
     """Whether a folder's consecutive files of one host are one machine. Default: true."""
-
-    _omit_unused = omit_if_empty("random_window", align="time", separator="auto", join_files=True)
 
 
 class MetricModel(Settings):
@@ -322,8 +319,6 @@ class Synthetic(Settings, extra="allow"):
     machines. Default: sample.
     """
     __pydantic_extra__: dict[str, Model]
-
-    _omit_unused = omit_if_empty(every="sample")
 
     @model_validator(mode="before")
     @classmethod

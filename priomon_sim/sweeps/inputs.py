@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from priomon_results.stored_settings import FORMAT, FORMAT_KEY
 from priomon_results.sweep.outputs import locate_outputs
 from priomon_sim.experiments.input_copies import InputCopies
 from priomon_sim.experiments.outputs import write_settings
@@ -89,4 +90,4 @@ def save_inputs(plan: Plan, folder: Path) -> None:
     original_folder = plan.base.folder.resolve()
     path = locate_outputs(folder, plan.scenario.name, is_live=bool(plan.testbed)).scenario
     if path.resolve() != Path(plan.base.source.location_of(()).file).resolve():
-        write_settings(relocate(plan.base.source.data), path)
+        write_settings({FORMAT_KEY: FORMAT} | relocate(plan.base.source.data), path)

@@ -24,7 +24,7 @@ def load(**settings):
 
 
 def test_explicit_keys_undo_all_of_it():
-    assert load(**UNDONE).hash == sim.load(**SMALL).hash != load().hash
+    assert load(**UNDONE).dump() == sim.load(**SMALL).dump() | {"defaults": "agent"}
 
 
 @pytest.mark.parametrize("settings", [{}, UNDONE])
