@@ -86,6 +86,12 @@ CORRECTIONS = (
         lambda summary: summary.get("node_groups") and summary.get("replayed_machines"),
     ),
     VARYING_WAIT,
+    Correction(
+        "0.14.0",
+        "probes could be in step with the rounds, which biased the age, the lags of single nodes "
+        "and the error against the samples",
+        lambda summary: summary.get("trace_hash") and summary.get("age_seconds"),
+    ),
 )
 
 

@@ -1,4 +1,4 @@
-"""Averages each node's lag over the probes: how late it sees the others, and how late they see it.
+"""Averages each node's lag over the spot checks: how late it sees the others, and they see it.
 
 A node that has just started lacks updates that may be hours old, and one such probe would outweigh
 the rest of a run. Here, an observer's lag therefore counts at most from its own start.
@@ -44,22 +44,22 @@ class NodeLags:
 
     def add(self, batch: ProbeBatch) -> None:
         """Add the next probes."""
-        added = np.zeros((len(batch.times), *self._totals.shape))
+        added = np.zeros((1 + len(batch.times), *self._totals.shape))
         if len(batch.live) > 1:
             as_observer, as_origin = _limit_to_uptime(batch, self.started_at)
-            added[:, :, batch.live] = np.stack([np.ones_like(as_origin), as_observer, as_origin], 1)
-        added[0] += self._totals
+            columns = [np.ones_like(as_origin), as_observer, as_origin]
+            added[1:, :, batch.live] = np.stack(columns, 1)
+        added[0] = self._totals
         totals = added.cumsum(axis=0)
         self._totals = totals[-1]
         edges = {*self._windows.edges()}
-        for now, row in zip(batch.times.tolist(), totals, strict=True):
-            if now in edges:
-                self._at_edges[now] = row.copy()
+        for edge in edges - self._at_edges.keys():
+            self._at_edges[edge] = totals[batch.times.searchsorted(edge, "right")].copy()
         self._at_edges = {at: row for at, row in self._at_edges.items() if at in edges}
 
     def since(self, start: int) -> LagSums:
         """Return the sums over the probes after `start` (ns), which is the edge of a window."""
-        return LagSums(*(self._totals - self._at_edges[start]))
+        return LagSums(*(self._totals - self._at_edges.get(start, self._totals)))
 
 
 def measure_observer_lags(batch: ProbeBatch, joins: Mapping[int, int]) -> Floats:

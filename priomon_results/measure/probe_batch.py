@@ -17,6 +17,7 @@ from priomon_results.stats.quantiles import quantiles
 
 MAX_BATCH_PROBES = 512
 MAX_BATCH_PAIRS = 1 << 17
+NO_TRAFFIC = Traffic((), (), (), 0, 0, 0, {})
 
 Row = tuple[Any, ...]
 
@@ -26,8 +27,8 @@ class Probe(NamedTuple):
 
     snapshot: ClusterSnapshot
     samples: Floats
-    traffic: Traffic
-    has_unaware_observers: bool  # see `DetectionTracker`
+    traffic: Traffic = NO_TRAFFIC  # a spot check reads no counters
+    has_unaware_observers: bool = False  # see `DetectionTracker`
 
 
 def choose_batch_size(nodes: int) -> int:

@@ -46,8 +46,6 @@ from priomon_sim.tune.space import Candidate, Scores, SearchSpace, make_search_s
 
 # Each round divides the number of candidates, and multiplies the number of seeds, by this factor.
 REDUCTION_FACTOR = 3
-# Probes at this multiple of the sampling interval cover all phases of the sampling cycle evenly.
-GOLDEN_RATIO = 0.618
 # The true errors of the worst metric, and their keys in each metric's `error_in_bounds`.
 WORST_METRIC_ERRORS = {"mean error": "mean", "true error p99": "p99"}
 
@@ -130,23 +128,19 @@ def load_problem(
 
 
 def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
-    """Return `--set` pairs that give all candidates the same sampling and measurement intervals.
+    """Return `--set` pairs that give all candidates the same sampling intervals.
 
     By default, nodes sample once per gossip period, so a candidate with a longer period would
-    produce fewer updates. Measurements in step with the samples would always come equally long
-    after a sample, and miss any lag shorter than that.
+    produce fewer updates.
     """
     if scenario.level == "array":  # such nodes take no samples
         return []
     sample_interval = scenario.sample_interval
-    probe_interval = scenario.measure.every
     pinned = {"sample_every": sample_interval}
     # Synthetic models follow the sampling interval, but a trace follows the gossip period.
     for path, workload in scenario.list_workloads().items():
         if isinstance(workload, Trace) and workload.every is None:
             pinned[format_path((*path, "every"))] = scenario.gossip.period
-    if sample_interval % probe_interval == 0 or probe_interval % sample_interval == 0:
-        pinned["measure.every"] = round(GOLDEN_RATIO * probe_interval)
     pinned["alarm_every"] = scenario.alarm_interval  # `sample_every` would turn the checks off
     return [(path, DURATION.format(each) if each else "none") for path, each in pinned.items()]
 

@@ -1,14 +1,16 @@
 """Feeds a running simulation to the `Observer`, which measures it and stores the results.
 
 A probe is a snapshot of the whole cluster, taken at a fixed interval, so that simulated and live
-runs can be compared probe by probe. Probes see only a few phases of a gossip round. The headline
-measures therefore rest on the samples and arrivals between them, which are logged with their times.
+runs can be compared probe by probe. Probes see only a few phases of a gossip round, so they give
+only the time series. The headline measures rest on the samples and arrivals between them, which are
+logged with their times. The other figures come from one spot check at random in each interval.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Callable, Generator
+from random import Random
 from typing import Any, TypeVar
 
 import numpy as np
@@ -125,6 +127,7 @@ class ReplicaProber(Prober):
                 driver.clock.call_at(when, self._on_membership_change)
         driver.clock.process(_repeat(simulation, scenario.measure.every, self._probe))
         driver.clock.process(_repeat(simulation, plan.gossip.period, self._on_period))
+        driver.clock.process(self._spot_check_at_random())
         driver.clock.process(self._await_convergence())
         for start in sorted({*plan.timeline.joins.values()}):
             driver.clock.process(self._await_joins(start))
@@ -162,6 +165,15 @@ class ReplicaProber(Prober):
         self.tables.add("custom_sample", driver.measures.take_rows(driver.now))
         for listener in self.listeners:
             listener(driver.now)
+
+    def _spot_check_at_random(self) -> Generator[simpy.Event, Any, None]:
+        scenario, driver = self._simulation.scenario, self._simulation.driver
+        random, every = Random(f"{scenario.seed} probes"), scenario.measure.every
+        for start in range(0, scenario.duration, every):
+            moment = start + random.randint(1, min(every, scenario.duration - start))
+            yield driver.clock.timeout(moment - driver.now)
+            dispatch_events(self._simulation)  # the observer must know which nodes have restarted
+            self.observer.spot_check(take_snapshot(self._simulation), driver.true_values())
 
     def close(self) -> None:
         """Write the probes that wait for their batch to fill."""

@@ -187,17 +187,6 @@ def test_longer_period_does_not_reduce_sampling(small: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("sample", "probe", "fixed"),
-    [("1 s", "1 s", "618 ms"), ("1 s", "2 s", "1236 ms"), ("1 s", "300 ms", "300 ms")],
-)
-def test_measurement_interval_is_adjusted_to_avoid_aliasing_with_sampling(
-    problem: Make, sample: str, probe: str, fixed: str
-) -> None:
-    loaded = problem(settings=[("sample_every", sample), ("measure.every", probe)])
-    assert loaded.plan.scenario.dump()["measure"]["every"] == fixed
-
-
-@pytest.mark.parametrize(
     ("minimise", "goals", "kept", "message"),
     [
         ("bytes", ["lag_p98 <= 3 s"], [], "goal 'lag_p98 <= 3 s': unknown measure 'lag_p98'"),

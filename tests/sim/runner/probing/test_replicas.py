@@ -334,3 +334,18 @@ def test_lags_before_and_after_a_restart_have_equal_weight(
     )
     assert alone > 10
     assert after == pytest.approx(alone, rel=0.1)
+
+
+def test_summary_does_not_depend_on_how_probes_and_rounds_line_up(run_with):
+    def accuracy(every):
+        summary = run_with(
+            nodes=6,
+            duration="60 s",
+            together=True,
+            gossip={"period": "900 ms"},
+            network={"latency": "20 ms"},
+            measure={"after": "9 s", "every": every},
+        ).summary
+        return summary["within_bound"]["by_metric"]["cpu"]
+
+    assert accuracy("900 ms") == pytest.approx(accuracy("130 ms"), abs=0.03)
