@@ -34,7 +34,7 @@ FAULTS = """faults=[
 @pytest.mark.essential
 @pytest.mark.parametrize(
     ("settings", "counts"),
-    [([FAULTS, "duration=26 s"], (3, 130)), (["duration=3 s"], (1, 15))],
+    [([FAULTS, "duration=26 s"], (6, 260)), (["duration=3 s"], (2, 30))],
     ids=["faults", "calm"],  # without restarts, a snapshot shares the nodes' table of versions
 )
 def test_probes_are_measured_in_few_batches_with_the_same_results(
@@ -172,7 +172,7 @@ def test_long_runs_are_freed_before_their_plots_are_drawn(scenario, tmp_path, mo
         return simulation
 
     alive = []
-    monkeypatch.setitem(LEVELS, "replica", LEVELS["replica"]._replace(build=build_and_watch))
+    monkeypatch.setattr(LEVELS["replica"], "build", build_and_watch)
     monkeypatch.setattr(experiment, "write_outputs", lambda *_: alive.append(len(workloads)))
     monkeypatch.setattr(experiment, "LONG_RUN_VALUES", 1)
     experiment.run_all(

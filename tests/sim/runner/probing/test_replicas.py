@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+import priomon_sim as sim
 from priomon_results.store import Store
 from priomon_sim.runner.building.replicas import ReplicaSimulation, build_replicas, build_simulation
 from priomon_sim.runner.observers.basic import OnProbe
@@ -42,7 +43,7 @@ def run_with(
         simulations.append(build_replicas(*arguments))
         return simulations[-1]
 
-    monkeypatch.setitem(LEVELS, "replica", LEVELS["replica"]._replace(build=built))
+    monkeypatch.setattr(LEVELS["replica"], "build", built)
     with Store(tmp_path_factory.mktemp("store") / "watched.db") as store:
 
         def run(*settings: str) -> ProbedRun:
@@ -336,9 +337,9 @@ def test_lags_before_and_after_a_restart_have_equal_weight(
     assert after == pytest.approx(alone, rel=0.1)
 
 
-def test_summary_does_not_depend_on_how_probes_and_rounds_line_up(run_with):
+def test_summary_does_not_depend_on_how_probes_and_rounds_line_up():
     def accuracy(every):
-        summary = run_with(
+        summary = sim.run(
             nodes=6,
             duration="60 s",
             together=True,
