@@ -17,7 +17,7 @@ from priomon_results.alarm_interval import note_different_checks
 from priomon_results.comparison.changes import Changes, OtherChange, SettingChange, find_changes
 from priomon_results.comparison.corrections import find_corrections
 from priomon_results.comparison.purposes import PurposeChange
-from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_factor, format_number
+from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_factor
 from priomon_results.measure.built_in import BYTES_KEY
 from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.measure.caveats import OVERLOADED, describe_caveats
@@ -28,12 +28,13 @@ from priomon_results.measure.headlines import (
     Headline,
     read_figures,
     read_leading_figures,
+    read_mean_error,
 )
 from priomon_results.measure.names import ACCURACY
 from priomon_results.measure.purposes import PURPOSES_KEY
 from priomon_results.schema import Run
 from priomon_results.settings import flatten_settings
-from priomon_results.stats.quantiles import finite_or_none, median
+from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.stats.significance import (
     SIGNIFICANCE_LEVEL,
     holm_correction,
@@ -202,6 +203,10 @@ def judge_difference(before: Side, after: Side, is_brief: bool = False) -> Trade
         read([each if has_truth else {**each, "truth": {}} for each in side.summaries])
         for side in (before, after)
     )
+    for metric in dict.fromkeys(each.metric for each in old if each.metric and each in new):
+        if find_redefining(f"{metric}: {ACCURACY}", paths):
+            old |= read_mean_error(metric, before.summaries)
+            new |= read_mean_error(metric, after.summaries)
     same_seed = before.keys[0] == after.keys[0]
     is_paired = _can_pair(before, after)
     has_baseline = not any(map(OVERLOADED.applies, before.summaries))
@@ -227,7 +232,7 @@ def judge_difference(before: Side, after: Side, is_brief: bool = False) -> Trade
         if a and b and (a.is_pending or b.is_pending):
             notes.append(f"The {headline.label} is not comparable: a run ended too soon for it.")
         if a and b and redefining:
-            notes += _explain_redefined(headline, redefining[0], before, after)
+            notes += _explain_redefined(headline, redefining[0])
     notes += _note_not_stored(rows, summaries)
     if describe_yardstick(summaries) and any(headline.kind == ACCURACY for headline in new):
         notes.append("Reaction time and accuracy are measured against the samples.")
@@ -300,20 +305,13 @@ def _describe_method(before: Side, after: Side, is_paired: bool) -> str:
     )
 
 
-def _explain_redefined(headline: Headline, path: str, *sides: Side) -> list[str]:
+def _explain_redefined(headline: Headline, path: str) -> list[str]:
     if not headline.metric:
         reason = explain_redefinition(headline.name, path)
         return [f"The {headline.label} is not comparable: {reason}."]
     if headline.kind != ACCURACY or headline.rule.group:
         return []  # the note on the metric's accuracy covers these
-    metric = headline.metric
-    results = [[each["truth"]["metrics"][metric] for each in side.summaries] for side in sides]
-    old, new = (format_number(median([each["error"]["mean"] for each in side])) for side in results)
-    unit = results[0][0]["unit"].replace("%", "points")
-    return [
-        f"Reaction time and accuracy refer to the bound of {metric}, which changed. "
-        f"Its mean error went from {old} to {f'{new} {unit}'.strip()}."
-    ]
+    return [f"Reaction time and accuracy refer to the bound of {headline.metric}, which changed."]
 
 
 def _format_side(figure: Figure | None) -> str:

@@ -192,6 +192,20 @@ def read_leading_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]
     return {each: figure for each, figure in figures.items() if not each.rule.is_secondary}
 
 
+def read_mean_error(metric: str, summaries: Sequence[Summary]) -> dict[Headline, Figure]:
+    """Return a metric's mean error as a headline. Unlike the accuracy, it ignores the bound."""
+    found = find_built_in(f"{metric}: mean error")
+    assert found is not None and found.entry is not None
+    results = [each["truth"]["metrics"][metric] for each in summaries]
+    measure = replace(found, unit=results[0]["unit"].replace("%", "points"))
+    rule = HeadlineRule(3, chance=1.5, same_seed_chance=1.15, metric=metric)
+    headline = Headline(measure.name, measure, found.entry, rule)
+    readings = enumerate(map(measure.read, summaries))
+    values = {position: value for position, value in readings if value is not None}
+    figure = Figure(headline, [*values.values()], results[0]["priority"], positions=[*values])
+    return {headline: figure} if values else {}
+
+
 def headline_rows(summary: Summary) -> Iterator[tuple[Any, ...]]:
     """Yield a run's rows of the table `headline`."""
     for headline in list_headlines([summary]):

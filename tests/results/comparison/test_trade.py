@@ -109,7 +109,9 @@ def test_wider_bound_is_not_called_more_accurate(vary):
     trade = weigh_change([before], [after])
     assert effects(trade)["cpu: accuracy"] == "not comparable"
     assert effects(trade)["memory: accuracy"] == "same"
-    assert "mean error went from 2 to 7 points" in trade.notes[0]
+    assert trade.labels("worse") == ["cpu: mean error"]
+    assert trade.rows[-1].cells()[1:4] == ["2 points", "7 points", "3.5x"]
+    assert "memory: mean error" not in effects(trade)
 
 
 def set_setting(run, path, value):
