@@ -17,14 +17,20 @@ cdef class Bounded(Filter):
 cdef class Weighted(Filter):
     cdef public bint may_delay
     cdef double _held
-    cdef long long _published_at, _sampled_at
-    @cython.locals(remaining=cython.double)
+    cdef long long _turned_at, _sampled_at
+    cdef int _direction
+    @cython.locals(remaining=cython.double, may_wait=cython.bint)
+    cpdef bint worth(self, double position, double held, long long now) except -1
+
+cdef class PluginFilter(Filter):
+    cdef bint is_urgent
+    cdef object counter, _inner, _name
     cpdef bint worth(self, double position, double held, long long now) except -1
 
 cdef class MetricRule:
     cdef readonly object metric, filter
     cdef readonly Filter shared
-    cdef readonly double alarm, lasting_error
+    cdef readonly double alarm, lasting_error, jump
     cdef readonly long long silence, alarm_level
     cdef double _divisor, _floor, _max_position
     @cython.locals(position=cython.double)
@@ -33,11 +39,14 @@ cdef class MetricRule:
 cdef class MetricGate:
     cdef MetricRule rule
     cdef Filter _filter
+    cdef PluginFilter _plugin
+    cdef bint is_urgent
     cdef double position, _phase, _summed_error
     cdef public long long held, published, filtered, missing
     cdef long long _missing_since, _republish_at, _early_republish_at, _published_at, _summed_until
     @cython.locals(level=cython.longlong, silence=cython.longlong)
     cdef long long level(self, double value, long long now, bint early) except? -1
+    @cython.locals(has_value=cython.bint, is_worth=cython.bint, held=cython.double)
     cdef bint _should_publish(self, double value, long long now, bint early) except -1
     cdef bint crosses(self, double value) except -1
     cdef bint has_moved(self, double value) except -1
@@ -50,3 +59,5 @@ cdef class Publisher:
     cdef readonly tuple gates
     @cython.locals(gate=MetricGate, index=cython.Py_ssize_t)
     cpdef list select(self, object values, long long now, bint early=*)
+    @cython.locals(gate=MetricGate, index=cython.Py_ssize_t)
+    cpdef list add_mark(self, list changes)

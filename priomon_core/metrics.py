@@ -77,6 +77,8 @@ class Metric:
             text, so that a metric can be hashed; see `parameter_values`.
         lasting_error: On a log scale, a change within the bound is published once its error, summed
             over time, equals one bound that is held for this many seconds.
+        jump: A change of at least this size is published at once, and travels like an alarm. It is
+            in `unit` on a linear scale, and a factor on a log scale.
         alarm_level: The lowest quantized value in alarm, or `largest_level + 1` without an alarm.
     """
 
@@ -92,6 +94,7 @@ class Metric:
     filter: str = DEFAULT_FILTER
     filter_parameters: tuple[tuple[str, str], ...] = field(default=(), metadata={"optional": True})
     lasting_error: float | None = field(default=None, metadata={"optional": True})
+    jump: float | None = field(default=None, metadata={"optional": True})
     alarm_level: int = field(init=False, repr=False, compare=False)
     _divisor: float = field(init=False, repr=False, compare=False)
 
@@ -131,6 +134,9 @@ class Metric:
                 self._reject("lasting_error needs a log scale; on a linear one, narrow the bound")
             if not 0 < self.lasting_error < math.inf:
                 self._reject(f"lasting_error must be above 0 s, got {self.lasting_error}")
+        if self.jump is not None and not (self.scale == "log") < self.jump < math.inf:
+            expected = "a factor above 1 on a log scale" if self.scale == "log" else "above 0"
+            self._reject(f"the jump must be {expected}, got {self.jump}")
         FILTERS.resolve(self.filter, f"metric {self.name!r}: filter: ")
 
     def _find_alarm_level(self) -> int:

@@ -31,7 +31,7 @@ FORMER_DEFAULTS: dict[str, Settings] = {
 # Copies that had all other settings left these out, while they had these values.
 OMITTED = {"workload_seed": "auto", "alarm_every": "auto", "shared_state": "auto"}
 OMITTED_BY_SECTION = {"detection": {"suspicion_unit": "period"}, "measure": {"follow": "auto"}}
-OMITTED_IN_METRICS = {"lasting_error": "none", "average": False}
+OMITTED_IN_METRICS = {"lasting_error": "none", "jump": "none", "average": False}
 OMITTED_BY_KIND: dict[str, Settings] = {
     "synthetic": {"every": "sample"},
     "trace": {"align": "time", "random_window": False, "separator": "auto", "join_files": True},

@@ -111,6 +111,9 @@ def _count_change_bits(values: Values, slot: int, base: int, version: int) -> in
         if changed[first + metric] > base:
             mask |= one << metric
             bits += LEVEL.size(values.level.cells[first + metric])
+    if values.has_marks and values.find_mark(slot, base, version):
+        mask |= one << values.mark_index.cells[slot]
+        bits += LEVEL.size(0)
     return bits + CHANGED.size(mask)
 
 

@@ -3,7 +3,7 @@
 When a CPU falls from 100% to 5%, its alarm may carry 76%. Without a follow-up, all other nodes
 would show that value until the next round.
 
-The wire has no flag for urgency, so the origin and every forwarder apply the same rule to the
+Follow-ups have no mark on the wire, so the origin and every forwarder apply the same rule to the
 updates that they store. A forwarder does not get the routine updates in between, so the rule
 depends only on the urgent ones.
 """
@@ -76,7 +76,7 @@ def has_crossing(entries: Entries, values: Values) -> bool:
 
 
 def only_follows_up(message: Message, values: Values) -> bool:
-    """Return whether a message that spreads like an alarm is known to have only follow-ups."""
+    """Return whether a message that spreads like an alarm is known to have no crossing."""
     if not isinstance(message, Push):
         return False
     push = message

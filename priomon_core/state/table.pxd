@@ -140,7 +140,8 @@ cdef class Values:
     cdef public Py_ssize_t depth
     cdef readonly Py_ssize_t step
     cdef public long layout
-    cdef public bint has_budgets, has_critical, has_crossed
+    cdef public bint has_budgets, has_critical, has_crossed, has_marks
+    cdef public Row marked, mark_index
     cdef public LongRow keys, published, budget, level
     cdef public Row priority, introduction, changed, width, recent, crossed, newest_crossed, younger, older
     cdef public tuple uniform
@@ -151,6 +152,8 @@ cdef class Values:
     @cython.locals(first=cython.Py_ssize_t, changed="int*", metric=int)
     cpdef tuple changes(self, Py_ssize_t slot, long long since, Py_ssize_t version)
     cpdef int last_crossing(self, Py_ssize_t slot, int version) except -1
+    @cython.locals(index=int)
+    cpdef int find_mark(self, Py_ssize_t slot, int since, int version) noexcept
     cpdef find(self, long long key)
     cpdef int budget_rank(self, long long key) except -1
     cpdef long long time(self, long long now) except -1

@@ -531,6 +531,7 @@ class Values:
         keys: The origins' keys.
         introduction: The extra bytes for sending the origin's identity instead of its key.
         budget: The data budget in bytes per month, or 0.
+        mark_index: The number of the origin's metrics; see `find_mark`.
         younger, older: The slots of the node's next and previous generation, or -1. Only a
             simulation stores several generations of a node; otherwise these rows are None.
         recent: A cache for `size_of_changes` that is small enough for the processor's cache, or
@@ -545,8 +546,9 @@ class Values:
 
     Attributes by record index:
         published: The time of the publication (ns).
-        crossed: The version at which a value last crossed its alarm threshold, or followed that
-            up (see follow_ups.py). Both spread alike, and `last_crossing` tells them apart.
+        crossed: The version at which a value last crossed its alarm threshold, followed that up
+            (see follow_ups.py) or was marked. All spread alike; `last_crossing` finds the first.
+        marked: The last version that the origin's filter has marked as urgent.
 
     Attributes by record index and metric:
         changed: The version at which the value last changed.
@@ -554,8 +556,8 @@ class Values:
         width: Its size as a varint.
 
     Other attributes:
-        has_budgets, has_critical, has_crossed: Whether any origin ever had a data budget, had a
-            critical metric, or crossed an alarm threshold. They let hot paths skip work.
+        has_budgets, has_critical, has_crossed, has_marks: Whether any origin ever had a data
+            budget or a critical metric, or set `crossed` or `marked`. Hot paths skip work by them.
         layout: A counter that changes whenever slots move.
         uniform: (`size_of_changes`, `introduction`) if they are the same for all publications.
         workspace: Scratch memory for update_log.py.
@@ -574,12 +576,15 @@ class Values:
         self.priority = Row(0)
         self.published = LongRow(0)
         self.crossed = self.newest_crossed = Row(0)  # one row, if only newest versions are stored
+        self.marked = Row(0)
+        self.mark_index = Row(0)
         self.changed = Row(0)
         self.level = LongRow(0)
         self.width = Row(0)
         self.has_budgets = False
         self.has_critical = False
         self.has_crossed = False
+        self.has_marks = False
         self.layout = 0
         self.uniform: tuple[int, int] | None = None
         self.workspace: Any = None
@@ -626,6 +631,12 @@ class Values:
         self.changed.cells[cell] = version
         self.width.cells[cell] = level_size(level)
 
+    def set_mark(self, slot: int, version: int) -> None:
+        """Record that `version` is marked as urgent."""
+        line = slot * self.depth + version * self.step
+        self.marked[line] = self.crossed[line] = self.newest_crossed[slot] = version
+        self.has_marks = self.has_crossed = True
+
     # Lookups
 
     def find(self, key: int) -> int | None:
@@ -646,6 +657,23 @@ class Values:
             if changed[first + metric] > since:
                 changes.append((metric, self.level.cells[first + metric]))
         return tuple(changes)
+
+    def find_mark(self, slot: int, since: int, version: int) -> int:
+        """Return the index of an update's mark, or 0 if it has none.
+
+        An update is marked if it brings an urgent sample (see filter.py) of a known origin. On the
+        wire, the mark is the value 0 of one more metric than the origin has. It thus changes no
+        value, costs other updates nothing, and is ignored by releases that do not know it.
+        """
+        if not self.has_marks or since <= 0:
+            return 0
+        index: int = self.mark_index.cells[slot]
+        return index if self.marked.cells[slot * self.depth + version * self.step] > since else 0
+
+    def marked_changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
+        """Return `changes`, followed by the update's mark if it has one."""
+        changes, mark = self.changes(slot, since, version), self.find_mark(slot, since, version)
+        return (*changes, (mark, 0)) if mark else changes
 
     def budget_rank(self, key: int) -> int:
         """Return a rank that is 0 without a data budget, and grows as the budget gets smaller.
@@ -686,6 +714,8 @@ class Values:
             if changed[first + metric] > since:
                 size += width[first + metric]
                 last_metric = metric
+        if self.has_marks and self.find_mark(slot, since, version):
+            size, last_metric = size + 1, self.mark_index.cells[slot]
         return size + last_metric // 7  # the mask is a varint, with seven metrics per byte
 
     def cache_sizes(self, slot: int, version: int) -> None:
@@ -707,7 +737,7 @@ class Values:
         recent[at] = version
 
     def is_alarm(self, slot: int, since: int, version: int) -> bool:
-        """Return whether an update carries a crossing of an alarm threshold, or its follow-up."""
+        """Return whether an update carries a crossing of a threshold, a follow-up or a mark."""
         return bool(self.crossed.cells[slot * self.depth + version * self.step] > since)
 
     def classify(self, slot: int, since: int, version: int) -> int:
@@ -741,6 +771,8 @@ class Values:
                 size += width[first + metric]
                 urgency = min(urgency, priority[first_priority + metric])
                 last_metric = metric
+        if self.has_marks and self.find_mark(slot, since, version):
+            size, last_metric = size + 1, self.mark_index.cells[slot]
         waited = time - self.published.cells[line]
         if urgency > 0 and waited >= ageing:
             urgency = max(urgency - waited // ageing, 0)

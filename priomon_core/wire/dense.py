@@ -79,7 +79,7 @@ class DenseEncoder:
     def _encode_after_rank(self, entries: Entries, slot: int, base: int, version: int) -> str:
         mask = 0
         levels = ""
-        for metric, level in self._values.changes(slot, base, version):
+        for metric, level in self._values.marked_changes(slot, base, version):
             mask |= 1 << metric
             levels += _encode(LEVEL, level)
         return (

@@ -39,7 +39,7 @@ def put_changes(
 ) -> None:
     """Append an update with the values that one node has changed after version `since`."""
     age = encode_age(values.age(slot, version, now))
-    put_update(out, version, age, values.changes(slot, since, version))
+    put_update(out, version, age, values.marked_changes(slot, since, version))
 
 
 def read_update(reader: Reader, min_version: int) -> Update:

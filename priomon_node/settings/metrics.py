@@ -193,6 +193,7 @@ METRIC_READERS: dict[str, Callable[[RawValue], Any]] = {
     "silence": parse_number,
     "lasting_error": optional("off", seconds_between(0.01, 3600)),
     "alarm": parse_number,
+    "jump": optional("off", parse_number),
     "filter": plugin_name(FILTERS),
     "filter_parameters": _parse_filter_parameters,
 }

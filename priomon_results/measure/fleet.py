@@ -22,7 +22,7 @@ Selection = Booleans
 
 
 class Group(NamedTuple):
-    """Nodes of one kind. The groups' `metrics` differ only in their priority and silence."""
+    """Nodes of one kind. The groups' `metrics` differ only in priority, silence and jump."""
 
     name: str
     nodes: Sequence[int]

@@ -11,7 +11,7 @@ cdef class PublicationLog(Values):
     cdef readonly tuple identities, declared
     cdef readonly object newest, times, last_change, levels
     cdef public object on_alarm
-    cdef object _widths, _crossings, _alarms, _follow_ups
+    cdef object _widths, _crossings, _marks, _alarms, _follow_ups
     cdef list _metrics_with_alarm
     cdef Row _last_alarm
     cdef LongRow _newest

@@ -84,6 +84,8 @@ class PublicationLog(Values):
         self.last_change: Any = np.zeros((count, 0, self.metrics), np.int32)
         self.levels: Any = np.zeros((count, 0, self.metrics), np.int64)
         self._crossings: Any = np.zeros((count, 0), np.int32)
+        self._marks: Any = np.zeros((count, 0), np.int32)
+        self.mark_index = row_of([self.metrics] * count)
         self._follow_ups = FollowUps()
         self._alarms: Any = np.zeros((count, 0), np.int32)  # `_crossings` without follow-ups
         self._alarms_by_metric: dict[tuple[int, str], list[int]] = {}  # versions, by slot and name
@@ -118,9 +120,13 @@ class PublicationLog(Values):
             levels[cell] = levels[cell - self.metrics]
         self.crossed.cells[row] = self.crossed.cells[row - 1]
         self._last_alarm.cells[row] = self._last_alarm.cells[row - 1]
+        self.marked.cells[row] = self.marked.cells[row - 1]
 
         total = 0
         for metric, level in changes:
+            if metric == self.metrics:
+                self.set_mark(slot, version)
+                continue
             cell = offset + metric
             alarm = self._metrics_with_alarm[metric]
             if alarm is not None:
@@ -163,7 +169,8 @@ class PublicationLog(Values):
 
     def _update_uniform_size(self, changes: int, size: int) -> None:
         """Track whether all publications so far have the same size; see `Values.uniform`."""
-        if changes != self.metrics or (self.uniform is not None and self.uniform[0] != size):
+        is_whole = changes == self.metrics and not self.has_marks
+        if not is_whole or (self.uniform is not None and self.uniform[0] != size):
             self._may_be_uniform = False
             self.uniform = None
         elif self.uniform is None:
@@ -175,12 +182,14 @@ class PublicationLog(Values):
         padding = (0, extra)
         self.times = np.pad(self.times, ((0, 0), padding))
         self._crossings = np.pad(self._crossings, ((0, 0), padding))
+        self._marks = np.pad(self._marks, ((0, 0), padding))
         self._alarms = np.pad(self._alarms, ((0, 0), padding))
         self.last_change = np.pad(self.last_change, ((0, 0), padding, (0, 0)))
         self.levels = np.pad(self.levels, ((0, 0), padding, (0, 0)))
         self._widths = np.pad(self._widths, ((0, 0), padding, (0, 0)))
         self.published = LongRow(self.times.size, self.times)
         self.crossed = Row(self._crossings.size, self._crossings)
+        self.marked = Row(self._marks.size, self._marks)
         self._last_alarm = Row(self._alarms.size, self._alarms)
         self.changed = Row(self.last_change.size, self.last_change)
         self.width = Row(self._widths.size, self._widths)

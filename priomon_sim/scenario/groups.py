@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from hashlib import blake2b
 from typing import Annotated, Any, Literal
 
-from pydantic import AfterValidator, BeforeValidator, Field
+from pydantic import AfterValidator, BeforeValidator, Field, PositiveFloat
 
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import MemberNames
@@ -46,7 +46,8 @@ REFUSED_KEYS = {
         "a group can have its own values, with the key workload",
     ),
     **dict.fromkeys(
-        ("priority", "silence"), "set it for a metric, as in metrics: {cpu: {priority: low}}"
+        ("priority", "silence", "jump"),
+        "set it for a metric, as in metrics: {cpu: {priority: low}}",
     ),
     "faults": "list faults at the top level, with the group's name under nodes",
     "network": "write latency, loss and bandwidth directly in the group",
@@ -55,10 +56,11 @@ REFUSED_KEYS = {
     "groups": "groups cannot be nested; list each kind of machine once",
 }
 SHARED_METRIC_KEY = (
-    "a group can change only a metric's priority and silence. Values are stored in units of the "
-    "bound, so all nodes share the other keys; set this one under the top-level metrics"
+    "a group can change only a metric's priority, silence and jump. Values are stored in units of "
+    "the bound, so all nodes share the other keys; set this one under the top-level metrics"
 )
 BY_PRIORITY = 0  # the value of `silence: priority`
+NO_JUMP = 0  # the value of `jump: none`
 
 Bandwidth = Annotated[Rate | None, Keyword("auto", (("none", UNLIMITED),))]
 
@@ -89,12 +91,18 @@ class GroupMetric(Settings):
 
     Default: auto.
     """
+    jump: Annotated[PositiveFloat | None, Keyword("auto", (("none", NO_JUMP),))] = yaml_default(
+        "auto"
+    )
+    """The size of a change that travels like an alarm. auto: the scenario's. Default: auto."""
 
     def override(self, shared: MetricSettings) -> MetricSettings:
         """Return the scenario's settings of the metric, with the group's changes."""
         changes = {key: value for key, value in self if value is not None}
         if self.silence == BY_PRIORITY:
             changes["silence"] = None
+        if self.jump == NO_JUMP:
+            changes["jump"] = None
         return shared.model_copy(update=changes)
 
 
@@ -150,7 +158,7 @@ class NodeGroup(Settings):
     workload: OrAuto[Workload] = yaml_default("auto")
     """The source of the members' metric values. auto: the scenario's workload. Default: auto."""
     metrics: dict[str, GroupMetric] = yaml_default({})
-    """The members' own priority and silence, by metric. One word sets the priority: {cpu: low}.
+    """The members' priority, silence and jump, by metric. One word is a priority: {cpu: low}.
 
     Default: those of the scenario.
     """

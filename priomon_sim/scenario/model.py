@@ -135,7 +135,7 @@ class Scenario(Settings):
     filter: Filter = DEFAULT_FILTER
     """The filter that decides which samples are published, unless a metric sets its own. bounded:
     samples that differ from the last published value by more than the error bound; weighted: the
-    same, but a low-priority change of less than five bounds may wait for up to a minute; schedule:
+    same, but a low-priority metric that goes back and forth may wait for up to a minute; schedule:
     the original prototype's rule, which compares with the previous sample; none: every sample;
     MODULE:CLASS: your own filter.
 

@@ -72,7 +72,8 @@ def _dump_metric(metric: Metric) -> dict[str, Any]:
     values["filter_parameters"] = metric.parameter_values
     if metric.silence == DEFAULT_SILENCE_SECONDS[metric.priority]:
         values["silence"] = None
-    values["lasting_error"] = metric.lasting_error or "off"
+    for key in ("lasting_error", "jump"):
+        values[key] = values[key] or "off"
     return values | {"priority": metric.priority.name.lower()}
 
 

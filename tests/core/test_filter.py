@@ -3,6 +3,7 @@
 import math
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import accumulate
 
 import pytest
 from hypothesis import example, given
@@ -311,8 +312,18 @@ def test_low_priority_error_is_below_five_bounds_and_below_one_after_a_minute(sa
 
 @pytest.mark.parametrize(("bounds", "second"), [(5, 1), (3, 30), (1, 60), (0.9, 300)])
 def test_smaller_low_priority_changes_wait_longer(bounds, second):
-    published = levels(WEIGHTED, [WEIGHTED.bound, 0.0] + [bounds * WEIGHTED.bound] * 300)
-    assert [i for i, level in enumerate(published) if level is not None] == [0, 1, 1 + second]
+    published = levels(WEIGHTED, [0.0, WEIGHTED.bound, 0.0] + [bounds * WEIGHTED.bound] * 300)
+    assert [i for i, level in enumerate(published) if level is not None] == [0, 1, 2, 2 + second]
+
+
+@given(st.lists(st.floats(0, 9), max_size=30), st.lists(st.floats(-9, 0), max_size=30))
+def test_low_priority_delays_neither_a_rise_nor_the_fall_after_its_peak(rises, falls):
+    samples = [*accumulate([0.0, *rises, *falls])]
+    assert levels(WEIGHTED, samples) == levels(LINEAR, samples)
+
+
+def test_trend_after_fluctuation_does_not_wait():
+    assert levels(WEIGHTED, [0, 6, 0, 6, -3, -6, -9]) == [0, 20, 0, None, -10, -20, -30]
 
 
 @pytest.mark.parametrize(
@@ -321,7 +332,8 @@ def test_smaller_low_priority_changes_wait_longer(bounds, second):
 )
 def test_change_by_a_factor_of_four_never_waits(before, after, waits):
     metric = Metric("disk", "MB/s", 2.0, Priority.LOW, scale="log")
-    assert (levels(metric, [1000, before, after])[2] is None) == waits
+    far = 1000 if after > before else 0.1
+    assert (levels(metric, [before, far, before, after])[3] is None) == waits
 
 
 def test_refresh_of_a_steady_value_delays_no_change():

@@ -45,6 +45,7 @@ examples:
       metrics.network.silence: 3 s
       metrics.network.lasting_error: 2 s
       metrics.network.alarm: 900000
+      metrics.network.jump: 9
       metrics.network.average: true
       metrics.network.filter: none
       gossip.strategy: rumor
@@ -160,6 +161,7 @@ examples:
       groups.shops.count: 5
       groups.shops.metrics.cpu.priority: low
       groups.shops.metrics.cpu.silence: 3 s
+      groups.shops.metrics.cpu.jump: 30
       groups.shops.reaches: [hubs]
     refused:
       groups.shops.nat: each

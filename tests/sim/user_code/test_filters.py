@@ -96,3 +96,19 @@ def test_sweep_of_a_parameter_plots_one_measure_against_another():
     assert [*map(tuple, across.x), *map(tuple, upright.y)] == [row.interval for row in x + y]
     with pytest.raises(PriomonError, match="did you mean bytes per node"):
         sweep.plot("byte per node", "published")
+
+
+class Coin(Filter):
+    def worth(self, position, held, now):
+        self.count_event("tosses")
+        self.count_event("sum", self.random.random())
+        return True
+
+
+def test_filter_counts_events_and_draws_by_the_seed():
+    runs = [
+        sim.run(**SETTINGS, filter=Coin, seed=seed, measure={"after": "0 s"}) for seed in (1, 1, 2)
+    ]
+    first, again, other = (run.custom_measures["sum"]["total"] for run in runs)
+    assert first == again != other
+    assert runs[0].custom_measures["tosses"]["total"] == sum(runs[0].published.values())
