@@ -169,6 +169,11 @@ class Plan:
                     changes.append(Change(section, before, after))
         return changes
 
+    def report_result(self) -> Fields:
+        """Return {changes, warnings} for the answer to a request."""
+        changes = [change.describe() for change in self.changes()]
+        return {"changes": changes, "warnings": self.find_warnings()}
+
     def find_successor(self, section: Section[Any], removed: object) -> Any:
         """Return the new item that seems to be `removed` under another name, or None."""
         current, wanted = self.current[section.key], self.wanted[section.key]

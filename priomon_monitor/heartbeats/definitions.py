@@ -53,6 +53,16 @@ def _parse_token(raw: RawValue) -> str:
     return text.lower()
 
 
+def create_token() -> str:
+    """Return a random token for a ping URL."""
+    return secrets.token_hex(TOKEN_BYTES)
+
+
+def hash_token(token: str) -> str:
+    """Return the key under which the pings for a token are stored."""
+    return blake2b(token.lower().encode(errors="replace"), digest_size=8).hexdigest()
+
+
 def _time_from(minimum: float) -> Callable[[RawValue], float]:
     def parse(raw: RawValue) -> float:
         seconds = parse_duration(raw)
@@ -126,8 +136,8 @@ class Heartbeat:
 
     @cached_property
     def id(self) -> str:
-        """The key under which the job's pings are stored. It changes with the token."""
-        return blake2b(self.token.encode(), digest_size=8).hexdigest()
+        """The key under which the job's pings are stored. They move when the token changes."""
+        return hash_token(self.token)
 
     def to_stored(self) -> dict[str, Any]:
         """Return the fields for the configuration store, including the token."""
@@ -163,11 +173,29 @@ def parse_heartbeat(fields: Mapping[str, Any], unix_now: float) -> Heartbeat:
     name = validate_name(str(given.pop("name", "")))
     values = HEARTBEAT_FIELDS.parse(given)
     schedule = _build_schedule(values)
-    interval = typical_interval(schedule, unix_now)  # this also validates a cron expression
-    grace = max(round(DEFAULT_GRACE_SHARE * interval), MIN_DEFAULT_GRACE_SECONDS)
-    values.setdefault("grace", min(grace, MAX_DEFAULT_GRACE_SECONDS))
-    values.setdefault("token", secrets.token_hex(TOKEN_BYTES))
+    values.setdefault("grace", _default_grace(schedule, unix_now))  # validates a cron expression
+    values.setdefault("token", create_token())
     return Heartbeat(name, schedule, **HEARTBEAT_FIELDS.to_arguments(values))
+
+
+def merge_changes(
+    heartbeat: Heartbeat, changes: Mapping[str, Any], unix_now: float
+) -> dict[str, Any]:
+    """Return a heartbeat's fields with some changed. A default grace period follows a schedule."""
+    fields = HEARTBEAT_FIELDS.dump(heartbeat)
+    if changes.get("every"):
+        fields |= {"cron": None, "timezone": None}
+    elif changes.get("cron"):
+        fields["every"] = None
+    is_rescheduled = not changes.keys().isdisjoint(("every", "cron"))
+    if is_rescheduled and heartbeat.grace_seconds == _default_grace(heartbeat.schedule, unix_now):
+        del fields["grace"]
+    return fields | dict(changes)
+
+
+def _default_grace(schedule: Schedule, unix_now: float) -> float:
+    grace = round(DEFAULT_GRACE_SHARE * typical_interval(schedule, unix_now))
+    return min(max(grace, MIN_DEFAULT_GRACE_SECONDS), MAX_DEFAULT_GRACE_SECONDS)
 
 
 def _build_schedule(values: Mapping[str, Any]) -> Schedule:

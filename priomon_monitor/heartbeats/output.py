@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Container, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from priomon_node.state.directory import SavedFile, Stored, unchanged
@@ -37,6 +37,9 @@ class OutputStore:
         self._outputs: dict[str, tuple[str, str]] = {}  # the oldest first
         self.saved_file = SavedFile(OUTPUT_FILE, lambda: {"outputs": dict(self._outputs)})
 
+    def __len__(self) -> int:
+        return len(self._outputs)
+
     def restore(self, saved: Outputs | None) -> None:
         """Load the content of the state file."""
         self._outputs.update(saved or {})
@@ -54,12 +57,7 @@ class OutputStore:
             counts = Counter(jobs.values())
             del self._outputs[max(jobs, key=lambda key: counts[jobs[key]])]
 
-    def jobs(self) -> set[str]:
-        """Return the IDs of the heartbeats that have output here."""
-        return {job for job, _ in self._outputs.values()}
-
-    def retain(self, job: str, output_ids: Container[str]) -> None:
-        """Drop all other output of a job."""
-        for key, (owner, _) in list(self._outputs.items()):
-            if owner == job and key not in output_ids:
-                del self._outputs[key]
+    def retain(self, jobs: Mapping[str, str]) -> None:
+        """Drop all output but that in `jobs`, which has the ID of each one's heartbeat."""
+        outputs = self._outputs.items()
+        self._outputs = {key: (jobs[key], text) for key, (_, text) in outputs if key in jobs}

@@ -81,10 +81,11 @@ class OutputExchange:
             self._clean_up()
 
     def _clean_up(self) -> None:
-        heartbeats = {each.id: each for each in self._service.heartbeats.values()}
-        for job in self._store.jobs():
-            runs = self._service.runs(heartbeats[job]) if job in heartbeats else []
-            self._store.retain(job, {run.output_id for run in runs})
+        service = self._service
+        heartbeats = service.heartbeats.values() if self._store else ()
+        self._store.retain(
+            {run.output_id: each.id for each in heartbeats for run in service.runs(each)}
+        )
 
     async def _prefetch(self, heartbeat: Heartbeat, run: Run) -> None:
         try:

@@ -15,6 +15,7 @@ from ipaddress import ip_address
 from starlette.requests import ClientDisconnect, Request
 from starlette.types import ASGIApp, Receive, Scope, Send
 
+from priomon_core.state.nat_addresses import local_address_of
 from priomon_monitor.heartbeats.definitions import MAX_SECONDS, UUID_PATTERN
 from priomon_monitor.heartbeats.output import MAX_OUTPUT_BYTES
 from priomon_monitor.heartbeats.pings import parse_event
@@ -51,6 +52,7 @@ class PingAliasMiddleware:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "http" and (prefix := OTHER_PREFIX.match(scope["path"])):
             scope["path"] = PING_PREFIX + scope["path"][prefix.end() :]
+            scope["is_healthchecks_path"] = prefix[0] == "/"
         await self._app(scope, receive, send)
 
 
@@ -104,8 +106,12 @@ async def read_output(request: Request) -> bytes:
 def name_client(request: Request, agent: Agent) -> str:
     """Return the member that sent a request, or else the client's address, or else "".
 
-    A client can forge the header of a proxy, so the result must grant no access.
+    `heartbeat run` sends its host's name, because behind NAT the address is a router's. A client
+    can forge that, and the header of a proxy, so the result must grant no access.
     """
+    claimed = request.query_params.get("machine", "")
+    if claimed in agent.registry.members:
+        return claimed
     host = request.headers.get("x-forwarded-for", "").partition(",")[0].strip()
     if not host and request.client is not None:
         host = request.client.host
@@ -116,5 +122,5 @@ def name_client(request: Request, agent: Agent) -> str:
     if address.is_loopback or str(address) == agent.identity.address.host:
         return agent.identity.name
     members = agent.replica.latest.identities()
-    names = {member.name for member in members if member.address.host == str(address)}
+    names = {each.name for each in members if local_address_of(each.address).host == str(address)}
     return names.pop() if len(names) == 1 else str(address)

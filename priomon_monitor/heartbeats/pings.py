@@ -9,6 +9,10 @@ A heartbeat has these entries, each of which any agent may overwrite:
                   resuming the heartbeat has cleared a failure
     open ID RUN   a run has started; the text is a JSON list of the `STORED_FIELDS` of a `Run`
     run ID RUN    a run is over; the text is the same kind of list
+    first ID      a heartbeat was added with this token; the text is the heartbeat's name
+
+Agents that add one name at once choose different tokens. One definition wins, and the entries
+`first ID` keep the other URLs working, until the heartbeat is removed or gets a new token.
 
 A ping leaves only `start ID` or `end ID` if the store is full.
 
@@ -23,6 +27,8 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import groupby
+from operator import attrgetter
 from typing import NamedTuple
 
 from priomon_core.errors import SettingError
@@ -45,11 +51,13 @@ from priomon_monitor.heartbeats.runs import (
 RESUMED = "resumed"
 START_OF_RUN = "run"
 ADDED, RESET = "added", "reset"
+FIRST_TOKEN = "first "
 STORED_FIELDS = ("outcome", "seconds", "machine", "receiver", "output_id")
 MAX_EXIT_CODE = 255
 MAX_RUNS = 50  # for each heartbeat
 MAX_TOTAL_RUNS = 3500  # this leaves room for the other entries in the store's quota
 TOMBSTONE_SECONDS = 600  # short, because every run leaves two
+_COUNTER = attrgetter("counter")
 
 
 class PingDetails(NamedTuple):
@@ -162,11 +170,34 @@ class PingLog:
         except StoreFullError:  # the job's state matters more than its list of runs
             self._store.put({start_key if ping.is_open else end_key: ping.outcome}, now, None)
 
-    def add(self, job: str, now: int) -> None:
+    def add(self, job: str, name: str, now: int) -> None:
         """Start waiting for the first ping of a new heartbeat."""
         self._remove_orphans(now)
+        self.rename_first_tokens(name, "", now)
         reset_key, _, _ = _keys(job)
-        self._store.put({reset_key: ADDED}, now, None)
+        self._store.put({reset_key: ADDED, FIRST_TOKEN + job: name}, now, None)
+
+    def find_first_name(self, job: str, now: int) -> str:
+        """Return the name of the heartbeat that was added with this ID, or ""."""
+        entry = self._store.get(FIRST_TOKEN + job, now)
+        return "" if entry is None else entry.text
+
+    def rename_first_tokens(self, old: str, new: str, now: int) -> None:
+        """Let the tokens with which a heartbeat was added lead to a new name, or nowhere if ""."""
+        keys = [entry.key for entry in self._store.find(FIRST_TOKEN, now) if entry.text == old]
+        if new:
+            self._store.put(dict.fromkeys(keys, new), now, None)
+        else:
+            self._store.remove(keys, now)
+
+    def move(self, job: str, new: str, now: int) -> None:
+        """Move a job's pings and runs to another ID. They keep their ages and their order."""
+        entries = [self._store.get(key, now) for key in _keys(job)]
+        ordered = sorted([*filter(None, entries), *self._run_entries(job, now)], key=_COUNTER)
+        self.remove(job, now)
+        for _, together in groupby(ordered, _COUNTER):
+            changes = [Change(e.key.replace(job, new, 1), e.text, FOREVER, e.age) for e in together]
+            self._store.write(changes, now)
 
     def reset(self, job: str, now: int) -> None:
         """Start waiting for the job's next ping from now."""

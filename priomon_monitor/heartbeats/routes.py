@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.middleware import Middleware
 from starlette.requests import Request
+from starlette.responses import PlainTextResponse, Response
 
+from priomon_monitor.configuration.edits import pop_flag, refuse_clash
 from priomon_monitor.configuration.service import Configuration
 from priomon_monitor.heartbeats import ping_requests
-from priomon_monitor.heartbeats.definitions import Heartbeat, parse_heartbeat
+from priomon_monitor.heartbeats.definitions import Heartbeat, merge_changes, parse_heartbeat
 from priomon_monitor.heartbeats.output import MAX_OUTPUT_BYTES
 from priomon_monitor.heartbeats.output_exchange import ENCRYPTED_PATH, OutputError, OutputExchange
 from priomon_monitor.heartbeats.ping_requests import PingAliasMiddleware
 from priomon_monitor.heartbeats.pings import PingDetails, parse_event
-from priomon_monitor.heartbeats.runs import START, SUCCESS, UNFINISHED, Run
+from priomon_monitor.heartbeats.runs import START, SUCCESS, UNFINISHED, Run, last_success
 from priomon_monitor.heartbeats.schedule import Cron, Interval
 from priomon_monitor.heartbeats.service import (
     PING_INTERVAL_SECONDS,
@@ -34,6 +36,7 @@ from priomon_node.web.endpoints import (
     read_json_body,
     read_unvalidated_json,
 )
+from priomon_node.web.prometheus.text_format import Family, gauge
 from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
@@ -76,6 +79,16 @@ class HeartbeatsApi:
         registry.durable_paths.append("/v1/heartbeats")
         registry.error_statuses[UnknownHeartbeatError] = 404
         registry.public_middleware.append(Middleware(PingAliasMiddleware))
+        registry.metrics.append(self._list_series)
+
+    def _list_series(self) -> Iterator[Family]:
+        service, unix_now = self._service, self._agent.unix_time()
+        runs = {name: last_success(service.runs(job)) for name, job in service.heartbeats.items()}
+        yield gauge(
+            "priomon_heartbeat_last_success_timestamp_seconds",
+            "The Unix time of a job's last success. Absent if none of its kept runs has succeeded.",
+            (({"check": name}, round(unix_now - run.age)) for name, run in runs.items() if run),
+        )
 
     @endpoint("GET /v1/heartbeats")
     def list_heartbeats(self, request: Request) -> Json:
@@ -84,29 +97,38 @@ class HeartbeatsApi:
         return {"heartbeats": [self._describe(request, each) for each in heartbeats]}
 
     @endpoint("POST /v1/heartbeats")
-    async def put_heartbeat(self, request: Request) -> Json:
+    async def put_heartbeat(self, request: Request) -> Json | Response:
         """Add or change a heartbeat: {"name": "backup", "every": "1d"}.
 
-        The other keys of a definition are optional. The request waits until the agent is in sync,
-        so that an existing heartbeat keeps its token.
+        The other keys of a definition are optional, and "replace": false refuses a change. The
+        request waits until the agent is in sync, so that an existing heartbeat keeps its token.
         """
         fields = await read_json_body(request)
+        may_replace = pop_flag(fields, "replace", default=True)
         fields["notify_output"] = fields.get("notify_output") or None  # "" and [] mean false
-        name = parse_heartbeat(
-            fields, self._agent.unix_time()
-        ).name  # report mistakes without waiting
+        name = parse_heartbeat(fields, self._agent.unix_time()).name  # report mistakes at once
         await self._wait_until_in_sync()
         previous = self._service.heartbeats.get(name)
+        if previous is not None and not may_replace:
+            return refuse_clash("name", f"a heartbeat named {name} exists", name)
         if previous is not None and fields.get("paused") is None:
             fields["paused"] = previous.paused
+        return self._save(request, name, fields) | {"is_new": previous is None}
+
+    @endpoint("PATCH /v1/heartbeats/{name}")
+    async def edit_heartbeat(self, request: Request) -> Json:
+        """Change some fields of a heartbeat: {"every": "2h"}. null resets a field."""
+        changes = await read_json_body(request)
+        await self._wait_until_in_sync()
+        heartbeat = self._service.get(request.path_params["name"])
+        fields = merge_changes(heartbeat, changes, self._agent.unix_time())
+        return self._save(request, heartbeat.name, fields)
+
+    def _save(self, request: Request, name: str, fields: Json) -> Json:
         heartbeat = self._service.prepare(name, fields, self._agent.unix_time())
         plan = self._configuration.change("heartbeats", [heartbeat])
-        return {
-            "heartbeat": self._describe(request, heartbeat),
-            "is_new": previous is None,
-            "fallbacks": self._find_fallbacks(),
-            "warnings": plan.find_warnings(),
-        }
+        described = self._describe(request, heartbeat)
+        return {"heartbeat": described, "fallbacks": self._find_fallbacks(), **plan.report_result()}
 
     @endpoint("GET /v1/heartbeats/{name}/runs")
     def list_runs(self, request: Request) -> Json:
@@ -149,9 +171,7 @@ class HeartbeatsApi:
     async def pause_heartbeat(self, request: Request) -> Json:
         """Pause a heartbeat, or resume it with {"paused": false}."""
         name = request.path_params["name"]
-        paused = (await read_json_body(request)).get("paused", True)
-        if not isinstance(paused, bool):
-            raise HTTPException(400, "paused: expected true or false")
+        paused = pop_flag(await read_json_body(request), "paused", default=True)
         self._configuration.change("heartbeats", [replace(self._service.get(name), paused=paused)])
         return {"heartbeat": self._describe(request, self._service.get(name))}
 
@@ -170,17 +190,18 @@ class HeartbeatsApi:
 
     @endpoint(f"GET {PING_PREFIX}{{token:path}}")
     @endpoint(f"POST {PING_PREFIX}{{token:path}}")
-    async def ping_by_token(self, request: Request) -> Json:
+    async def ping_by_token(self, request: Request) -> Json | Response:
         """Accept a ping from anyone who has the token. The response says nothing about the job."""
         if ping_requests.is_link_preview(request):
             raise HTTPException(403, "this request looks like a link preview; ping with POST")
         token, _, suffix = request.path_params["token"].partition("/")
         event = ping_requests.read_event(suffix, request.query_params)
         heartbeat = self._find_by_token(token)
-        if event == ping_requests.LOG:
-            return {"ok": True}
-        details = self._read_details(request, await ping_requests.read_output(request))
-        return await self._record(heartbeat, event, details)
+        answer: Json = {"ok": True}
+        if event != ping_requests.LOG:
+            details = self._read_details(request, await ping_requests.read_output(request))
+            answer = await self._record(heartbeat, event, details)
+        return PlainTextResponse("OK") if request.scope.get("is_healthchecks_path") else answer
 
     def _read_details(self, request: Request, output: bytes) -> PingDetails:
         return PingDetails(
@@ -203,7 +224,7 @@ class HeartbeatsApi:
 
     def _find_by_token(self, token: str) -> Heartbeat:
         """Return the heartbeat that has this token, or raise a 404 or 503."""
-        heartbeat = self._service.find_by_token(token)
+        heartbeat = self._service.find_by_url(token)
         if heartbeat is not None:
             return heartbeat
         if not self._service.is_in_sync():

@@ -13,7 +13,7 @@ from priomon_core.config import SECOND
 from priomon_core.errors import FieldError, PriomonError, SettingError
 from priomon_core.state.identity import origin_key
 from priomon_monitor.checks.views import CheckView, check_view
-from priomon_monitor.heartbeats.definitions import KIND, Heartbeat, parse_heartbeat
+from priomon_monitor.heartbeats.definitions import KIND, Heartbeat, hash_token, parse_heartbeat
 from priomon_monitor.heartbeats.output import OutputStore, clean_output
 from priomon_monitor.heartbeats.pings import PingDetails, PingLog, Pings, run_limit
 from priomon_monitor.heartbeats.runs import ANONYMOUS, Run, client_run_id
@@ -103,11 +103,21 @@ class HeartbeatService:
                 return heartbeat
         return None
 
+    def find_by_url(self, token: str) -> Heartbeat | None:
+        """Like `find_by_token`, but also accept the token of a simultaneous addition."""
+        if heartbeat := self.find_by_token(token):
+            return heartbeat
+        now = self._agent.now_ns()
+        name = self._log.find_first_name(hash_token(token), now)
+        heartbeat = self.heartbeats.get(name)
+        # Once the token has been replaced on purpose, no other one counts.
+        return heartbeat if heartbeat and self._log.find_first_name(heartbeat.id, now) else None
+
     def prepare(self, name: str, fields: Mapping[str, Any], unix_now: float) -> Heartbeat:
         """Return a heartbeat for `store`, with its token unless given one. Raises `SettingError`.
 
         Wait for `is_in_sync` first. If this agent has not received an existing heartbeat yet, the
-        new one replaces it, with another token.
+        new one replaces its settings.
         """
         stored, token = self.heartbeats.get(name), fields.get("token")
         if stored is None and self.is_stored(name):
@@ -131,18 +141,23 @@ class HeartbeatService:
     def store(self, heartbeat: Heartbeat) -> None:
         """Write a heartbeat, and restart its timer if that is needed. Raises `SettingError`.
 
-        Runs belong to a token, so a heartbeat that gets another token starts without runs. After
-        resuming, earlier failed or missed runs raise no alert.
+        A heartbeat keeps its runs if it gets another token, unless it trades tokens with another
+        heartbeat. After resuming, earlier failed or missed runs raise no alert.
         """
         previous = self.heartbeats.get(heartbeat.name)
         if heartbeat == previous:
             return
+        is_token_free = self.find_by_token(heartbeat.token) is None
         self._table.put(heartbeat.name, heartbeat.to_stored())
         now = self._agent.now_ns()
-        if previous is None or previous.token != heartbeat.token:
-            if previous is not None and self.find_by_token(previous.token) is None:
-                self._log.remove(previous.id, now)
-            self._log.add(heartbeat.id, now)
+        if previous is not None and previous.token != heartbeat.token:
+            self._log.rename_first_tokens(heartbeat.name, "", now)
+            if is_token_free and self.find_by_token(previous.token) is None:
+                self._log.move(previous.id, heartbeat.id, now)
+            else:
+                self._log.reset(heartbeat.id, now)
+        if previous is None:
+            self._log.add(heartbeat.id, heartbeat.name, now)
         elif previous.paused and not heartbeat.paused:
             self._log.clear_problems(heartbeat.id, heartbeat.grace_seconds, now)
             self._log.reset(heartbeat.id, now)
@@ -155,6 +170,7 @@ class HeartbeatService:
         is_unreadable = self.is_stored(name) and name not in self.heartbeats
         if not is_unreadable:
             self._log.remove(self.get(name).id, self._agent.now_ns())
+        self._log.rename_first_tokens(name, "", self._agent.now_ns())
         self._table.remove(name)
 
     def rename(self, old: str, new: str) -> None:
@@ -163,6 +179,7 @@ class HeartbeatService:
         self._table.validate(new, fields)
         self._table.remove(old)
         self._table.put(new, fields)
+        self._log.rename_first_tokens(old, new, self._agent.now_ns())
 
     def poll(self) -> None:
         """Maintain the stored heartbeats. Call this about once a second."""

@@ -26,13 +26,19 @@ CRON_MACROS = {
 }
 
 
-def strip_command(line: str) -> str:
-    """Return the schedule of a crontab line, without the command that may follow it."""
+def split_crontab_line(line: str) -> tuple[str, str]:
+    """Return the schedule of a crontab line, and the command that follows it, or ""."""
     words = line.split()
     if words and words[0].lower() in CRON_MACROS:
-        return words[0].lower()
-    has_command = len(words) > CRON_FIELDS and not SIXTH_FIELD.fullmatch(words[CRON_FIELDS])
-    return " ".join(words[:CRON_FIELDS] if has_command else words)
+        return words[0].lower(), line.strip()[len(words[0]) :].lstrip()
+    if len(words) > CRON_FIELDS and not SIXTH_FIELD.fullmatch(words[CRON_FIELDS]):
+        return " ".join(words[:CRON_FIELDS]), line.strip().split(maxsplit=CRON_FIELDS)[-1]
+    return " ".join(words), ""
+
+
+def strip_command(line: str) -> str:
+    """Return the schedule of a crontab line, without the command that may follow it."""
+    return split_crontab_line(line)[0]
 
 
 def next_run(expression: str, timezone: str, after: float) -> float:

@@ -9,6 +9,7 @@ import errno
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -54,9 +55,10 @@ class Ping(NamedTuple):
 
     @property
     def query(self) -> str:
-        """The query string that gives the run's ID and duration."""
+        """The query string that gives the run's ID, machine and duration."""
         duration = "" if self.seconds is None else f"&ping={self.seconds * 1000:.0f}"
-        return f"?rid={self.run_id}{duration}"
+        machine = quote(socket.gethostname().partition(".")[0], errors="replace")
+        return f"?rid={self.run_id}&machine={machine}{duration}"
 
 
 SendPing = Callable[[str, Ping, float], Json]  # takes an agent's URL, a ping and a timeout

@@ -114,3 +114,14 @@ def test_page_gets_the_recent_runs_and_when_the_next_is_due(server):
     (job,) = server.host.expect("GET", "/v1/recent-runs")["jobs"]
     assert [run["result"] for run in job["runs"]] == ["succeeded", "failed"]
     assert job["due"] - job["runs"][0]["ended"] == 3600
+
+
+def test_new_url_changes_nothing_else_and_a_new_schedule_names_what_it_replaces(server):
+    before = json.loads(server.run("add job --every 1h --grace 7m --json").output)
+    after = json.loads(server.run("add job --new-url --json").stdout)
+    assert {key for key in before if before[key] != after[key]} - {"due_in_seconds"} == {
+        "ping_path",
+        "ping_url",
+    }
+    said = server.run("add job --every 2h").stderr
+    assert said == "changed the heartbeat job: every: 1h -> 2h; grace: 7m -> 12m\n"

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import signal
 import socket
 import subprocess
@@ -12,6 +13,7 @@ import pytest
 
 from priomon_monitor.heartbeats.commands import instructions as heartbeat_setup
 from priomon_monitor.heartbeats.commands import run as heartbeat_run
+from priomon_monitor.schedules.cron import split_crontab_line
 from priomon_node.cli import common
 from priomon_node.client.http_client import Client, UnreachableError
 from tests.support.agent_process import IN_TERMINAL
@@ -161,11 +163,33 @@ def test_printed_crontab_line_works_with_the_path_of_cron(tmp_path, monkeypatch)
     line, _ = printed_commands(tmp_path, monkeypatch, '#!/bin/sh\necho "$@"')
     command = re.split(r"(?<!\\)%", line.removeprefix("@daily"))[0].replace("\\%", "%")
     output = subprocess.check_output(["/bin/sh", "-c", command], env={"PATH": "/usr/bin:/bin"})
-    expected = f"heartbeat run http://a/ping/{TOKEN} --fallback http://b -- COMMAND\n"
+    expected = (
+        f"heartbeat run http://a/ping/{TOKEN} --fallback http://b -- bash -o pipefail -c COMMAND\n"
+    )
     assert output.decode() == expected
 
 
-@pytest.mark.parametrize(("job", "code"), [("true", "0"), ("(exit 3)", "3")])
+@pytest.mark.parametrize(
+    ("job", "code", "output"),
+    [
+        ("true && false", 1, ""),
+        ("false | cat", 1, ""),
+        ("cd / && X=1 echo 'two  words' 5\\% $PWD", 0, "two  words 5% /\n"),
+        ("cat%input", 0, "input"),
+    ],
+)
+def test_printed_line_covers_the_whole_job_of_a_crontab_line(job, code, output):
+    cron, command = split_crontab_line(f"0 2 * * *\t{job}")
+    line = heartbeat_setup.describe_setup("http://a/ping/x", "/ping/x", [], cron, None, command)[1]
+    script, *given = re.split(r"(?<!\\)%", line.partition(" -- ")[2])
+    arguments = shlex.split(script.replace("\\%", "%"))  # all that `heartbeat run` would get
+    result = subprocess.run(
+        arguments, input="".join(given), capture_output=True, text=True, check=False
+    )
+    assert (result.returncode, result.stdout) == (code, output)
+
+
+@pytest.mark.parametrize(("job", "code"), [("true", "0"), ("(exit 3)", "3"), ("false | cat", "1")])
 def test_printed_curl_line_sends_the_exit_code_to_a_second_agent(tmp_path, monkeypatch, job, code):
     _, line = printed_commands(tmp_path, monkeypatch, "")
     script = 'curl() { echo "$@"; return 7; }; ' + line.replace("COMMAND", job)

@@ -28,7 +28,7 @@ class Cluster:
             writer.set_wall_clock((1_800_000_000 + skew * (agent == 0)) * SECOND, 0)
             self.stores.append(PingStore(writer))
         self.logs = [PingLog(store) for store in self.stores]
-        self.logs[0].add(JOB.id, 0)
+        self.logs[0].add(JOB.id, JOB.name, 0)
         self.sync()
 
     def wait(self, seconds):
@@ -220,7 +220,7 @@ def test_old_agents_find_the_entries_that_they_read(cluster):
     cluster.ping("3", "1", agent=0, after=30)
     start, end = (cluster.stores[0].get(f"{key} {JOB.id}", cluster.now) for key in ("start", "end"))
     assert (start.age, end.age, end.text) == (30, 0, "3")
-    assert (run_limit(MAX_HEARTBEATS) + 3) * MAX_HEARTBEATS < PingStore.quota
+    assert (run_limit(MAX_HEARTBEATS) + 4) * MAX_HEARTBEATS < PingStore.quota
 
 
 def test_failure_is_recorded_even_if_the_store_has_no_room_for_runs(cluster):
@@ -234,7 +234,7 @@ def test_runs_that_a_removal_missed_are_removed_later(cluster):
     cluster.ping("ok", agent=1)
     cluster.logs[0].remove(JOB.id, cluster.now)
     cluster.sync()
-    cluster.logs[0].add("other", cluster.now)
+    cluster.logs[0].add("other", "other", cluster.now)
     assert cluster.stores[0].find("run ", cluster.now) == []
 
 

@@ -442,17 +442,17 @@ def test_request_counts_as_what_its_client_means(site, method, suffix, headers, 
 
 
 @pytest.mark.parametrize(
-    ("token", "path"),
+    ("token", "path", "answer"),
     [
-        ("Zq7" * 10 + "xY", "/api/push/{}?status=down&msg=OK&ping="),
-        ("0f8fad5b-d9cb-469f-a165-70867728950e", "/{}/fail"),
+        ("Zq7" * 10 + "xY", "/api/push/{}?status=down&msg=OK&ping=", b'{"ok":true}'),
+        ("0f8fad5b-d9cb-469f-a165-70867728950e", "/{}/fail", b"OK"),
     ],
 )
-def test_job_keeps_its_path_from_another_service(site, token, path):
+def test_job_keeps_its_path_from_another_service(site, token, path, answer):
     site.add()
     put_heartbeat(site["n0"].heartbeats, {"name": "job", "every": "1d", "token": token})
     site.wait(1)
-    assert site.request("GET", path.format(token))[0] == 200
+    assert site["n0"].request("GET", path.format(token), token=None, parse=bytes) == (200, answer)
     assert [run["result"] for run in runs_on(site)] == ["failed"]
     assert PING_URL.fullmatch(f"http://n0/ping/{token}")  # `heartbeat run` accepts it too
 
@@ -542,10 +542,10 @@ def test_output_is_dropped_with_its_heartbeat(site):
     fail_with_output(site)
     outputs, exchange = site["n1"].heartbeats.outputs, site["n1"].job_output
     exchange._clean_up()
-    assert outputs.jobs() == {site.job.id}
+    assert len(outputs) == 1
     site["n1"].heartbeats.remove("job")
     exchange._clean_up()
-    assert not outputs.jobs()
+    assert not outputs
 
 
 def test_adding_names_other_agents_as_fallbacks(site):
@@ -587,3 +587,54 @@ def test_editing_a_paused_heartbeat_keeps_it_paused(site):
     site.add()
     site.pause(True)
     assert site.post("n0")[1]["heartbeat"]["paused"]
+
+
+def test_new_url_keeps_the_runs_the_output_and_the_alert(site):
+    site.add()
+    site.ping()
+    site.wait(5)
+    site.ping("/3?msg=oops")
+    site.wait(10)
+    before = runs_on(site, "n2")
+    changed = site["n1"].expect("PATCH", "/v1/heartbeats/job", {"token": UUID})
+    assert changed["heartbeat"]["grace_seconds"] == 5
+    assert site.ping(node="n1") == 404
+    site.wait(90)
+    assert site.job_titles == [FAILED]
+    after = runs_on(site, "n2")
+    assert [(run["id"], run["result"]) for run in after] == [(r["id"], r["result"]) for r in before]
+    assert after[0]["ended"] == pytest.approx(before[0]["ended"], abs=2)
+    site["n0"].call(site["n0"].job_output._clean_up)
+    output = site["n2"].expect("GET", f"/v1/heartbeats/job/runs/{after[0]['id']}/output")
+    assert output == {"output": ["oops"]}
+
+
+@pytest.mark.parametrize("method", ["PATCH", "DELETE"])
+def test_urls_of_simultaneous_additions_all_work_until_they_are_ended(site, method):
+    site.isolate("n1")
+    paths = [site.post(node)[1]["heartbeat"]["ping_path"] for node in ("n0", "n1")]
+    site.isolate()
+    site.wait(15)
+    assert [site.request("GET", path, node="n2")[0] for path in paths] == [200, 200]
+    assert len(runs_on(site, "n2")) == 2
+    site["n2"].expect(method, "/v1/heartbeats/job", {"token": UUID})
+    site.post("n2")
+    assert [site.request("GET", path, node="n2")[0] for path in paths] == [404, 404]
+
+
+@pytest.mark.parametrize(("grace", "expected"), [(None, 3600), ("5m", 300)])
+def test_edit_keeps_the_other_fields_and_a_default_grace_follows_it(site, grace, expected):
+    post_job(site, every="10m", grace=grace, depends=["n1"])
+    site.pause(True)
+    assert post_job(site, replace=False)[1]["existing"] == "job"
+    job = site["n0"].expect("PATCH", "/v1/heartbeats/job", {"cron": "@daily"})["heartbeat"]
+    assert (job["grace_seconds"], job["depends"], job["paused"]) == (expected, ["n1"], True)
+    assert site["n0"].request("PATCH", "/v1/heartbeats/gone", {"every": "1h"})[0] == 404
+
+
+@pytest.mark.parametrize(("claimed", "machine"), [("n2", "n2"), ("stranger", "203.0.113.9")])
+def test_job_behind_nat_names_its_machine(site, claimed, machine):
+    site.add()
+    path = f"/ping/{site.job.token}?machine={claimed}"
+    site.request("GET", path, headers={"x-forwarded-for": "203.0.113.9"})
+    assert runs_on(site)[0]["machine"] == machine

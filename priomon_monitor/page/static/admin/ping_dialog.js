@@ -2,7 +2,7 @@
 
 import { Button } from "../components/button.js";
 import { closeDialog, Dialog } from "../components/dialog.js";
-import { Command, pingCommand } from "../components/text.js";
+import { Command, pingCommand, WHOLE_JOB } from "../components/text.js";
 import { agentUrl } from "../lib/api.js";
 import { html } from "../lib/preact.js";
 
@@ -24,7 +24,7 @@ export function PingDialog({
       <p>${cron ? "Put this line in its crontab" : "Start it like this"}, with your own <code>COMMAND</code>:</p>
       <${Command} text=${line} />
       <p class="note">
-        To report durations too, start the job with <code>/PATH/TO/priomon heartbeat run URL -- COMMAND</code>.
+        To report durations too, start the job with <code>/PATH/TO/priomon heartbeat run URL -- ${WHOLE_JOB}</code>.
         Cron needs the full path, which <code>command -v priomon</code> prints.
       </p>
       <div class="actions"><${Button} kind="primary" onClick=${closeDialog}>Done<//></div>

@@ -31,13 +31,16 @@ export function shellQuote(word) {
 
 const CURL = "curl -fsS -m 10 --retry 5 -o /dev/null";
 
+/** Stands for a job. The shell covers all of it, and fails if any part of a pipe does. */
+export const WHOLE_JOB = "bash -o pipefail -c 'COMMAND'";
+
 /**
  * Return a command that sends a job's exit code to the first of these URLs that works.
  * @param {string[]} urls
  */
 export function pingCommand(urls) {
   const requests = urls.map((url) => `${CURL} ${shellQuote(url)}/$code`).join(" || ");
-  return `COMMAND; code=$?; ${requests}`;
+  return `${WHOLE_JOB}; code=$?; ${requests}`;
 }
 
 /**

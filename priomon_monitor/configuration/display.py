@@ -1,0 +1,32 @@
+"""Describes changes of the configuration in a terminal."""
+
+from __future__ import annotations
+
+import click
+
+from priomon_node.runtime.types import Json
+
+
+def print_replaced(response: Json) -> None:
+    """Name each value that the `changes` of a response have replaced, on standard error."""
+    for change in response.get("changes", ()):
+        if change["action"] == "change" and change["fields"]:
+            fields = (f"{key}: {format_difference(it)}" for key, it in change["fields"].items())
+            click.echo(f"changed the {change['item']}: {'; '.join(fields)}", err=True)
+
+
+def format_difference(field: Json) -> str:
+    """Return a field's value before and after a change."""
+    before, after = format_value(field["before"]), format_value(field["after"])
+    return f"{after} (the secret differs)" if before == after else f"{before} -> {after}"
+
+
+def format_value(value: object) -> str:
+    """Return the value of a field in one line."""
+    if isinstance(value, dict):
+        return ", ".join(f"{key}: {item}" for key, item in value.items())
+    if isinstance(value, list):
+        return ", ".join(map(str, value))
+    if isinstance(value, bool):
+        return str(value).lower()
+    return "(default)" if value is None else str(value)
