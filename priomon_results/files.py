@@ -16,6 +16,7 @@ from numpy.typing import ArrayLike
 
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import escape_csv_row
+from priomon_results.protected import is_database, is_input
 from priomon_results.schema import TABLES, VIEWS
 from priomon_results.store import Store, StoreError
 
@@ -29,6 +30,9 @@ def replace_file(path: Path, content: bytes) -> None:
 
     A device or pipe cannot be replaced, so it is written to directly.
     """
+    if is_input(path) or is_database(path):
+        reason = "this command reads the file" if is_input(path) else "the file is a database"
+        raise OutputError(f"{path}: {reason}, so it was not replaced; choose another path")
     temporary = (
         path.with_name(f".{path.name}.draft") if path.is_file() or not path.exists() else None
     )

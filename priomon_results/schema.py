@@ -568,7 +568,10 @@ _GROUPS = (
 MIGRATIONS += ((*_TRAFFIC_BY_PURPOSE, *_TREE, *_GROUPS),)
 
 # Schema 16, of 0.14.0. After its statements, `stored_settings.convert_parameters` runs.
-_SCHEMA_16: tuple[str, ...] = ()
+_SCHEMA_16 = (
+    "DROP INDEX run_key",  # a repeated run may have other results
+    "CREATE INDEX run_key ON run (mode, scenario_hash, seed, code_version)",
+)
 MIGRATIONS += (_SCHEMA_16,)
 
 TABLES = {

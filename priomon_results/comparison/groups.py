@@ -145,12 +145,15 @@ def find_trade(a: Group, b: Group) -> Trade | None:
 
 
 def _group_runs(runs: Sequence[Run], where: str) -> list[Group]:
-    """Group the complete runs by scenario, mode and code version. The newest group is last."""
+    """Group the complete runs by scenario, mode and code version. The newest group is last.
+
+    Of several runs with one seed, only the latest counts.
+    """
     groups: dict[tuple[str, str, str, str], Group] = {}
     for run in sorted(runs, key=lambda run: run.id):
         if run.status == "complete":
             key = (run.scenario, run.scenario_hash, _mode_label(run), run.code_version)
-            groups.setdefault(key, []).append(run)
+            groups[key] = [*(each for each in groups.get(key, ()) if each.seed != run.seed), run]
     if not groups:
         raise CompareError(f"{where}: the store has no complete run; let a run finish first")
     return sorted(groups.values(), key=lambda group: group[-1].id)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 from priomon_results.schema import Run
 from priomon_results.slowdown import read_slowdown
 from priomon_results.store import Store
@@ -24,7 +26,7 @@ def default_runs(store: Store) -> list[int]:
     if not live or not (latest.mode == "live" or latest.summary.get(FOR_LIVE_RUN)):
         return [latest.id]
     twins = [run.id for run in runs if run.mode == "sim" and run.seed == live[-1].seed]
-    return [*twins, live[-1].id]
+    return [*twins[-1:], live[-1].id]
 
 
 def compared_runs(store: Store, number: int) -> list[int]:
@@ -33,7 +35,15 @@ def compared_runs(store: Store, number: int) -> list[int]:
     runs = _runs_of_scenario(store, live)
     if (live.mode, live.status) != ("live", "complete") or all(run.mode == "live" for run in runs):
         return []
-    return [run.id for run in runs if run.mode == "sim" or _read_setup(run) == _read_setup(live)]
+    # If the run was repeated later, it keeps its place, and so do the simulations that followed it.
+    repeats = [run.id for run in runs if (run.mode, run.seed) == ("live", live.seed)]
+    end = min((later for later in repeats if later > number), default=math.inf)
+    latest = {
+        (run.mode, run.seed): run.id
+        for run in sorted(runs, key=lambda run: run.id < end)
+        if run.mode == "sim" or _read_setup(run) == _read_setup(live)
+    }
+    return sorted(latest.values())
 
 
 def _read_setup(live: Run) -> tuple[str | None, int]:

@@ -15,6 +15,8 @@ from urllib.parse import unquote, urlsplit
 
 import click
 
+from priomon_results.protected import protecting_inputs
+
 
 class SimulatorGroup(click.Group):
     """A group of subcommands that need libraries which an agent's installation lacks."""
@@ -23,7 +25,8 @@ class SimulatorGroup(click.Group):
         """Run a subcommand, and turn a missing module into an error with install advice."""
         allow_imports_from_current_folder()
         try:
-            return super().invoke(context)
+            with protecting_inputs():
+                return super().invoke(context)
         except ModuleNotFoundError as error:
             raise click.ClickException(
                 f"{error.name} is not installed; simulations need it: {install_command()}"

@@ -231,6 +231,7 @@ class Clock(simpy.Environment):
     def __init__(self) -> None:
         self.event_queue = EventQueue()
         self.is_stopped = False
+        self.interrupts = 0
         super().__init__(initial_time=0)
 
     @property
@@ -268,21 +269,27 @@ class Clock(simpy.Environment):
             self.is_stopped = True
             self.timeout(0)  # makes the fast queue return to `run_to`
 
+    def interrupt(self) -> None:
+        """Make `run_to` raise `KeyboardInterrupt` after the current event. A signal may call it."""
+        self.interrupts += 1
+        self.event_queue.stop_before(self.event_queue.now, 0)
+
     def run_to(self, horizon: int) -> None:
         """Fire all events up to and including the time `horizon` (ns), or until `stop`."""
-        while True:
+        while not self.interrupts:
             if self.is_stopped:
                 horizon = self.event_queue.now
             at, before = self._next_simpy_event()
             self.event_queue.run(min(at, horizon), before if at <= horizon else AFTER_ALL_EVENTS)
-            if self._next_simpy_event() != (at, before):
-                # An event in the fast queue has just scheduled an earlier SimPy event.
+            if self.interrupts or self._next_simpy_event() != (at, before):
+                # The fast queue has stopped early, such as for a SimPy event that it scheduled.
                 continue
             if at > horizon:
-                break
+                self.event_queue.now = horizon
+                return
             self.event_queue.events += 1
             super().step()
-        self.event_queue.now = horizon
+        raise KeyboardInterrupt
 
     def step(self) -> None:
         """Fire the next event of either queue.

@@ -15,6 +15,7 @@ import yaml
 from priomon_core.yaml_text import Dumper
 from priomon_results.comparison.live_runs import STRICT
 from priomon_results.files import replace_file
+from priomon_results.protected import is_input
 from priomon_results.store import Store
 from priomon_sim.experiments.input_copies import InputCopies
 from priomon_sim.scenario.document import Scenario
@@ -25,12 +26,15 @@ if TYPE_CHECKING:
 
 def write_scenario(scenario: Scenario, path: Path, about: Iterable[str] = ()) -> None:
     """Write a scenario as YAML with every setting spelled out. Raises `OutputError`."""
-    write_settings(scenario.dump(path.parent), path, about)
+    if not is_input(path):  # a stored copy can run in its own folder
+        write_settings(scenario.dump(path.parent), path, about)
 
 
 def save_inputs(scenario: Scenario, folder: Path) -> None:
     """Save a scenario with copies of its input files and modules, so that it can be run again."""
-    write_settings(InputCopies(folder).add(scenario), folder / "scenario.yaml")
+    settings = InputCopies(folder).add(scenario)
+    if not is_input(path := folder / "scenario.yaml"):
+        write_settings(settings, path)
 
 
 def write_settings(settings: dict[str, Any], path: Path, about: Iterable[str] = ()) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from priomon_results.protected import note_input
+
 # Files that come with a data set, or that a user keeps beside it.
 OTHER_FILES = re.compile(
     r"(readme|licen[cs]e|copying|citation)\b.*|thumbs\.db|desktop\.ini"
@@ -16,7 +18,7 @@ TABLE_SUFFIXES = re.compile(r"(\.(csv|tsv|txt|dat))?(\.gz)?$", re.IGNORECASE)
 
 def list_data_files(folder: Path) -> list[Path]:
     """Return a folder's data files by name, with vm2 before vm10. Raises `OSError`."""
-    return split_entries(folder)[0]
+    return [*map(note_input, split_entries(folder)[0])]
 
 
 def split_entries(folder: Path) -> tuple[list[Path], list[Path]]:

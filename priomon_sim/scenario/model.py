@@ -28,6 +28,7 @@ from priomon_core.errors import SettingError
 from priomon_core.metrics import DEFAULT_FILTER, Metric
 from priomon_core.subclassing import is_built_in
 from priomon_results.measure.fleet import Fleet, Group
+from priomon_results.protected import note_input
 from priomon_results.stored_settings import EARLIER_FORMAT, FORMAT, FORMAT_KEY
 from priomon_sim.faults.targets import NumberedNames, match_nodes, parse_targets
 from priomon_sim.inputs.copies import hash_file
@@ -435,7 +436,7 @@ class Scenario(Settings):
 
     def locate(self, path: str) -> Path:
         """Resolve a file path in this scenario, which is relative to the scenario file."""
-        return self._folder / path
+        return note_input(self._folder / path)
 
     def source(self) -> Source:
         """Return a copy of the settings as they were written, without derived defaults."""

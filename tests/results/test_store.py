@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import math
 import shutil
 import signal
 import sqlite3
@@ -234,6 +235,7 @@ def test_interrupt_during_commit_neither_loses_nor_duplicates_rows(
 
 def test_a_killed_writer_leaves_an_interrupted_run_and_no_lock(path: Path) -> None:
     script = f"""
+import math
 import os, signal
 from priomon_results.schema import RunHeader
 from priomon_results.store import Store
@@ -568,3 +570,26 @@ def test_importing_the_store_loads_neither_matplotlib_nor_jinja() -> None:
         ).stdout
         == "[]\n"
     )
+
+
+@pytest.mark.parametrize(
+    ("mode", "trace_hash", "lag", "kept"),
+    [("sim", "a", 1, 1), ("sim", "b", 1, 2), ("sim", "a", 2, 2), ("live", "a", 1, 2)],
+)
+def test_only_a_simulation_with_the_same_results_is_replaced(
+    path, make_header, mode, trace_hash, lag, kept
+):
+    with Store(path) as store:
+        for seconds, own_hash, own_lag in ((1, "a", 1), (2, trace_hash, lag)):
+            summary = {"lag": own_lag, "wall_seconds": seconds, "age": math.nan}
+            store.begin(make_header(mode=mode)).finish(
+                "complete", wall_seconds=1, virtual_seconds=1, trace_hash=own_hash, summary=summary
+            )
+        assert len(store.runs()) == kept
+
+
+def test_finished_run_does_not_depend_on_the_log(path, make_header):
+    with Store(path) as store:
+        complete(store, make_header())
+        with closing(sqlite3.connect(f"{path.as_uri()}?immutable=1", uri=True)) as without_log:
+            assert without_log.execute("SELECT status FROM run").fetchall() == [("complete",)]
