@@ -35,8 +35,8 @@ def test_outputs_replace_neither_inputs_nor_databases():
     assert invoke("export", "scenario.db", "sample", "-o", "scenario.yaml").exit_code == 0
 
 
-@pytest.mark.parametrize(("signals", "is_summarised"), [(1, True), (2, False)])
-def test_ctrl_c_within_an_event_gives_an_interrupted_run(monkeypatch, signals, is_summarised):
+@pytest.mark.parametrize(("signals", "seconds"), [(1, 0.9), (2, None)])
+def test_ctrl_c_within_an_event_gives_an_interrupted_run(monkeypatch, signals, seconds):
     add = Windows.add
 
     def add_and_interrupt(*arguments):
@@ -53,5 +53,4 @@ def test_ctrl_c_within_an_event_gives_an_interrupted_run(monkeypatch, signals, i
         signal.signal(signal.SIGINT, previous)
     with Store("out/scenario.db", readonly=True) as store:
         [run] = store.runs()
-    assert (run.status, run.virtual_seconds) == ("interrupted", 0.9)
-    assert bool(run.summary) == is_summarised
+    assert (run.status, run.summary.get("virtual_seconds")) == ("interrupted", seconds)
