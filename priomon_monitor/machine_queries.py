@@ -134,10 +134,8 @@ class MachineQueries:
             raise PriomonError("it cannot be reached")
         url = self._client.url_of(identity)
         if url is None:
-            raise PriomonError(
-                f"{machine} cannot be queried, because it is behind NAT or has a public address "
-                f"without HTTPS; open the web page on {machine} instead"
-            )
+            obstacle = self._client.find_obstacle(identity)
+            raise PriomonError(f"{obstacle}; open the web page on {machine} instead")
         async with self._request_slots:
             if is_blocked(self._agent, identity.address):
                 await self._require_http(url)

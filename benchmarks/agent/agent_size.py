@@ -17,10 +17,13 @@ from contextlib import ExitStack
 from pathlib import Path
 from statistics import fmean
 from tempfile import TemporaryDirectory
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 import click
 import psutil
+
+from priomon_node.network.keys import Key
+from priomon_node.network.tokens import Permission, derive_token
 
 ROOT = Path(__file__).parents[2]
 AGENTS = 3
@@ -53,13 +56,16 @@ class Agent:
             if time.monotonic() > deadline:
                 raise click.ClickException(f"an agent did not start:\n{text}")
             time.sleep(0.02)
+        key = Key.parse(variables["PRIOMON_KEY"], "PRIOMON_KEY")
+        self._headers = {"Authorization": f"Bearer {derive_token(key, Permission.READ)}"}
         self.start_cpu_seconds = self.cpu_seconds()
         self.address = re.findall(r"started .*address=(\S+)", text)[0]
         self._http = re.findall(r"serving HTTP.*?(127\.0\.0\.1:\d+)", text)[0]
 
     def bytes_sent(self) -> int:
         """Return the size of all datagrams that the agent has sent."""
-        with urlopen(f"http://{self._http}/v1/status", timeout=START_TIMEOUT_SECONDS) as response:
+        request = Request(f"http://{self._http}/v1/status", headers=self._headers)
+        with urlopen(request, timeout=START_TIMEOUT_SECONDS) as response:
             return int(json.load(response)["counters"]["bytes_sent"])
 
     def cpu_seconds(self) -> float:

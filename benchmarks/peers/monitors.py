@@ -23,6 +23,8 @@ import yaml
 
 from benchmarks.peers.testbed import Machine, Testbed
 from benchmarks.peers.workload import MEMORY_KB
+from priomon_node.network.keys import Key, write_key
+from priomon_node.network.tokens import Permission, derive_token
 
 MEMORY_ALARM_PERCENT = 80
 
@@ -66,10 +68,11 @@ class Monitor(ABC):
         return False
 
 
-def get_json(machine: Machine, port: int, path: str, **query: object) -> Any:
+def get_json(machine: Machine, port: int, path: str, token: str = "", **query: object) -> Any:
+    headers = {"Authorization": f"Bearer {token}"} if token else {}
     with closing(HTTPConnection("127.0.0.1", port)) as connection:
         connection.sock = machine.connect(port)
-        connection.request("GET", f"{path}?{urlencode(query)}")
+        connection.request("GET", f"{path}?{urlencode(query)}", headers=headers)
         response = connection.getresponse()
         if response.status != 200:
             raise OSError(f"{machine.name} answered {path} with status {response.status}")
@@ -89,7 +92,9 @@ class PrioMon(Monitor):
     def start(self, testbed: Testbed) -> None:
         seed = testbed.machines[0]
         key = seed.folder / "cluster.key"
-        subprocess.run([self.program, "keygen", key], check=True, capture_output=True)
+        secret = Key.generate()
+        write_key(key, secret)
+        self._password = derive_token(secret, Permission.READ)
         config = seed.folder / "agent.yaml"
         metrics = {"memory": {"alarm": MEMORY_ALARM_PERCENT}}
         config.write_text(yaml.safe_dump({"period": self.period_seconds, "metrics": metrics}))
@@ -101,18 +106,18 @@ class PrioMon(Monitor):
             )
 
     def list_alive(self, observer: Machine) -> set[str]:
-        nodes = get_json(observer, 7947, "/v1/nodes")["nodes"]
+        nodes = get_json(observer, 7947, "/v1/nodes", self._password)["nodes"]
         return {node["name"] for node in nodes if node["state"] != "dead"}
 
     def read(self, observer: Machine, name: str) -> Reading | None:
-        (node,) = get_json(observer, 7947, f"/v1/nodes/{name}")["nodes"]
+        (node,) = get_json(observer, 7947, f"/v1/nodes/{name}", self._password)["nodes"]
         cpu, memory = (node["metrics"].get(metric) or {} for metric in ("cpu", "memory"))
         if cpu.get("value") is None or memory.get("value") is None:
             return None
         return Reading(cpu["value"], memory["value"], cpu["age_seconds"])
 
     def is_throttled(self, machine: Machine) -> bool:
-        lines = get_json(machine, 7947, "/v1/status")["slow_lines"]
+        lines = get_json(machine, 7947, "/v1/status", self._password)["slow_lines"]
         return any(line["node"] == machine.name for line in lines)
 
 

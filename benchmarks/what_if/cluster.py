@@ -11,6 +11,8 @@ from benchmarks.live.tun import address_of, carry_packets
 from benchmarks.peers.monitors import get_json
 from benchmarks.peers.testbed import Machine, Testbed
 from benchmarks.peers.workload import Usage, read_trace
+from priomon_node.network.keys import Key, write_key
+from priomon_node.network.tokens import Permission, derive_token
 from priomon_node.settings.values import GOSSIP_PORT, HTTP_PORT
 
 PRIOMON = (sys.executable, "-m", "priomon")
@@ -56,12 +58,15 @@ class Cluster:
     def __init__(self, machines: Sequence[Machine]) -> None:
         self._machines = machines
         self._key = machines[0].folder / "cluster.key"
-        subprocess.run([*PRIOMON, "keygen", self._key], check=True, capture_output=True)
+        key = Key.generate()
+        write_key(self._key, key)
+        self._password = derive_token(key, Permission.READ)
         for index, machine in enumerate(machines):
             machine.start(
                 *(*PRIOMON, "run", f"--key-file={self._key}", f"--seeds={address_of(0)}"),
                 *(f"--bind={address_of(index)}:{GOSSIP_PORT}", f"--http=0.0.0.0:{HTTP_PORT}"),
                 *("--scope=machine", "--disable-health=all"),
+                *(f"--state-dir={machine.folder / 'state'}", "--history=off"),
                 "--disable=load,swap,disk,temperature,battery",  # these would be the host's
             )
 
@@ -80,7 +85,7 @@ class Cluster:
             for machine in self._machines:
                 machine.check_programs()
             with suppress(OSError, KeyError):
-                nodes = get_json(self._machines[0], HTTP_PORT, "/v1/nodes")["nodes"]
+                nodes = get_json(self._machines[0], HTTP_PORT, "/v1/nodes", self._password)["nodes"]
                 bounds = [node["metrics"]["cpu"]["bound"] for node in nodes]
                 if bounds == [bound] * len(self._machines):
                     return

@@ -103,7 +103,7 @@ class OutputExchange:
         peer = next((peer for peer in live_peers(self._agent) if peer.name == name), None)
         if peer is None:
             raise OutputError(f"the output is on {name}, which is stopped or cannot be reached")
-        problem = "it is behind NAT, or has a public address without HTTPS"
+        problem = self._client.find_obstacle(peer)
         if url := self._client.url_of(peer):
             get = partial(self._client.get, url, f"{ENCRYPTED_PATH}/{run.output_id}", "encrypted")
             try:

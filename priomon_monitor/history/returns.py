@@ -42,6 +42,7 @@ DETECTION_SECONDS, DETECTION_ROUNDS = 60, 10
 
 class _Attempt(NamedTuple):
     due: int  # ns
+    peer_key: int
     failures: int = 0
 
 
@@ -87,7 +88,7 @@ class Returns:
         agent, registry, now = self._agent, self._agent.registry, self._agent.now_ns()
         self._drop_obsolete_gaps()
         live = {peer.name: peer for peer in live_peers(agent)}
-        first_attempt = _Attempt(now + SETTLE_NS + rank_of(agent.node) * TURN_NS)
+        first_due = now + SETTLE_NS + rank_of(agent.node) * TURN_NS
         attempts, self._attempts = self._attempts, {}
         due = {}
         for name, gaps in self._gaps.by_node.items():
@@ -98,7 +99,10 @@ class Returns:
             if gaps[-1].until == inf:
                 self._end_gap(name, peer)
                 attempts.pop(name, None)
-            self._attempts[name] = attempts.get(name, first_attempt)
+            attempt = attempts.get(name)
+            if attempt is None or attempt.peer_key != peer.key:  # a restart may be an upgrade
+                attempt = _Attempt(first_due, peer.key)
+            self._attempts[name] = attempt
             if self._attempts[name].due <= now:
                 due[gaps[-1]] = peer
         return due
@@ -124,15 +128,14 @@ class Returns:
         """Return why a machine is never asked for its gaps, or "" if no reason is known."""
         if self._agent.identity.budget or (peer and peer.budget):
             return "a data budget rules out fetching it"
-        if peer and self._client.url_of(peer) is None:
-            return "the machine cannot be asked over HTTP"
-        return ""
+        return self._client.find_obstacle(peer) if peer else ""
 
     async def _ask(self, gap: Gap, peer: Identity) -> None:
         """Fetch one gap from its machine, or note why that is not possible."""
         agent, url = self._agent, self._client.url_of(peer)
         if (obstacle := self._find_obstacle(peer)) or url is None:
-            self._postpone(gap, GapState.UNAVAILABLE, obstacle)
+            is_temporary = self._client.awaits_upgrade(peer)
+            self._postpone(gap, GapState.FAILED if is_temporary else GapState.UNAVAILABLE, obstacle)
         else:
             since = gap.since - DETECTION_SECONDS - DETECTION_ROUNDS * agent.period / SECOND
             # After a crash, the backfill starts at the newest block, so save the older ones first.
@@ -152,6 +155,6 @@ class Returns:
 
     def _postpone(self, gap: Gap, state: GapState, reason: str) -> None:
         self._gaps.obstacles[gap.node] = state, reason
-        failures = self._attempts[gap.node].failures
+        _, peer_key, failures = self._attempts[gap.node]
         delay = RETRY_SECONDS[min(failures, len(RETRY_SECONDS) - 1)] * SECOND
-        self._attempts[gap.node] = _Attempt(self._agent.now_ns() + delay, failures + 1)
+        self._attempts[gap.node] = _Attempt(self._agent.now_ns() + delay, peer_key, failures + 1)

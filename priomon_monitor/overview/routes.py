@@ -15,7 +15,7 @@ from priomon_core.state.identity import Address
 from priomon_monitor.overview.combined import Overview
 from priomon_node.cluster.data_usage import DataUsage, ResourceUsage
 from priomon_node.cluster.slow_lines import SlowLineNotices
-from priomon_node.network.tokens import Tokens
+from priomon_node.network.tokens import Holder, Permission, Tokens
 from priomon_node.runtime.types import Json
 from priomon_node.web.endpoints import endpoint, is_admin
 from priomon_node.web.streams import Stream, live_updates
@@ -72,7 +72,7 @@ class LiveApi:
         return Stream(live_updates(poll), self._stop)
 
     def _live_update(self, request: Request, revision: int) -> tuple[int, Json]:
-        login_time, key = request.scope.get("since"), request.scope.get("key")
+        holder = request.scope.get("holder") or Holder(Permission.READ)
         revision, changes = self._changes_since(self._tracker, revision)
         http = self._get_http()
         return revision, changes | {
@@ -82,7 +82,8 @@ class LiveApi:
             "has_history": self._has_history,
             "is_catching_up": not self._evaluator.freshness.may_act(self._agent.now_ns()),
             "may_change": is_admin(request),
-            "ticket": self._tokens.issue_ticket(login_time, key),
+            "login": holder.login and ("reader" if holder.role is Permission.READ else "admin"),
+            "ticket": self._tokens.issue_ticket(holder),
             "port": http and http.port,
         }
 

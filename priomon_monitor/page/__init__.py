@@ -1,5 +1,7 @@
 """The web page. It is written in Preact, without a build step; start at static/frame/app.js."""
 
-from priomon_node.features import Feature
+from priomon_node.features import Command, Feature, Heading
 
-FEATURE = Feature(serves_page=True)
+FEATURE = Feature(
+    commands=(Command("priomon_monitor.page.commands:login", Heading.SET_UP),), serves_page=True
+)

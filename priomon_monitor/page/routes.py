@@ -2,8 +2,6 @@
 
     GET  /              the page, whose script follows /v1/live; clients such as curl get the text
     GET  /text          all machines as text, for browsers without JavaScript
-    GET  /login         the login form; with ?ticket= from another agent, it logs in directly
-    POST /login         logs in or out
     GET  /static/...    scripts and style sheets
 
 A proxy may serve all this under a prefix, so the page and its redirects use relative paths.
@@ -14,28 +12,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path
-from urllib.parse import parse_qs
 
 from starlette.requests import Request
-from starlette.responses import (
-    HTMLResponse,
-    PlainTextResponse,
-    RedirectResponse,
-    Response,
-)
+from starlette.responses import HTMLResponse, PlainTextResponse, Response
 from starlette.routing import Route
 
-from priomon_node.network.tokens import Tokens
 from priomon_node.runtime.types import Json
-from priomon_node.web.access import (
-    SECURITY_HEADERS,
-    clear_cookies,
-    set_login_cookie,
-    set_ticket_cookie,
-)
+from priomon_node.web.access import SECURITY_HEADERS
 from priomon_node.web.registry import Registry
 from priomon_node.web.responses import accepts_html, challenge_headers, json_error, static_files
-from priomon_node.web.server import read_body
 
 PAGE_FOLDER = Path(__file__).parent
 # The page checks the health of other agents, so that it can fail over to one of them.
@@ -43,12 +28,12 @@ PAGE_SECURITY_POLICY = SECURITY_HEADERS["content-security-policy"].replace(
     "connect-src 'self'", "connect-src 'self' http: https:"
 )
 TEXT_REFRESH_SECONDS = 5
-MAX_FORM_BYTES = 4 << 10
 # Importing `html.escape` would cost 0.3 MB.
 HTML_ESCAPES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#x27;"})
 PASSWORD_HINT = (
     "Enter the read-only password, or the admin password to make changes. "
-    "To see them, run <code>priomon up</code> in a terminal on any machine of the cluster."
+    "To see them, run <code>priomon up</code> in a terminal on any machine of the cluster, with "
+    "<code>sudo</code> for a service."
 )
 TOKEN_HINT = "This machine uses token files. Enter a read token, or an admin token to make changes."
 # The folders of the modules that the page needs at once. It loads those in admin/ on first use.
@@ -58,9 +43,8 @@ PRELOADED_FOLDERS = ("vendor", "lib", "components", "frame", "dialogs", "views")
 class Pages:
     """The request handlers of the web page."""
 
-    def __init__(self, get_overview: Callable[[], Json], tokens: Tokens) -> None:
+    def __init__(self, get_overview: Callable[[], Json]) -> None:
         self._get_overview = get_overview
-        self._tokens = tokens
 
     def register(self, registry: Registry) -> None:
         """Add the page, and show errors as pages to browsers."""
@@ -68,8 +52,6 @@ class Pages:
         registry.routes += [
             Route("/", self.show_page),
             Route("/text", self.show_text),
-            Route("/login", self.show_login_form),
-            Route("/login", self.submit_login_form, methods=["POST"]),
             static_files(PAGE_FOLDER / "static"),
         ]
 
@@ -86,34 +68,13 @@ class Pages:
         headers = {"content-security-policy": PAGE_SECURITY_POLICY}
         return HTMLResponse(_render(request, "index"), headers=headers)
 
-    async def show_login_form(self, request: Request) -> Response:
-        ticket = request.query_params.get("ticket", "")
-        if self._tokens.ticket_login_time(ticket) is None:
-            return HTMLResponse(_render(request, "login"))
-        redirect = RedirectResponse(_root_path(request), 303)
-        set_ticket_cookie(request, redirect.headers, ticket)
-        return redirect
-
-    async def submit_login_form(self, request: Request) -> Response:
-        form = parse_qs((await read_body(request, MAX_FORM_BYTES)).decode(errors="replace"))
-        redirect = RedirectResponse(_root_path(request), 303)
-        if "logout" in form:
-            clear_cookies(request, redirect)
-            return redirect
-        password = form.get("password", [""])[0].strip()
-        if self._tokens.permission_of(password) is None:
-            with_error = _render(request, "login").replace('role="alert" hidden', 'role="alert"')
-            return HTMLResponse(with_error, 401)
-        set_login_cookie(request, redirect, password, remember="remember" in form)
-        return redirect
-
 
 def error_response(request: Request, status: int, reason: str) -> Response:
     """Return an error as a page for browsers, or as {"error": reason} for programs."""
     if not accepts_html(request):
         return json_error(request, status, reason)
     if status == 401:
-        return HTMLResponse(_render(request, "login"), status, challenge_headers(status))
+        return HTMLResponse(render_login_form(request), status, challenge_headers(status))
     sentence = reason[:1].upper() + reason[1:]
     if not sentence.endswith((".", "?")):
         sentence += "."
@@ -121,11 +82,17 @@ def error_response(request: Request, status: int, reason: str) -> Response:
     return HTMLResponse(page, status)
 
 
+def render_login_form(request: Request, problem: str = "") -> str:
+    """Return the login form, with a sentence about what went wrong."""
+    page = _render(request, "login").replace("{problem}", problem)
+    return page.replace('role="alert" hidden', 'role="alert"') if problem else page
+
+
 def _render(request: Request, name: str) -> str:
     """Return an HTML file with its {hint}, {preloads} and {root} placeholders filled in."""
     hint = TOKEN_HINT if request.scope.get("has_token_files") else PASSWORD_HINT
     template = (PAGE_FOLDER / f"{name}.html").read_text("utf-8")
-    root = _root_path(request).translate(HTML_ESCAPES)
+    root = root_path(request).translate(HTML_ESCAPES)
     page = template.replace("{hint}", hint).replace("{preloads}", _preload_links())
     return page.replace("{root}", root)
 
@@ -141,7 +108,7 @@ def _preload_links() -> str:
     return "\n".join(f'<link rel="modulepreload" href="{{root}}{path}">' for path in paths)
 
 
-def _root_path(request: Request) -> str:
+def root_path(request: Request) -> str:
     """Return the page's location: the prefix that a proxy reports, or else a relative path."""
     if prefix := request.headers.get("x-forwarded-prefix"):
         return f"{prefix.rstrip('/')}/"

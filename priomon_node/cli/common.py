@@ -19,15 +19,7 @@ from priomon_core.errors import PriomonError, SettingError
 from priomon_core.state.identity import is_plain_name
 from priomon_core.text_files import NOT_UNICODE, decode_text
 from priomon_node.client.nodes import connect
-from priomon_node.network.keys import Keyring
-from priomon_node.network.tokens import (
-    TOKEN_VARIABLES,
-    Permission,
-    derive_local_token,
-    derive_token,
-    find_local_token,
-    find_token,
-)
+from priomon_node.network.tokens import TOKEN_VARIABLES, Permission
 from priomon_node.settings.ambiguities import describe_ambiguity
 from priomon_node.settings.default_paths import DEFAULT_URL, local_agent_url
 from priomon_node.settings.values import RawValue, parse_duration
@@ -109,14 +101,13 @@ def open_client(
 
     Raises `click.UsageError` or `PriomonError`.
     """
-    from priomon_node.client.http_client import Client
+    from priomon_node.client.credentials import create_client
 
     url = url or local_agent_url(os.environ)
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or not parts.netloc:
         raise click.UsageError(f"--url {url}: expected something like {DEFAULT_URL}")
-    token, local_token = _credentials(token_file, key_file)
-    return Client(url, token, ca_file, local_token=local_token)
+    return create_client(url, Permission.COMMAND, token_file, key_file, ca_file)
 
 
 def agent_options(command: Callable[..., None]) -> Callable[..., None]:
@@ -138,16 +129,6 @@ def agent_options(command: Callable[..., None]) -> Callable[..., None]:
             command(client, **arguments)
 
     return with_client
-
-
-def _credentials(token_file: Path | None, key_file: Path | None) -> tuple[str | None, str | None]:
-    """Return the bearer token, and the token that is valid only on the agent's own machine."""
-    keyring = Keyring.load(key_file, {}) if key_file else None
-    if keyring:
-        key = keyring.keys[0]
-        return derive_token(key, Permission.COMMAND), derive_local_token(key)
-    token = find_token(os.environ, Permission.COMMAND, token_file)
-    return token, find_local_token(os.environ, token_file)
 
 
 def complete_machine_name(

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import os
 import shlex
+import socket
 import sys
 from collections.abc import Iterable
 from contextlib import closing, suppress
+from http import HTTPStatus
 from typing import TYPE_CHECKING
 
 import click
@@ -18,15 +20,16 @@ from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import local_address_of
 from priomon_node.cli import systemd
-from priomon_node.cli.passwords import admin_password_rows
+from priomon_node.cli.passwords import is_unlogged_terminal, password_rows
 from priomon_node.cli.root_services import (
     ROOT_SERVICE_FLAGS,
 )
 from priomon_node.cli.saved_options import load_options
+from priomon_node.cluster.logins import LINK_SECONDS
 from priomon_node.features import has_page
 from priomon_node.network.invitations import InvitationError
 from priomon_node.network.keys import Keyring
-from priomon_node.network.tokens import Permission, derive_token, find_local_token, find_token
+from priomon_node.network.tokens import Permission, derive_local_token, find_token
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.default_paths import find_agent_paths
@@ -49,30 +52,35 @@ def format_greeting(
     title: str,
     host: str,
     http: Address | None,
-    password: str | None,
+    link: str,
     rows: Iterable[Row],
     invitation: str = "",
     scheme: str = "http",
 ) -> str:
-    """Format the startup summary: the web page's URL, extra `rows`, and how to add a machine."""
+    """Format the startup summary: the web page's URL, extra `rows`, and how to add a machine.
+
+    `link` is the path of a link that logs in, or "".
+    """
     table: list[Row] = []
     if http is not None:
         http_label = "Page" if has_page() else "HTTP API"
-        local_row = (http_label, f"{scheme}://localhost:{http.port}", "")
-        remark = f"password {password}" if password else ""
+        local_row = (http_label, f"{scheme}://localhost:{http.port}{link}", "")
         if http.host in ("127.0.0.1", "::1", "localhost"):
             table.append(local_row)
         elif http.host in ("0.0.0.0", "::"):
             table.append(local_row)
-            table.append(("From elsewhere", f"{scheme}://{Address(host, http.port)}", remark))
+            table.append(("From elsewhere", f"{scheme}://{Address(host, http.port)}{link}", ""))
         else:  # the agent listens at this one address, so localhost would not work
-            table.append((http_label, f"{scheme}://{http}", remark))
+            table.append((http_label, f"{scheme}://{http}{link}", ""))
+        if link:
+            renewal = f"`{COMMAND_PREFIX} login` prints a new link"
+            table.append(("", f"logs in once, within {LINK_SECONDS // 60} min; {renewal}", ""))
+    table += rows
     if not invitation:
         table.append(INVITE_ROW)
-    table += rows
 
     label_width = max(len(label) for label, _, _ in table)
-    value_width = max(len(value) for _, value, _ in table)
+    value_width = max((len(value) for _, value, remark in table if remark), default=0)
     lines = ["", f"  {click.style('●', fg='green')} {click.style(title, bold=True)}", ""]
     for label, value, remark in table:
         dim_label = click.style(label.ljust(label_width), dim=True)
@@ -84,34 +92,34 @@ def format_greeting(
     return "\n".join([*lines, ""])
 
 
-def read_only_password(settings: AgentSettings, keyring: Keyring | None) -> str | None:
-    """Return the page's read-only password, or None if there is no key or there are token files."""
-    if keyring is None or settings.http_token_file or settings.http_command_token_file:
-        return None
-    return derive_token(keyring.keys[0], Permission.READ)
-
-
 def url_scheme(settings: AgentSettings) -> str:
     return "http" if settings.http_tls_certificate is None else "https"
 
 
-def local_client(settings: AgentSettings, permission: Permission | None = None) -> Client:
-    """Return a client for the agent on this machine.
+def local_client(settings: AgentSettings) -> Client:
+    """Return a client for the agent on this machine, which is an admin if it can read the key.
 
-    Pass `permission` to authenticate with a token; read-only requests need none. With TLS, the
-    client trusts only the agent's own certificate file.
+    With TLS, the client trusts only the agent's own certificate file.
     """
     from priomon_node.client.http_client import Client
 
     assert settings.http is not None
     host = "127.0.0.1" if settings.http.host in ("0.0.0.0", "::") else settings.http.host
+    keyring = _load_keyring(settings)
     return Client(
         f"{url_scheme(settings)}://{Address(host, settings.http.port)}",
-        None if permission is None else find_token(os.environ, permission),
+        find_token(os.environ),
         settings.http_tls_certificate,
         any_name=True,
-        local_token=find_local_token(os.environ),
+        local_token=derive_local_token(keyring.keys[0]) if keyring else None,
     )
+
+
+def _load_keyring(settings: AgentSettings) -> Keyring | None:
+    """Return the keys in these settings, or None if the user cannot read them."""
+    with suppress(PriomonError):
+        return Keyring.load(settings.key_file, os.environ)
+    return None
 
 
 def local_greeting(settings: AgentSettings, title: str, rows: Iterable[Row]) -> str | None:
@@ -121,23 +129,29 @@ def local_greeting(settings: AgentSettings, title: str, rows: Iterable[Row]) -> 
     """
     if settings.http is None:
         return None
+    link = ""
     try:
         with closing(local_client(settings)) as client:
             status = client.request("GET", "/v1/status", "uptime_seconds")
-    except PriomonError:
-        return None
+            if is_unlogged_terminal(sys.stderr):
+                with suppress(PriomonError):  # there may be no page, or no read token
+                    link = client.request("POST", "/v1/login-links", "path")["path"]
+    except PriomonError as error:
+        if getattr(error, "status", None) != HTTPStatus.UNAUTHORIZED:
+            return None
+        command = systemd.command_line("up", root=True)
+        rows = [("Passwords", command, "this user cannot read the agent's key"), *rows]
+        name = socket.gethostname()
+        return format_greeting(
+            f"An agent {title}", name, settings.http, "", rows, scheme=url_scheme(settings)
+        )
 
-    # Show passwords only if the user can read the key, and it is the one that the agent uses.
-    password = None
-    with suppress(PriomonError):
-        keyring = Keyring.load(settings.key_file, os.environ)
-        if keyring and keyring.keys[0].name == status["keys"][0]["id"]:
-            password = read_only_password(settings, keyring)
-            rows = [*admin_password_rows(settings, keyring, sys.stderr), *rows]
+    keyring = _load_keyring(settings)
+    if keyring and [keyring.keys[0].name] == [key["id"] for key in status["keys"][:1]]:
+        rows = [*password_rows(settings, keyring, sys.stderr), *rows]
     heading = f"{status['name']} {title}"
     host = parse_address(status["address"]).host
-    scheme = url_scheme(settings)
-    return format_greeting(heading, host, settings.http, password, rows, scheme=scheme)
+    return format_greeting(heading, host, settings.http, link, rows, scheme=url_scheme(settings))
 
 
 def saved_option_rows() -> list[Row]:
@@ -164,13 +178,16 @@ def print_greeting(program: Program) -> None:
         return
     agent = program.agent
     settings = program.settings
+    is_private = is_unlogged_terminal(sys.stderr)
+    has_reader = Permission.READ in program.tokens.permissions.values()
+    link = program.logins.create_link() if is_private and has_reader and has_page() else ""
     invitation = ""
-    if agent.is_alone and not agent.is_cut_off and not settings.seeds:
+    if is_private and agent.is_alone and not agent.is_cut_off and not settings.seeds:
         # This fails if no other machine could reach this one. `priomon invite` explains why.
         with suppress(InvitationError):
             invitation = program.invitations.invite(INVITATION_SECONDS, INVITATION_USES)["line"]
 
-    rows = [*admin_password_rows(settings, program.keyring, sys.stderr), *saved_option_rows()]
+    rows = [*password_rows(settings, program.keyring, sys.stderr), *saved_option_rows()]
     if systemd.has_systemd() or IS_MACOS or IS_WINDOWS:
         flags = ROOT_SERVICE_FLAGS if systemd.has_systemd() else []
         command = systemd.command_line("up", "--service", *flags, root=True)
@@ -179,7 +196,7 @@ def print_greeting(program: Program) -> None:
         f"{agent.identity.name} is up",
         local_address_of(agent.identity.address).host,
         program.http,
-        read_only_password(settings, program.keyring),
+        link,
         rows,
         invitation,
         url_scheme(settings),

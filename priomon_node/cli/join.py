@@ -38,7 +38,6 @@ from priomon_node.cli.up import COMMON_SETTINGS, SERVICE_OPTION, refuse_second_a
 from priomon_node.network.errors import LIKELY_CAUSES, error_name
 from priomon_node.network.invitations import FILE as INVITATIONS
 from priomon_node.network.keys import Key, Keyring
-from priomon_node.network.tokens import Permission
 from priomon_node.network.udp import MAX_DATAGRAM_BYTES, bind_towards, to_sockaddr
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.default_paths import find_agent_paths
@@ -169,7 +168,7 @@ def can_join_while_running(settings: AgentSettings, name: object) -> bool:
 def join_while_running(settings: AgentSettings, save_cluster: Callable[[], None]) -> None:
     """Save the new cluster's files, reload the running agent, and wait for its first peer."""
     try:
-        with closing(local_client(settings, Permission.COMMAND)) as agent:
+        with closing(local_client(settings)) as agent:
             # Machines that were invited earlier must not get the new cluster's keys.
             agent.request("DELETE", "/v1/invitations", "ended")
             response = agent.request("DELETE", "/v1/shared-state", "left_behind")

@@ -1,13 +1,14 @@
-"""Decides where `priomon up` may print the admin password.
+"""Decides where `priomon up` may print passwords, invitations and links that log in.
 
-The admin password lets its holder silence alerts, redirect notifications and add machines, so it
-must not end up in a log. A file or a pipe cannot be told apart from a log. The password is
-therefore printed on terminals only.
+They must not end up in a log. A file or a pipe cannot be told apart from a log, so they are printed
+on terminals only.
 """
 
 from __future__ import annotations
 
 import os
+from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING, TextIO
 
 from priomon_node.features import has_page
@@ -17,29 +18,38 @@ if TYPE_CHECKING:
     from priomon_node.network.keys import Keyring
     from priomon_node.settings.agent import AgentSettings
 
-LABEL = "Admin password"
 CONTAINER_MAIN_PID = 1
+_TERMINAL_FIELD = 4  # the index of `tty_nr` among the fields after `comm`; see proc(5)
 
 
-def admin_password_rows(
+def password_rows(
     settings: AgentSettings, keyring: Keyring | None, output: TextIO
 ) -> list[tuple[str, str, str]]:
-    """Return the startup summary's row for the admin password, as a list of at most one row.
+    """Return the startup summary's rows for the two passwords.
 
-    The password is shown only if `output` is a terminal that is not being logged. There is no row
-    if the agent serves no web page, or if token files replace the cluster's passwords.
+    There are none if the agent serves no HTTP, or if token files replace the passwords.
     """
     has_token_files = settings.http_token_file or settings.http_command_token_file
     if settings.http is None or keyring is None or has_token_files:
         return []
-    if not _is_unlogged_terminal(output):
-        return [(LABEL, "not shown here", "run `priomon up` in a terminal to see it")]
+    if not is_unlogged_terminal(output):
+        return [("Passwords", "not shown here", "run `priomon up` in another terminal to see them")]
+    key = keyring.keys[0]
     purpose = "to silence alerts and change rules on the page" if has_page() else "to make changes"
-    return [(LABEL, derive_token(keyring.keys[0], Permission.COMMAND), purpose)]
+    return [
+        ("Read password", derive_token(key, Permission.READ), "for other browsers and Prometheus"),
+        ("Admin password", derive_token(key, Permission.COMMAND), purpose),
+    ]
 
 
-def _is_unlogged_terminal(output: TextIO) -> bool:
-    # `docker run --tty` gives a container's main process a terminal, and copies its output into
-    # `docker logs`.
-    is_container_main = CONTAINER_MAIN_PID in (os.getpid(), os.getppid())
-    return output.isatty() and not is_container_main
+def is_unlogged_terminal(output: TextIO) -> bool:
+    """Return whether a person reads `output`, and no log keeps it.
+
+    `docker run --tty` gives a container's main process a terminal, and copies it to `docker logs`.
+    """
+    if not output.isatty() or CONTAINER_MAIN_PID in (os.getpid(), os.getppid()):
+        return False
+    with suppress(OSError, ValueError, IndexError):  # only Linux has this file
+        fields = Path(f"/proc/{CONTAINER_MAIN_PID}/stat").read_text().rpartition(")")[2].split()
+        return int(fields[_TERMINAL_FIELD]) != os.fstat(output.fileno()).st_rdev
+    return True

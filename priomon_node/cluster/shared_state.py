@@ -15,6 +15,7 @@ from priomon_core.shared.filesystems import (
     publish_filesystems,
     read_filesystems,
 )
+from priomon_core.shared.status import StatusItem
 from priomon_node.agent import Agent
 from priomon_node.cluster.encrypted_table import EncryptedEntries
 from priomon_node.cluster.persistence import store_file
@@ -26,6 +27,7 @@ from priomon_node.state.directory import StateDirectory
 PUBLISH_INTERVAL_NS = 5 * SECOND
 SAVE_INTERVAL_SECONDS = 1.0
 WARNING_PERCENT = 80
+STATELESS_TOPIC = "stateless"  # in the status store, of agents without a state directory
 
 # For each store: what it holds, and how to make room.
 _ADVICE = {
@@ -64,6 +66,18 @@ class SharedState:
             store_file(agent, stores.members),
         ]
         self._incidents = [store_file(agent, stores.incidents)]
+
+    def publish_statelessness(self) -> None:
+        """Tell the peers if this agent has no state directory."""
+        items = {"agent": StatusItem("1", importance=100)} if self._state.folder is None else {}
+        self._stores.status.publish(STATELESS_TOPIC, items, self._agent.now_ns())
+
+    def is_kept(self) -> bool:
+        """Return whether any member keeps the configuration across a restart."""
+        if self._state.folder is not None:
+            return True
+        stateless = {self._agent.identity.name, *self._stores.status.machines_with(STATELESS_TOPIC)}
+        return bool(self._agent.registry.members.keys() - stateless)
 
     async def commit(self) -> str | None:
         """Save changes made by users. Return None on success, or else an error message."""

@@ -12,12 +12,13 @@ import socket
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from errno import EMFILE, ENFILE, ENOBUFS, ENOMEM
-from ipaddress import ip_address
+from ipaddress import ip_address, ip_network
 from typing import NamedTuple
 
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
 from priomon_node.network.udp import (
+    IPV4_MAPPED_PREFIX,
     UdpTransport,
     bind,
     families,
@@ -30,6 +31,7 @@ from priomon_node.settings.values import is_loopback
 
 # These errors mean that the machine is short of resources, and say nothing about the network.
 RESOURCE_ERRORS = (EMFILE, ENFILE, ENOBUFS, ENOMEM)
+PUBLIC_IPV6 = ip_network("2000::/3")  # overlay networks such as Yggdrasil use other ranges
 LOOPBACK_HOSTS = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
 # Documentation addresses (RFC 5737, RFC 3849), which are routed by the default route.
 DEFAULT_ROUTE_TARGETS = {
@@ -226,6 +228,22 @@ def is_local(host: str) -> bool:
     # The kernel sends to a local address from that same address. Testing with bind() would not
     # work, because with ip_nonlocal_bind it succeeds for any address.
     return is_loopback(host) or _route_source(Address(host, 9)) == host
+
+
+def is_on_internet(host: str) -> bool:
+    """Return whether `host` is a public address that belongs to neither this machine nor its LAN.
+
+    Home networks have public IPv6 addresses, all in one /64. Raises `OSError` if out of resources.
+    """
+    try:
+        address = ip_address(host.removeprefix(IPV4_MAPPED_PREFIX))
+    except ValueError:
+        return False
+    if not address.is_global or (address.version == 6 and address not in PUBLIC_IPV6):
+        return False
+    own = _route_source(Address(str(address), 9))
+    bits = 64 if address.version == 6 else 32
+    return own is None or ip_address(own) not in ip_network((address, bits), strict=False)
 
 
 def _route_source(target: Address) -> str | None:

@@ -9,16 +9,19 @@ passwords.
 rotated without an interruption: add the new one on every agent, give it to every client, then
 remove the old one.
 
-The *local token* keeps the command line working when there are token files. It is also derived from
-the key, but it is never shown, and an agent accepts it only from its own machine.
+The *local token* is what commands send to their own machine's agent, with or without token files.
+It is also derived from the key, but it is never shown, and an agent accepts it only from its own
+machine.
 
 A *ticket* is a timestamp signed with the cluster's key. It grants read access on every agent for a
-few minutes. Agents learn each other's addresses by gossip and cannot trust them, so they send each
-other tickets and never tokens.
+few minutes. Agents send each other tickets, and a page takes one along when it moves to another
+agent. A page's ticket names its *login*, and ends with it.
 """
 
 from __future__ import annotations
 
+import re
+import secrets
 import time
 from base64 import b32encode
 from collections.abc import Callable, Mapping, Sequence
@@ -27,6 +30,7 @@ from enum import IntEnum
 from hashlib import blake2b
 from hmac import compare_digest
 from pathlib import Path
+from typing import NamedTuple
 
 from priomon_node.network.keys import Key, Keyring, KeyringError, read_secrets
 from priomon_node.settings.default_paths import find_agent_paths
@@ -37,6 +41,7 @@ MAKE_TOKEN_ADVICE = "make one with `openssl rand -hex 32`"
 TICKET_TTL_SECONDS = 300  # also the tolerated clock difference
 # How long a browser can keep renewing its ticket without presenting a token.
 MAX_TICKET_SESSION_SECONDS = 43_200
+LOGIN_SECONDS = 30 * 24 * 3600  # no login lasts longer; the login form names this time
 
 
 class Permission(IntEnum):
@@ -44,6 +49,44 @@ class Permission(IntEnum):
 
     READ = 1
     COMMAND = 2
+
+
+class Login(NamedTuple):
+    """A browser's login, from the Unix time `time`. `id` is in hexadecimal."""
+
+    time: int
+    id: str
+
+    def __str__(self) -> str:
+        return f"{self.time}_{self.id}"
+
+    @classmethod
+    def start(cls) -> Login:
+        """Return a new login."""
+        return cls(int(time.time()), secrets.token_hex(8))
+
+    @classmethod
+    def parse(cls, text: str) -> Login | None:
+        """Return the login that `str` has turned into `text`, or None for any other text."""
+        match = re.fullmatch("([0-9]{1,12})_([0-9a-f]{1,16})", text)
+        return match and cls(int(match[1]), match[2])
+
+    @property
+    def seconds_left(self) -> float:
+        """The time until it expires. One that a wrong clock has dated ahead cannot last years."""
+        return LOGIN_SECONDS - abs(time.time() - self.time)
+
+
+class Holder(NamedTuple):
+    """A client that has presented valid credentials."""
+
+    role: Permission
+    """What its token or login allows. A ticket remembers the role, but allows only reading."""
+    key: Key | None = None
+    """The cluster key from which the credentials were derived."""
+    login: Login | None = None
+    since: float | None = None
+    """With a ticket, the Unix time at which it last presented a token or a cookie; 0 for agents."""
 
 
 class Tokens:
@@ -62,8 +105,9 @@ class Tokens:
     ) -> None:
         self._files = {Permission.READ: reading, Permission.COMMAND: commanding}
         self._load_keys = load_keys
-        self.trusts_localhost = reading is None and commanding is None
-        """Whether programs on this machine need no token."""
+        self.are_derived = reading is None and commanding is None
+        """Whether the tokens are the two passwords, and do not come from files."""
+        self.is_logged_out: Callable[[Login], bool] = lambda _: False
         self.permissions: dict[str, Permission] = {}
         self.keys: tuple[Key, ...] = ()
         """The keys whose tickets are accepted. The first one signs new tickets."""
@@ -88,7 +132,7 @@ class Tokens:
                     warnings.append(warning)
         keyring = self._load_keys()
         keys = () if keyring is None else keyring.keys
-        if self.trusts_localhost:
+        if self.are_derived:
             found = {
                 derive_token(key, permission): permission
                 for key in keys
@@ -97,7 +141,7 @@ class Tokens:
         has_lost_token = not self.permissions.keys() <= found.keys()
         if has_lost_token or not set(self.keys) <= set(keys):
             self.revocations += 1
-        if has_lost_token and not self.trusts_localhost:
+        if has_lost_token and not self.are_derived:
             self._tokens_revoked_at = time.time()
         self.permissions, self.keys, self.warnings = found, keys, warnings
 
@@ -136,57 +180,56 @@ class Tokens:
                     return key
         return None
 
-    def issue_ticket(self, login_time: float | None = None, key: Key | None = None) -> str:
-        """Return a ticket (a short-lived credential) for a browser that logged in at `login_time`.
+    def is_current(self, login: Login) -> bool:
+        """Return whether a login has neither expired nor been ended."""
+        return login.seconds_left > 0 and not self.is_logged_out(login)
 
-        `login_time` defaults to now. `key` is the cluster key that the browser's credentials came
-        from. Signing with it ensures that the ticket is revoked together with that key.
+    def issue_ticket(self, holder: Holder) -> str:
+        """Return a ticket for a client. It is revoked together with the holder's key and login.
 
-        The result is empty if the login is too old. It is also empty if the cluster has no key,
-        because anyone could then pose as an agent.
+        The result is empty if the client has had nothing but tickets for too long. It is also empty
+        if the cluster has no key, because anyone could then pose as an agent.
         """
-        now = time.time()
-        if login_time is None:
-            login_time = now
-        if not self.keys or now - login_time >= MAX_TICKET_SESSION_SECONDS:
+        since = time.time() if holder.since is None else holder.since
+        if not self.keys or time.time() - since >= MAX_TICKET_SESSION_SECONDS:
             return ""
-        return sign_ticket(key or self.keys[0], login_time)
+        about = (holder.login, holder.role.value) if holder.login else ()
+        return sign_ticket(holder.key or self.keys[0], since, *about)
 
-    def ticket_signer(self, ticket: str) -> Key | None:
-        """Return the cluster key that signed a ticket (a short-lived credential), or None."""
-        times, _, signature = ticket.rpartition("-")
+    def read_ticket(self, ticket: str) -> Holder | None:
+        """Return the holder of a ticket, or None if it is not valid."""
+        content, _, signature = ticket.rpartition("-")
         for key in self.keys:
-            if compare_digest(_signature(key, times).encode(), signature.encode()):
-                return key
-        return None
-
-    def ticket_login_time(self, ticket: str) -> float | None:
-        """Return when a ticket's holder last presented a token, or None for a bad ticket."""
-        if self.ticket_signer(ticket) is None:
+            if compare_digest(_signature(key, content).encode(), signature.encode()):
+                break
+        else:
             return None
-        issued_at, login_time = map(float, ticket.split("-")[:2])
-        if abs(time.time() - issued_at) > TICKET_TTL_SECONDS:
+        issued_at, since, *about = content.split("-")
+        if abs(time.time() - int(issued_at)) > TICKET_TTL_SECONDS:
             return None
+        if int(since) == 0:
+            return Holder(Permission.READ, key, None, 0)
         # A ticket does not say which token it was issued for, so removing one token revokes the
-        # earlier tickets of all browsers.
-        if 0 < login_time <= self._tokens_revoked_at + 1:  # times in tickets are rounded to seconds
+        # earlier tickets of all browsers. Times in tickets are rounded to seconds.
+        if int(since) <= self._tokens_revoked_at + 1:
             return None
-        return login_time
+        # If a ticket names no login, its time stands for one.
+        text, role, *_ = about or (f"{since}_{since}", "1")
+        login = Login.parse(text)
+        if login is None or not self.is_current(login):
+            return None
+        return Holder(Permission(int(role)), key, login, int(since))
 
 
-def sign_ticket(key: Key, login_time: float = 0) -> str:
-    """Create a ticket, which is a short-lived, signed read-only credential, valid from now.
-
-    `login_time` is when its holder last presented a token. If it is 0, the ticket cannot be
-    renewed.
-    """
-    times = f"{time.time():.0f}-{login_time:.0f}"
-    return f"{times}-{_signature(key, times)}"
+def sign_ticket(key: Key, since: float = 0, *about: object) -> str:
+    """Create a ticket that is valid from now. Without `since` (see `Holder`), it is not renewed."""
+    content = "-".join([f"{time.time():.0f}", f"{since:.0f}", *map(str, about)])
+    return f"{content}-{_signature(key, content)}"
 
 
-def _signature(key: Key, times: str) -> str:
+def _signature(key: Key, content: str) -> str:
     return blake2b(
-        times.encode(), key=key.secret, digest_size=16, person=b"priomon ticket"
+        content.encode(), key=key.secret, digest_size=16, person=b"priomon ticket"
     ).hexdigest()
 
 
@@ -204,33 +247,13 @@ def derive_local_token(key: Key) -> str:
     return blake2b(key=key.secret, digest_size=16, person=b"priomon local").hexdigest()
 
 
-def find_local_token(environment: Mapping[str, str], file: Path | None = None) -> str | None:
-    """Return the token that proves to the local agent that this user can read the cluster key.
+def find_token(environment: Mapping[str, str], file: Path | None = None) -> str | None:
+    """Return the token in `file`, or in the file that an environment variable names, or None.
 
-    Return None if the key is unreadable, or if the user chose a token file instead.
-    """
-    if file or any(environment.get(name) for name in TOKEN_VARIABLES):
-        return None
-    keys = load_local_keys(environment)
-    return derive_local_token(keys[0]) if keys else None
-
-
-def find_token(
-    environment: Mapping[str, str], permission: Permission, file: Path | None = None
-) -> str | None:
-    """Return the token that a client on this machine should send.
-
-    It is read from `file` or from the file that an environment variable names, or else derived from
-    the agent's key. The result is None if the user cannot read the key; local reads need no token.
     Raises `KeyringError` for an unusable token file.
     """
-    if file is not None:
-        return read_token(file)
-    for name in TOKEN_VARIABLES:
-        if environment.get(name):
-            return read_token(Path(environment[name]))
-    keys = load_local_keys(environment)
-    return derive_token(keys[0], permission) if keys else None
+    path = file or next(filter(None, map(environment.get, TOKEN_VARIABLES)), None)
+    return read_token(Path(path)) if path else None
 
 
 def load_local_keys(environment: Mapping[str, str]) -> Sequence[Key]:

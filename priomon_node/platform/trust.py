@@ -1,4 +1,4 @@
-"""Creates the TLS contexts of all clients: checks, channels, commands and requests to peers.
+"""Creates the TLS contexts of all clients, and that of a server whose key is not in a file.
 
 OpenSSL cannot read the macOS keychain, and sees only the root certificates that Windows has already
 downloaded. On these systems, truststore passes each chain to the system's own verifier.
@@ -10,8 +10,12 @@ import os
 import re
 import ssl
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from hashlib import sha256
 from pathlib import Path
+
+from priomon_node.platform import IS_WINDOWS
 
 USES_SYSTEM_VERIFIER = sys.platform in ("darwin", "win32")
 
@@ -45,12 +49,33 @@ def create_unverified_context() -> ssl.SSLContext:
     return context
 
 
-def compute_fingerprint(certificate: bytes) -> str:
-    """Return the SHA-256 fingerprint of a certificate in DER."""
-    return sha256(certificate).hexdigest()
+def create_server_context(certificate: bytes, private_key: bytes) -> ssl.SSLContext:
+    """Return a context that presents a short certificate. Both are in PEM. Raises `OSError`."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    with _as_file(certificate) as certificate_file, _as_file(private_key) as key_file:
+        context.load_cert_chain(certificate_file, key_file)
+    return context
+
+
+@contextmanager
+def _as_file(content: bytes) -> Iterator[Path]:
+    """Yield a path from which `ssl` can read a few bytes once. A pipe needs no writable disk."""
+    if IS_WINDOWS:
+        from tempfile import TemporaryDirectory
+
+        with TemporaryDirectory() as private_folder:
+            file = Path(private_folder, "tls.pem")
+            file.write_bytes(content)
+            yield file
+        return
+    reading, writing = os.pipe()
+    with os.fdopen(reading, "rb"):
+        with os.fdopen(writing, "wb") as pipe:
+            pipe.write(content)
+        yield Path(f"/dev/fd/{reading}")
 
 
 def read_fingerprint(file: Path) -> str | None:
-    """Return the fingerprint of the first certificate in a PEM file. Raises `OSError`."""
+    """Return the SHA-256 hash of the first certificate in a PEM file. Raises `OSError`."""
     block = re.search(f"{ssl.PEM_HEADER}[^-]+{ssl.PEM_FOOTER}", file.read_text("ascii", "ignore"))
-    return compute_fingerprint(ssl.PEM_cert_to_DER_cert(block[0])) if block else None
+    return sha256(ssl.PEM_cert_to_DER_cert(block[0])).hexdigest() if block else None

@@ -1,11 +1,11 @@
 """Access control for the HTTP servers of agents and of the orchestrator.
 
-Clients need a token (see network/tokens.py). Programs send it as a bearer token. A person types it
-once, and the browser keeps a cookie that has the time of the login, signed with the token. Programs
-on this machine need no token unless there are token files.
+Clients need a token (see network/tokens.py), even on this machine: a proxy or a tunnel makes anyone
+look local. Programs send it as a bearer token. A person types it once, and the browser keeps a
+cookie that names the login, signed with the token.
 
-Requests that a local proxy forwards do not count as local. They are recognized by the headers that
-proxies add, and those of an unconfigured nginx by its use of HTTP/1.0.
+A server with neither a key nor token files serves only this machine. It recognizes a proxy by the
+headers that proxies add, and an unconfigured nginx by its use of HTTP/1.0.
 
 Other websites run in browsers that hold the cookie. Their requests are recognized by headers that
 browsers set and scripts cannot change. Requests without a token must also have a loopback name in
@@ -18,8 +18,7 @@ reviewed in one place. Only the status page is middleware in front of that list.
 from __future__ import annotations
 
 import re
-import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from hashlib import sha256
 from hmac import new as hmac
@@ -33,15 +32,24 @@ from starlette.responses import Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from priomon_node.client.headers import LOCAL_TOKEN_HEADER
+from priomon_node.network.address import is_on_internet
 from priomon_node.network.keys import KeyringError
-from priomon_node.network.tokens import TICKET_TTL_SECONDS, Permission, Tokens
+from priomon_node.network.tokens import (
+    LOGIN_SECONDS,
+    TICKET_TTL_SECONDS,
+    Holder,
+    Login,
+    Permission,
+    Tokens,
+)
 from priomon_node.settings.values import is_loopback
 
 LIVENESS_PATHS = ("/healthz", "/readyz")  # their clients send no token, and they reveal no secrets
 STATIC_PREFIX = "/static/"  # error pages need the style sheet too
 PING_PREFIX = "/ping/"  # the rest of the path is a heartbeat's token, which its handler checks
 INSTALL_PREFIX = "/install/"  # likewise, with the download token of an invitation
-PUBLIC_PREFIXES = ("/login", STATIC_PREFIX, PING_PREFIX, INSTALL_PREFIX)
+LOGIN_PATH = "/login"
+PUBLIC_PREFIXES = (STATIC_PREFIX, PING_PREFIX, INSTALL_PREFIX)
 API_PREFIXES = ("/v1/", "/api/")  # cross-site navigation to these paths is rejected
 RELOAD_PATH = "/v1/reload"
 MAX_CONCURRENT_REQUESTS = 64  # event streams have their own limit, in streams.py
@@ -50,14 +58,16 @@ MAX_CONCURRENT_REQUESTS = 64  # event streams have their own limit, in streams.p
 COOKIE_PREFIX = "priomon"
 # Match this against single cookies: searching a whole header takes quadratic time.
 COOKIE_PATTERN = re.compile(rf"\b{COOKIE_PREFIX}[\w-]*=([\w-]+)")
-LOGIN_PATTERN = re.compile(r"([0-9]{1,12})-[0-9a-f]{64}")  # see `cookie_value`
-REMEMBER_SECONDS = 30 * 24 * 3600  # no login lasts longer; the login form names this time
 MAX_COOKIES = 32  # checked per request; each costs one hash per token
 PROXY_HEADER_PATTERN = re.compile("forwarded|via|x-(forwarded|real|client)-.*")
 
 CROSS_SITE_ERROR = (
     "this request came from another site; if you use a proxy, make it pass on the browser's Host "
     "header"
+)
+PLAIN_HTTP_ERROR = (
+    "passwords are not accepted over plain HTTP from the internet; use an SSH tunnel, a VPN, or "
+    "HTTPS with a certificate or a proxy"
 )
 ADMIN_REQUIRED_ERROR = (
     "this needs an admin token; run `priomon` as root or as the user who started the agent, "
@@ -84,9 +94,9 @@ SECURITY_HEADERS = {
 class AccessMiddleware:
     """Rejects unauthorized requests before they reach a route, and adds security headers.
 
-    `local` is the permission of programs on this machine if `tokens` trusts them. `render_error`
+    `local` is the permission of programs on this machine if there are no `tokens`. `render_error`
     turns rejections and the exceptions of handlers into responses. Handlers find the client's
-    permission in `request.auth`.
+    permission in `request.auth`, and its `Holder` under "holder" in the scope.
     """
 
     def __init__(
@@ -111,7 +121,7 @@ class AccessMiddleware:
         response_started = False
         # Makes Starlette's router raise its 404 and 405 instead of sending them.
         scope["app"] = self
-        scope["has_token_files"] = not self._tokens.trusts_localhost  # for the login form's hint
+        scope["has_token_files"] = not self._tokens.are_derived  # for the login form's hint
 
         async def send_with_headers(message: Message) -> None:
             nonlocal response_started
@@ -152,17 +162,19 @@ class AccessMiddleware:
         """Store the client's permission in the request, or return the reason for rejecting it."""
         path = request.scope["path"]
         has_tokens = bool(self._tokens.permissions)
-        is_local = self._tokens.trusts_localhost and _is_local(request, local_only=not has_tokens)
+        is_local = not has_tokens and _is_local(request)
         if not (is_local or has_tokens or path.startswith(STATIC_PREFIX)):
             return HTTPException(403, _explain_local_only(request))
         if is_cross_site(request.method, path, request.headers, needs_token=not is_local):
             return HTTPException(403, CROSS_SITE_ERROR)
         if path.startswith(PUBLIC_PREFIXES):
             return None
+        if has_tokens and self._tokens.are_derived and _is_plain_from_internet(request):
+            return HTTPException(403, PLAIN_HTTP_ERROR)
+        if path == LOGIN_PATH:
+            return None
 
-        permission = self._authenticate(request)
-        if is_local and (permission is None or permission < self._local_permission):
-            permission = self._local_permission
+        permission = self._local_permission if is_local else self._authenticate(request)
         if permission is None:
             reason = "a valid token is required: send it as `Authorization: Bearer TOKEN`"
             return HTTPException(401, reason)
@@ -174,16 +186,30 @@ class AccessMiddleware:
 
     def _authenticate(self, request: Request) -> Permission | None:
         """Return what the credentials in a request allow, or None if it has no valid ones."""
-        if _has_local_token(request, self._tokens) or self._may_load_new_credentials(request):
+        tokens, scope = self._tokens, request.scope
+        if _has_local_token(request, tokens) or self._may_load_new_credentials(request):
             return Permission.COMMAND
         bearer = _bearer_token(request)
         if bearer is None:
-            cookies = _priomon_cookies(request)
-            return self._check_logins(request, cookies) or self._check_tickets(request, cookies)
-        if permission := self._tokens.permission_of(bearer):
-            request.scope["key"] = self._tokens.key_of_token(bearer)
-            return permission
-        return self._check_tickets(request, [bearer])
+            holders = list_logins(request, tokens)
+            holder = max(holders, key=lambda each: (each.since is None, each.role), default=None)
+        elif permission := tokens.permission_of(bearer):
+            holder = Holder(permission, tokens.key_of_token(bearer))
+        else:
+            holder = tokens.read_ticket(bearer)
+        if holder is None:
+            return None
+
+        scope["holder"] = holder
+        if holder.since is not None:
+            # A page gets a fresh ticket with every response. Its stream ends early enough for it to
+            # reconnect with that ticket.
+            scope["ticket"] = tokens.issue_ticket(holder)
+            scope["max_stream_seconds"] = TICKET_TTL_SECONDS / 2
+            return Permission.READ
+        if holder.login:
+            scope["check_password"] = tokens.permission_of
+        return holder.role
 
     def _may_load_new_credentials(self, request: Request) -> bool:
         """Return whether a local admin asks for a reload, with credentials that it will load.
@@ -199,47 +225,15 @@ class AccessMiddleware:
         permission = pending.permission_of(_bearer_token(request) or "")
         return permission is Permission.COMMAND or _has_local_token(request, pending)
 
-    def _check_logins(self, request: Request, cookies: Sequence[str]) -> Permission | None:
-        """Return the highest permission of the logins that have not expired, or None."""
-        best = None
-        for login in filter(None, map(LOGIN_PATTERN.fullmatch, cookies)):
-            # A login from the future was signed by a wrong clock, and must not last for years.
-            seconds_left = REMEMBER_SECONDS - abs(time.time() - int(login[1]))
-            encode = partial(cookie_value, login_time=int(login[1]))
-            permission = self._tokens.permission_of(login[0], encode)
-            if seconds_left > 0 and permission and (best is None or permission > best):
-                best = permission
-                request.scope.update(
-                    key=self._tokens.key_of_token(login[0], encode),
-                    max_stream_seconds=seconds_left,
-                    check_password=self._tokens.permission_of,
-                )
-        return best
-
-    def _check_tickets(self, request: Request, credentials: Sequence[str]) -> Permission | None:
-        """Return `READ` if any of the credentials is a valid ticket; see network/tokens.py."""
-        for ticket in credentials:
-            login_time = self._tokens.ticket_login_time(ticket)
-            if login_time is None:
-                continue
-            # A page gets a fresh ticket with every response. Its stream ends early enough for it to
-            # reconnect with that ticket.
-            key = self._tokens.ticket_signer(ticket)
-            request.scope.update(
-                key=key,
-                since=login_time,
-                ticket=self._tokens.issue_ticket(login_time, key),
-                max_stream_seconds=TICKET_TTL_SECONDS / 2,
-            )
-            return Permission.READ
-        return None
-
     def _revocation_check(self, request: Request) -> Callable[[], bool]:
         """Return a function with which a stream checks whether its credentials were revoked."""
         checked_revocations = self._tokens.revocations
 
         def is_revoked() -> bool:
             nonlocal checked_revocations
+            holder = request.scope.get("holder")
+            if holder and holder.login and not self._tokens.is_current(holder.login):
+                return True
             if checked_revocations == self._tokens.revocations:
                 return False
             if self._authorize(request) is not None:
@@ -248,6 +242,19 @@ class AccessMiddleware:
             return False
 
         return is_revoked
+
+
+def list_logins(request: Request, tokens: Tokens) -> Iterator[Holder]:
+    """Yield the holder of each valid login or ticket in a browser's cookies."""
+    for cookie in _priomon_cookies(request):
+        login = Login.parse(cookie.partition("-")[0])
+        if login is None:
+            if holder := tokens.read_ticket(cookie):
+                yield holder
+            continue
+        encode = partial(cookie_value, login=login)
+        if (role := tokens.permission_of(cookie, encode)) and tokens.is_current(login):
+            yield Holder(role, tokens.key_of_token(cookie, encode), login)
 
 
 def confirm_admin(request: Request, password: object) -> None:
@@ -290,30 +297,29 @@ def _priomon_cookies(request: Request) -> list[str]:
     return values[-MAX_COOKIES:]  # browsers list the newest last
 
 
-def cookie_value(token: str, login_time: int | None = None) -> str:
-    """Derive the value that a browser stores instead of the token. `login_time` defaults to now."""
-    if login_time is None:
-        login_time = int(time.time())
-    signature = hmac(token.encode(), b"pages of PrioMon %d" % login_time, sha256)
-    return f"{login_time}-{signature.hexdigest()}"
+def cookie_value(token: str, login: Login | None = None) -> str:
+    """Derive the value that a browser stores instead of the token, by default for a new login."""
+    login = login or Login.start()
+    signature = hmac(token.encode(), f"pages of PrioMon {login}".encode(), sha256)
+    return f"{login}-{signature.hexdigest()}"
 
 
 def set_login_cookie(
     request: Request, response: Response, token: str, remember: bool = False
 ) -> None:
-    """Log the browser in until it is closed, or with `remember` for `REMEMBER_SECONDS`."""
-    max_age = REMEMBER_SECONDS if remember else None
+    """Log the browser in until it is closed, or with `remember` for `LOGIN_SECONDS`."""
+    max_age = LOGIN_SECONDS if remember else None
     # Without a path, the cookie applies to the login page's folder, even under a proxy's prefix.
     _set_cookie(request, response.headers, "", cookie_value(token), path=None, max_age=max_age)
 
 
 def set_ticket_cookie(request: Request, headers: MutableHeaders, ticket: str) -> None:
-    """Give the browser read access while the ticket is valid. An existing login is not affected."""
-    _set_cookie(request, headers, "-ticket", ticket, max_age=TICKET_TTL_SECONDS)
+    """Give the browser read access until the ticket expires or the browser is closed."""
+    _set_cookie(request, headers, "-ticket", ticket)
 
 
 def clear_cookies(request: Request, response: Response) -> None:
-    """Log the browser out by deleting the login and ticket cookies."""
+    """Delete the browser's login and ticket cookies."""
     _set_cookie(request, response.headers, "", "", path=None, max_age=0)
     _set_cookie(request, response.headers, "-ticket", "", max_age=0)
 
@@ -365,15 +371,25 @@ def is_cross_site(method: str, path: str, headers: Mapping[str, str], needs_toke
     return is_forgeable or not may_be_proxied
 
 
-def _is_local(request: Request, local_only: bool) -> bool:
-    """Return whether a program on this machine sent the request directly, to a loopback name.
+def _is_local(request: Request) -> bool:
+    """Return whether a request was sent directly, to a loopback name.
 
-    A server without tokens accepts only local connections (`local_only`). The client's address is
-    not checked in that case, because inside a container it is the gateway's address.
+    A server without tokens accepts only local connections. The client's address is not checked,
+    because inside a container it is the gateway's address.
     """
-    if _is_forwarded(request) or not is_loopback(_hostname(request.headers.get("host", ""))):
+    return not _is_forwarded(request) and is_loopback(_hostname(request.headers.get("host", "")))
+
+
+def _is_plain_from_internet(request: Request) -> bool:
+    """Return whether a request has crossed the internet unencrypted, perhaps to reach a proxy."""
+    headers = request.headers
+    if headers.get("x-forwarded-proto") == "http":
+        visitor = headers.get("x-forwarded-for", "").rpartition(",")[2].strip()
+        if is_on_internet(visitor):
+            return True
+    if request.client is None or request.scope.get("is_encrypted"):
         return False
-    return local_only or request.client is None or is_loopback(request.client.host)
+    return is_on_internet(request.client.host)
 
 
 def _is_same_host(request: Request) -> bool:

@@ -31,7 +31,7 @@ class Registry:
     public_middleware: list[Middleware] = field(default_factory=list)
     """Sees each request before access control does."""
     durable_paths: list[str] = field(default_factory=list)
-    """Changes under these paths are confirmed only once they are on disk."""
+    """The paths of the configuration. Changes are confirmed only once they are on disk."""
     error_statuses: dict[type[Exception], int] = field(default_factory=dict)
     """Exceptions whose message is meant for the client, and the HTTP status of each."""
     render_error: Callable[[Request, int, str], Response] = json_error

@@ -25,7 +25,7 @@ from priomon_node.web.server import SHUTDOWN_GRACE_SECONDS, connection_limit, wa
 
 Event = tuple[int, str, str]  # sequence number, name, fields as JSON
 
-KEEPALIVE_SECONDS = 15.0  # an idle stream sends a comment this often
+KEEPALIVE_SECONDS = 10.0  # an idle stream sends a comment this often, or ends if it was revoked
 UPDATE_INTERVAL_SECONDS = 1.0
 MAX_UNREAD_EVENTS = 256  # per stream
 GZIP_OPTIONS = (1, zlib.DEFLATED, 16 + 12, 5)  # fast, and only 32 kB per client

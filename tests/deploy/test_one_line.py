@@ -66,8 +66,10 @@ class Machine:
         output = self.run("sudo priomon invite")
         return output[output.index(heading) :].splitlines()[1]
 
-    def wait_for(self, text, path):
-        until(lambda: text in self.attempt(f"curl -s localhost:7947{path}").stdout, interval=1)
+    def wait_for(self, text, machine):
+        until(
+            lambda: text in self.attempt(f"sudo priomon show {machine} --json").stdout, interval=1
+        )
 
 
 @pytest.fixture
@@ -116,12 +118,12 @@ def test_machine_joins_with_one_line_and_is_upgraded_with_another(machines, cont
     docker("stop", "--time=60", second.container)
     shop = containers.start("shop", "sleep 1000")
     docker("start", second.container)
-    first.wait_for(shop, "/v1/containers/second")
+    first.wait_for(shop, "second")
     second.run("mv ~/elsewhere ~/.local")
 
     first.run(f"{RAISE_VERSION}~/.local/bin/priomon up --service")
     second.run(first.invite("To upgrade"))
-    first.wait_for(NEXT_VERSION, "/v1/nodes/second")
+    first.wait_for(NEXT_VERSION, "second")
     (copy,) = second.run("ls /opt/priomon-service").split()
     commands = second.run("grep ^ExecStart= /etc/systemd/system/priomon*.service")
     assert commands.count(copy) == 2 and "--log-format=json" in commands

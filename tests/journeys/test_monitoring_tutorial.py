@@ -60,7 +60,9 @@ def test_tutorial(empty_folder):
         until(lambda: third.node_states() == dict.fromkeys(NAMES, "alive"), interval=1)
         for line in (commands.take("nodes"), "priomon top --once"):
             assert set(re.findall(r"web-\d", third.run(line))) == set(NAMES)
-        assert "<title>" in first.run("curl --fail -H 'Accept: text/html' localhost:7947")
+        browse = "curl --location --cookie-jar jar -H 'Accept: text/html'"
+        assert "<title>Password" in first.run(f"{browse} localhost:7947")
+        assert 'id="app"' in first.run(f'{browse} --fail "$(priomon login)"')
 
         first.run(commands.take("alerts notify").replace("ntfy:", f"ntfy:{SERVER_URL}/"))
         first.run(commands.take("alerts test"))

@@ -53,5 +53,5 @@ def test_export_simulate_tune_and_apply(empty_folder):
 
 
 def read_bounds(machine, metric):
-    nodes = json.loads(machine.run("curl --fail localhost:7947/v1/nodes"))["nodes"]
+    nodes = json.loads(machine.run("priomon show --json"))["nodes"]
     return {node["name"]: node["metrics"].get(metric, {}).get("bound") for node in nodes}

@@ -26,7 +26,7 @@ def test_silences_endpoint_filters_by_node_and_reports_whether_the_client_may_ed
     start_silence(agent.node, "a/*", 3600, "upgrade", agent.now_ns())
     start_silence(agent.node, "db-*", 60, "", agent.now_ns())
     tokens = Tokens()
-    tokens.permissions, tokens.trusts_localhost = (
+    tokens.permissions, tokens.are_derived = (
         {"reader": Permission.READ, "commander": Permission.COMMAND},
         False,
     )

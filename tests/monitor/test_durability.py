@@ -46,6 +46,7 @@ CHANGES = [
 OTHER_ROUTES = {
     "POST /v1/alerts/test",
     "POST /v1/heartbeats/{name}/ping",
+    "POST /v1/login-links",
     "POST /v1/recordings",
     "DELETE /v1/recordings/{id}",
     "POST /v1/reload",

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from priomon_core.errors import PriomonError
-from priomon_monitor.machine_queries import METERED_BYTES_PER_SECOND, REQUEST_BYTES
+from priomon_monitor.machine_queries import METERED_BYTES_PER_SECOND, REQUEST_BYTES, TLS_BYTES
 from tests.support.programs import HEALTH, Cluster
 
 PROCESS = {"kind": "process", "name": "till", "cpu_percent": 5.0, "memory_bytes": 1000}
@@ -42,7 +42,9 @@ class Viewing(Cluster):
 def test_answer_over_a_metered_line_is_kept_for_as_long_as_it_has_cost(metered, processes):
     with Viewing(metered) as cluster:
         cluster.answer["cpu"] *= processes
-        seconds = (REQUEST_BYTES + len(json.dumps(cluster.answer))) / METERED_BYTES_PER_SECOND
+        seconds = (
+            REQUEST_BYTES + TLS_BYTES + len(json.dumps(cluster.answer))
+        ) / METERED_BYTES_PER_SECOND
         assert cluster.look() == cluster.answer
         kept = cluster.look(after=120)
         assert (kept["cpu"], kept["age_seconds"]) == (cluster.answer["cpu"], 120)

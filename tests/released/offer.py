@@ -191,11 +191,15 @@ def answers(http: str, node: str, paths: Iterable[str]) -> dict[str, list[str]]:
     return found
 
 
+HEADERS: dict[str, dict[str, str]] = {}
+"""The credentials for each agent that has been started, by its HTTP address."""
+
+
 @contextmanager
 def got(http: str, path: str) -> Iterator[HTTPResponse]:
     """Yield an agent's response to a GET request."""
     with closing(HTTPConnection(http, timeout=TIMEOUT_SECONDS)) as connection:
-        connection.request("GET", path)
+        connection.request("GET", path, headers=HEADERS.get(http, {}))
         yield connection.getresponse()
 
 

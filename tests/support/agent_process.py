@@ -9,12 +9,16 @@ import re
 import subprocess
 import sys
 import time
-from contextlib import closing
+from contextlib import closing, suppress
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
 import psutil
 
+from priomon_core.errors import PriomonError
+from priomon_node.network.keys import Keyring
+from priomon_node.network.tokens import Permission, derive_token
 from tests.support.waiting import WAIT_SECONDS, until
 
 STARTED = re.compile(r"started name=(\S+) generation=(\d+) address=(\S+):(\d+) ")
@@ -52,17 +56,22 @@ class Running:
         terminal: int | None = None,
     ) -> None:
         self.name = name
+        self._options, self._environment = dict(pairwise(arguments)), environment or {}
+        self._passwords: dict[str, None] = {}
         self._log = folder / f"{time.monotonic_ns()}.log"
         command = [sys.executable] if terminal is None else [sys.executable, "-c", IN_TERMINAL]
         command += ["-m", "priomon_node", "run", "--name", name]
         command += ["--bind", "127.0.0.1:0", "--http", "127.0.0.1:0", "--period", "0.05"]
+        state = {"PRIOMON_STATE_DIR": str(self._log.with_suffix(""))}  # or it refuses changes
         with self._log.open("w") as log:
             self.process = subprocess.Popen(
                 [*command, *arguments],
                 stdin=terminal,
                 stdout=log,
                 stderr=log,
-                env=UNCOMMON | (environment or {}),
+                env=UNCOMMON
+                | ({} if "state_dir" in self._read_config() else state)
+                | (environment or {}),
             )
 
     @property
@@ -106,11 +115,31 @@ class Running:
         return response
 
     def get_text(self, path: str) -> str:
-        """Return the body of the response to a GET request."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.http, timeout=WAIT_SECONDS)
-        with closing(connection):
-            connection.request("GET", path)
-            return connection.getresponse().read().decode()
+        """Return the body of the response to a GET request, with the read password of its key."""
+        for password in self._list_passwords() or [""]:
+            connection = http.client.HTTPConnection("127.0.0.1", self.http, timeout=WAIT_SECONDS)
+            with closing(connection):
+                connection.request("GET", path, headers={"Authorization": f"Bearer {password}"})
+                response = connection.getresponse()
+                body = response.read().decode()
+            if response.status != 401:
+                break
+        return body
+
+    def _list_passwords(self) -> list[str]:
+        """Return the read passwords of the present keys, and of earlier ones until a reload."""
+        file = self._options.get("--key-file") or self._environment.get("PRIOMON_KEY_FILE")
+        if not file and (setting := re.search(r"key_file: *([^\s,}]+)", self._read_config())):
+            file = Path(self._options["--config"]).parent / setting[1]
+        with suppress(PriomonError):
+            if keyring := Keyring.load(Path(file) if file else None, self._environment):
+                self._passwords[derive_token(keyring.keys[0], Permission.READ)] = None
+        return list(reversed(self._passwords))
+
+    def _read_config(self) -> str:
+        with suppress(KeyError, OSError):
+            return Path(self._options["--config"]).read_text()
+        return ""
 
     def nodes(self) -> dict[str, dict[str, Any]]:
         """Return all nodes that the agent knows, by name."""

@@ -13,8 +13,9 @@ from click.testing import CliRunner, Result
 from priomon_core.state.identity import Address
 from priomon_node.cli import main
 from priomon_node.network.tokens import Permission, Tokens
-from priomon_node.web.server import Certificate, serve
+from priomon_node.web.server import serve
 from priomon_node.web.streams import EventSource, Subscription
+from priomon_node.web.tls import Certificate
 from tests.support.fake_agent import fake_app, fake_program
 from tests.support.waiting import WAIT_SECONDS
 
@@ -67,7 +68,7 @@ class Service:
         self._stop, self._loop = asyncio.Event(), asyncio.get_running_loop()
         tokens = Tokens()
         if self._token is not None:
-            tokens.permissions, tokens.trusts_localhost = {self._token: Permission.COMMAND}, False
+            tokens.permissions, tokens.are_derived = {self._token: Permission.COMMAND}, False
         await serve(
             fake_app(self._program, tokens, BriefEvents(), self.left.set),
             "127.0.0.1",

@@ -340,7 +340,8 @@ def main(
             "disable_health": "all",
             "log_level": "warning",
         }
-        if show and not serving["key_file"]:  # heartbeats need a key
+        has_own_key = show and not serving["key_file"]
+        if has_own_key:  # heartbeats need a key
             serving["key_file"] = f"{folder}/demo.key"
             write_key(Path(folder, "demo.key"), Key.generate())
         settings, _ = load(given | serving | ({} if restless else {"state_dir": folder}), {})
@@ -348,6 +349,8 @@ def main(
         tasks: set[asyncio.Task[None]] = set()
 
         def extend(program: Program) -> Sequence[Route]:
+            if has_own_key and program.tokens.are_derived:
+                program.tokens.permissions = {}  # nobody knows the passwords
             cluster = DemoCluster(program, count, restless, show)
             if checks:
                 cluster.add_checks(with_failure=checks == "down")

@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from threading import Thread
 from typing import Any
-from urllib.request import ProxyHandler, build_opener
+from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
 
@@ -20,6 +20,7 @@ from priomon_node.network import invitations
 from priomon_node.network.handshake import SECRET_LENGTH, encode_code
 from priomon_node.state.directory import replace_file
 from tests.support.agent_process import UNCOMMON
+from tests.support.passwords import reader_headers
 from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS
 
@@ -124,7 +125,11 @@ class Machine:
             time.sleep(POLL_SECONDS)
 
     def fetch(self, path: str) -> str:
-        with build_opener(ProxyHandler({})).open(self.url + path, timeout=WAIT_SECONDS) as response:
+        key_file = self.config / "cluster.key"  # which a starting agent has not written yet
+        request = Request(
+            self.url + path, headers=reader_headers(key_file) if key_file.exists() else {}
+        )
+        with build_opener(ProxyHandler({})).open(request, timeout=WAIT_SECONDS) as response:
             return response.read().decode()
 
     def get(self, path: str) -> Any:

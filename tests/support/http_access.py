@@ -35,7 +35,7 @@ def middleware(
 ) -> AccessMiddleware:
     """Return a middleware that accepts the tokens named by the keyword arguments."""
     tokens = Tokens()
-    tokens.permissions, tokens.trusts_localhost = rights, not rights
+    tokens.permissions, tokens.are_derived = rights, not rights
     return AccessMiddleware(app, tokens, local, render_error)
 
 

@@ -15,8 +15,9 @@ from priomon_core.state.identity import Address
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web import server as http_server
 from priomon_node.web.responses import json_error
-from priomon_node.web.server import App, Certificate, serve
+from priomon_node.web.server import App, serve
 from priomon_node.web.streams import EventSource, event_stream
+from priomon_node.web.tls import Certificate
 from tests.support.waiting import WAIT_SECONDS
 
 CLOCK_SLOWDOWN = 1000.0

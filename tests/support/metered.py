@@ -23,11 +23,12 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 from typing import Any
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 from priomon_core.data_budget import ETHERNET_HEADER_BYTES
 from priomon_node.network.keys import Key, write_key
 from priomon_node.settings.agent import load
+from tests.support.passwords import reader_headers
 
 GOSSIP, HTTP = 7946, 7947
 INSIDE = "METERED_INSIDE"
@@ -49,6 +50,7 @@ class Fleet:
         self.queues = [folder / f"queue{number}" for number in range(agents)]
         key = folder / "cluster.key"
         write_key(key, Key.generate())
+        self._headers = reader_headers(key)
         self.processes = []
         for number, host in enumerate(self.hosts):
             self.queues[number].write_text("5")
@@ -85,7 +87,8 @@ class Fleet:
 
     def ask(self, number: int, path: str) -> Any:
         """Return an agent's response to an HTTP request."""
-        with urlopen(f"http://{self.hosts[number]}:{HTTP}{path}", timeout=10) as answer:
+        request = Request(f"http://{self.hosts[number]}:{HTTP}{path}", headers=self._headers)
+        with urlopen(request, timeout=10) as answer:
             return json.load(answer)
 
     def spent(self) -> list[int]:

@@ -58,6 +58,13 @@ def enter_password(visitor: Visitor, password: str) -> None:
     visitor.strike(f"{password}\n")
 
 
+def log_in_as_reader(visitor: Visitor, key: Key) -> None:
+    """Log in with the read password of a cluster key, which leads to the front page."""
+    visitor.open("/login")
+    enter_password(visitor, derive_token(key, Permission.READ))
+    visitor.until("#session", "Log out")
+
+
 def log_in_as_admin(visitor: Visitor, key: Key) -> None:
     """Log in with the admin password of a cluster key, which leads to the front page."""
     visitor.open("/login")

@@ -47,6 +47,7 @@ from priomon_core.state.table import Row, row_of
 from priomon_core.wire import Codec
 from priomon_node.network.keys import Key, Keyring, write_key
 from priomon_node.network.seal import Seal
+from tests.support.passwords import read_password
 
 GOSSIP, HTTP = 7946, 7947
 INSIDE = "SOAK_INSIDE"
@@ -332,12 +333,12 @@ class Soak:
             await asyncio.wait([request], timeout=POLL_INTERVAL_SECONDS)
         return None if request.cancel() else request.result()
 
-    @staticmethod
-    async def _request(host: str, path: str) -> dict[str, Any] | None:
+    async def _request(self, host: str, path: str) -> dict[str, Any] | None:
         with suppress(OSError, ValueError):
             reader, writer = await asyncio.open_connection(host, HTTP)
             with closing(writer):
-                head = f"GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n"
+                head = f"GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n"
+                head += f"Authorization: Bearer {read_password(self.key)}\r\n\r\n"
                 writer.write(head.encode())
                 found = json.loads((await reader.read()).partition(b"\r\n\r\n")[2])
                 return found if isinstance(found, dict) else None

@@ -179,6 +179,7 @@ interface Cluster {
   /** The agent has just started, resumed or rejoined, so it may lack some notices. */
   is_catching_up: boolean;
   may_change: boolean;
+  login: "admin" | "reader" | null;
   cost: Json;
   data: Json;
   metrics: Metric[];

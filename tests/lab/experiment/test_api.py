@@ -139,7 +139,7 @@ class Node:
     async def _start(self, once: bool, extra_seconds: float) -> None:
         self.regular.connection_made(self.socket)
         tokens = Tokens()
-        tokens.permissions, tokens.trusts_localhost = (
+        tokens.permissions, tokens.are_derived = (
             {TOKEN: Permission.COMMAND, "reader": Permission.READ},
             False,
         )

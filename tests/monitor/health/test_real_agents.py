@@ -1,7 +1,7 @@
 """Tests facts, health, containers and the busiest processes with two agent processes."""
 
 from contextlib import ExitStack
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 import psutil
 import pytest
@@ -12,6 +12,7 @@ from tests.support.agent_process import Running
 from tests.support.agent_server import run
 from tests.support.fake_host import container, item
 from tests.support.inspected_agent import report_as_root_service, start_inspecting_agent
+from tests.support.passwords import reader_headers
 from tests.support.secret_files import write_secret
 from tests.support.waiting import until
 from tests.support.webhook_server import WebhookServer, serving
@@ -91,7 +92,9 @@ def test_peer_lists_a_machines_containers_and_their_history_and_requires_one(tmp
         assert expected <= set(lines)
         history = desk.get("/v1/container-history/nas?container=web&seconds=3600")["history"]
         assert len(history["times"]) == 12 and 12.5 in history["max_cpu_percent"]
-        with urlopen(f"http://127.0.0.2:{desk.http}/metrics") as response:
+        with urlopen(
+            Request(f"http://127.0.0.2:{desk.http}/metrics", headers=reader_headers(key_file))
+        ) as response:
             series = response.read().decode().splitlines()
         assert 'priomon_container_cpu_ratio{name="web"} 0.125' in series
         assert 'priomon_container_state{name="db",state="stopped"} 1' in series

@@ -24,7 +24,10 @@ def start(tmp_path: Path) -> Iterator[Start]:
     def run(*arguments: str) -> subprocess.Popen[bytes]:
         environment = {
             name: value for name, value in os.environ.items() if not name.startswith("PRIOMON_")
-        } | {"PRIOMON_DISABLE_HEALTH": "all"}
+        } | {
+            "PRIOMON_DISABLE_HEALTH": "all",
+            "PRIOMON_STATE_DIR": f"{tmp_path}/state{len(started)}",
+        }
         with (tmp_path / f"{len(started)}.log").open("w") as log:
             started.append(
                 subprocess.Popen(

@@ -94,7 +94,7 @@ def browser(cluster, screenshots):
 def admin(browser, cluster):
     """Yield the browser, logged in as admin."""
     browser.open("/")
-    if "Log out" not in until(lambda: browser.read("#session")):
+    if "Logged in as admin" not in until(lambda: browser.read("#session, #hint")):
         browser.open("/login")
         enter_password(browser, cluster.password)
         browser.until("#session", "Logged in")

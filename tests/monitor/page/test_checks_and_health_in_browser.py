@@ -15,7 +15,7 @@ from priomon_node.network.keys import Key, write_key
 from tests.support.browser import PHONE
 from tests.support.fake_host import container
 from tests.support.inspected_agent import report_as_root_service, start_inspecting_agent
-from tests.support.page_browser import is_listening, log_in_as_admin
+from tests.support.page_browser import is_listening, log_in_as_admin, log_in_as_reader
 from tests.support.ports import free_port
 from tests.support.sample_status import MARKUP
 from tests.support.waiting import until
@@ -75,7 +75,7 @@ def test_admin_silences_pauses_and_removes_a_check_on_a_phone(
     until(lambda: is_listening("127.0.0.1", port))
     visitor.emulate("light", **PHONE)
 
-    visitor.open("/")
+    log_in_as_reader(visitor, key)
     until(lambda: "3 machines" in visitor.read("#headline"))
 
     log_in_as_admin(visitor, key)
@@ -132,6 +132,7 @@ def test_machine_page_shows_facts_and_health_and_admin_accepts_a_problem(
     visitor.site = f"http://127.0.0.1:{port}"
     until(lambda: is_listening("127.0.0.1", port))
 
+    log_in_as_reader(visitor, key)
     visitor.open("/#machine=web-1")
     until(lambda: all(MARKUP in visitor.read(part) for part in ("#health", "#busiest", "#notices")))
     assert not visitor.driver.find_elements(By.CSS_SELECTOR, "img, #health button")

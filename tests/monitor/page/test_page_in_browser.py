@@ -21,7 +21,9 @@ from tests.support.page_browser import (
     enter_password,
     ignore_host_usage,
     is_listening,
+    log_in_as_reader,
 )
+from tests.support.passwords import reader_headers
 from tests.support.ports import free_port
 from tests.support.waiting import until
 
@@ -455,8 +457,7 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
     visitor.site = f"http://127.0.0.1:{port}"
     until(lambda: is_listening("127.0.0.1", port))
     visitor.emulate("light", **PHONE)
-    visitor.open("/")
-    visitor.until("#session", "Log in as admin")
+    log_in_as_reader(visitor, key)
     visitor.click("#session a")
     visitor.until("#hint", "Enter the read-only password")
     visitor.driver.find_element(By.NAME, "password").send_keys(
@@ -485,7 +486,9 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
     visitor.open("/#machine=web-4")
     until(lambda: "/srv/films on web-4 is silenced" in visitor.read("#notices"))
     until(lambda: "3.9 TB of 4 TB" in visitor.read("#filesystems"))
-    with urlopen(f"{visitor.site}/v1/alerts") as response:
+    with urlopen(
+        Request(f"{visitor.site}/v1/alerts", headers=reader_headers(tmp_path / "key"))
+    ) as response:
         alerts = [
             alert
             for alert in json.load(response)["alerts"]

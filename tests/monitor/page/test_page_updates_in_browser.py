@@ -5,7 +5,7 @@ from selenium.webdriver import ActionChains
 from selenium.webdriver.common.by import By
 
 from priomon_node.network.keys import Key, write_key
-from tests.support.page_browser import is_listening, log_in_as_admin
+from tests.support.page_browser import is_listening, log_in_as_admin, log_in_as_reader
 from tests.support.ports import free_port
 from tests.support.waiting import until
 
@@ -88,6 +88,8 @@ def demo(visitor, start, key, tmp_path):
     visitor.site = f"http://127.0.0.1:{port}"
     run_before_page(visitor, INTERCEPT_SCRIPT)
     until(lambda: is_listening("127.0.0.1", port))
+    log_in_as_reader(visitor, key)
+    visitor.driver.get("about:blank")
     return process
 
 

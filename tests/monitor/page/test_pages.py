@@ -12,7 +12,7 @@ import pytest
 
 from priomon_core.state.identity import Address, Identity
 from priomon_node.network.keys import Key
-from priomon_node.network.tokens import TICKET_TTL_SECONDS, Permission, Tokens
+from priomon_node.network.tokens import TICKET_TTL_SECONDS, Holder, Permission, Tokens
 from priomon_node.web.server import App
 from tests.support.fake_agent import fake_app, fake_program
 
@@ -101,9 +101,9 @@ def test_ticket_grants_temporary_read_access(
     key, tokens = Key(bytes(32)), known(commander=Permission.COMMAND)
     tokens.keys = (key,)
     at(0)
-    given, other = tokens.issue_ticket(), site(tokens)
+    given, other = tokens.issue_ticket(Holder(Permission.COMMAND)), site(tokens)
     status, headers, _ = ask(other, f"/login?ticket={given}")
-    assert (status, headers["location"], "Max-Age=300" in headers["set-cookie"]) == (
+    assert (status, headers["location"], "Max-Age" not in headers["set-cookie"]) == (
         303,
         "./",
         True,

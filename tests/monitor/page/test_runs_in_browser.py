@@ -8,7 +8,7 @@ import pytest
 from priomon_node.network.keys import Key, write_key
 from tests.support.agent_server import run
 from tests.support.browser import PHONE
-from tests.support.page_browser import is_listening, log_in_as_admin
+from tests.support.page_browser import is_listening, log_in_as_admin, log_in_as_reader
 from tests.support.ports import free_port
 from tests.support.sample_status import MARKUP
 from tests.support.waiting import WAIT_SECONDS, until
@@ -31,6 +31,7 @@ def test_runs_are_listed_and_only_an_admin_can_open_the_output(visitor, start, t
     for suffix in ["?ping=720000"] * 11 + ["/1?ping=4000", "/start?rid=1"]:
         build_opener(ProxyHandler({})).open(url + suffix, output, WAIT_SECONDS).close()
 
+    log_in_as_reader(visitor, key)
     visitor.open("/#check=backup")
     until(lambda: "failed with exit code 1 on nas" in visitor.read("#runs"))
     assert visitor.read("#runs").count("12 min") == 8

@@ -30,7 +30,7 @@ from priomon_node.network.tokens import Permission, derive_token
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.web.agent_status import StatusApi
 from priomon_node.web.machines import MachinesApi
-from priomon_node.web.server import Certificate
+from priomon_node.web.tls import Certificate
 from tests.support.agent_server import Service, run
 from tests.support.certificates import Authority
 from tests.support.ports import free_port

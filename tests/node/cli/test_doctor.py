@@ -289,11 +289,11 @@ def test_unresponsive_peers_give_an_inconclusive_finding(run_doctor: Any) -> Non
         ("http://127.0.0.1:7947", "10.0.0.2:7946", "http://10.0.0.2:7947"),
         ("https://monitor.example", "[fd00::2]:7946", "https://[fd00::2]:443"),
         ("https://127.0.0.1:7947", "8.8.8.8:7946", "https://8.8.8.8:7947"),
-        ("http://127.0.0.1:7947", "8.8.8.8:7946", None),  # never over the internet in clear text
+        ("http://127.0.0.1:7947", "8.8.8.8:7946", "http://8.8.8.8:7947"),
     ],
 )
 def test_doctor_sends_peers_a_temporary_ticket_instead_of_the_token(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, url: str, address: str, asked: str | None
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, url: str, address: str, asked: str
 ) -> None:
     for name in ("PRIOMON_HTTP_COMMAND_TOKEN_FILE", "PRIOMON_HTTP_TOKEN_FILE"):
         (tmp_path / name).write_text("s3cret")
@@ -302,16 +302,18 @@ def test_doctor_sends_peers_a_temporary_ticket_instead_of_the_token(
     key, given = Key.generate(), []
     write_key(tmp_path / "cluster.key", key)
     monkeypatch.setenv("PRIOMON_KEY_FILE", str(tmp_path / "cluster.key"))
-    monkeypatch.setattr(doctor, "Client", lambda *words: given.append(words) or FakeClient())
+    monkeypatch.setattr(
+        doctor, "Client", lambda *words, key: given.append((*words, key)) or FakeClient()
+    )
     own: Any = FakeClient(
         **{"/v1/overview": {"nodes": [NODES[0], NODES[1] | {"address": address}], "notices": []}}
     )
     own.url = url
     assert len([*doctor.run_checks(own)])
     assert [
-        (words[0], Tokens(load_keys=lambda: Keyring((key,))).ticket_login_time(words[1]))
+        (words[0], Tokens(load_keys=lambda: Keyring((key,))).read_ticket(words[1]).since, words[-1])
         for words in given
-    ] == ([(asked, 0)] if asked else [])
+    ] == [(asked, 0, key)]  # with a key, the client insists on TLS
 
 
 @pytest.mark.linux(reason="other systems do not report a closed port")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -13,9 +14,10 @@ import pytest
 from priomon_core.state.identity import Address
 from priomon_node.cli import greeting, systemd
 from priomon_node.cli.up import ensure_key
+from priomon_node.cluster.logins import Logins
 from priomon_node.network.invitations import Invitations
 from priomon_node.network.keys import Key, Keyring
-from priomon_node.network.tokens import Permission, derive_token
+from priomon_node.network.tokens import Permission, Tokens, derive_token
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.state.directory import PEERS
 
@@ -35,6 +37,7 @@ def program(still_agent: Callable[..., Any]) -> Any:
     )
     program.agent.is_alone = True
     program.invitations = Invitations(program.agent, lambda: ring, lambda: program.bound)
+    program.tokens, program.logins = Tokens(load_keys=lambda: ring), Logins(program.agent)
     return program
 
 
@@ -61,6 +64,10 @@ def test_first_machine_prints_an_invitation(program: Any, greet: Greet) -> None:
 
 def test_terminal_shows_the_admin_password(program: Any, greet: Greet) -> None:
     assert derive_token(program.keyring.keys[0], Permission.COMMAND) in greet()
+
+
+def test_terminal_shows_a_link_that_logs_in(program: Any, greet: Greet) -> None:
+    assert program.logins.use_link(re.search(r"localhost:7947/login\?code=(\w+)", greet())[1])
 
 
 def test_page_url_uses_https_with_a_certificate(program: Any, greet: Greet) -> None:
@@ -103,9 +110,10 @@ def test_up_command_suggests_the_service_flag_only_if_systemd_is_present(
     ],
 )
 def test_greeting_shows_only_urls_at_which_the_agent_listens(host: str, urls: list[str]) -> None:
-    text = greeting.format_greeting("web-1 is up", "10.0.0.1", Address(host, 7947), "s3cret", [])
-    assert [word for word in text.split() if word.startswith("http://")] == urls
-    assert ("password s3cret" in text) == (host != "127.0.0.1")
+    text = greeting.format_greeting("web-1 is up", "10.0.0.1", Address(host, 7947), "/link", [])
+    assert [word for word in text.split() if word.startswith("http://")] == [
+        f"{url}/link" for url in urls
+    ]
 
 
 @pytest.mark.parametrize("had_peers", [False, True])

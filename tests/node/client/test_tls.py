@@ -1,55 +1,143 @@
-"""Tests which certificates commands and peers accept."""
+"""Tests which servers commands and peers trust with their credentials."""
 
+import asyncio
+import queue
 import ssl
-from contextlib import closing
+import threading
+from contextlib import closing, contextmanager
+from types import SimpleNamespace
 
 import pytest
+from starlette.responses import JSONResponse
+from starlette.routing import Route
 
-from priomon_core.config import DetectionSettings, GossipSettings
-from priomon_core.state.identity import Address
+from priomon_node.client.credentials import create_client
+from priomon_node.client.headers import LOCAL_TOKEN_HEADER
 from priomon_node.client.http_client import Client, UntrustedError
 from priomon_node.client.peers import PeerClient
-from priomon_node.network.keys import Key, Keyring
-from priomon_node.network.tokens import Tokens
-from priomon_node.web.server import Certificate
+from priomon_node.network import member_tls
+from priomon_node.network.keys import Key, Keyring, write_key
+from priomon_node.network.tokens import Permission, Tokens, derive_token
+from priomon_node.platform import trust
+from priomon_node.web.responses import json_error
+from priomon_node.web.server import build_app, serve
+from priomon_node.web.streams import EventSource
+from priomon_node.web.tls import Certificate
+from tests.support.secret_files import write_secret
 from tests.support.sites import Site, write_certificate
-from tests.support.virtual_cluster import VirtualCluster
+from tests.support.waiting import WAIT_SECONDS
+
+OLD, NEW = Key(bytes(32)), Key(bytes(31) + b"1")
 
 
 def answer(request):
     request.reply(200, b'{"ok": true}')
 
 
-@pytest.mark.parametrize(
-    ("served", "has_key", "is_accepted"),
-    [("own", True, True), ("own", False, False), ("other", True, False), ("proxy", True, True)],
-)
-def test_peer_is_known_by_its_gossiped_fingerprint(
-    virtual_loop, tmp_path, monkeypatch, served, has_key, is_accepted
-):
-    write_certificate(tmp_path / "root")
-    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "root"))
-    for name, host in (("own", "n1.test"), ("other", "n1.test"), ("proxy", "127.0.0.1")):
-        write_certificate(tmp_path / name, host=host, issuer=tmp_path / "root")
-    cluster = VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings())
-    cluster.start("n0", "n1")
-    agent, peer = cluster.agents.values()
-    tokens = Tokens(load_keys=lambda: Keyring((Key.generate(),)) if has_key else None)
-    fingerprint = Certificate(tmp_path / "own", tmp_path / "own").fingerprint
-    PeerClient(peer, tokens, lambda: None, tls=True).publish_fingerprint(fingerprint, peer.now_ns())
-    cluster.wait(10)
+def tokens_of(*keys):
+    return Tokens(load_keys=lambda: Keyring(keys))
 
-    with Site(answer, tmp_path / served) as site:
-        address = Address("127.0.0.1", site.server_port)
-        monkeypatch.setattr(agent.routes, "reached_at", lambda _: address)
-        client = PeerClient(agent, tokens, lambda: address, tls=True)
-        assert client.url_of(peer.identity) == site.url
-        if is_accepted:
-            assert client.get(site.url, "/", "ok") == {"ok": True}
-        else:
-            with pytest.raises(UntrustedError):
-                client.get(site.url, "/", "ok")
-            assert site.requests == []
+
+@contextmanager
+def agent_with(*keys, certificate=None):
+    """Serve the request's encryption and headers as an agent would. Yield the URL."""
+
+    async def describe(request):
+        return JSONResponse({"ok": request.scope["is_encrypted"], **request.headers})
+
+    routes, tokens = [Route("/", describe)], tokens_of(*keys)
+    app = build_app(routes, EventSource(), tokens, Permission.READ, json_error, {})
+    loop, stop, bound = asyncio.new_event_loop(), asyncio.Event(), queue.Queue()
+    serving = serve(app, "127.0.0.1", 0, stop, bound.put, certificate)
+    thread = threading.Thread(target=loop.run_until_complete, args=(serving,))
+    thread.start()
+    try:
+        yield f"http://{bound.get(timeout=WAIT_SECONDS)}"
+    finally:
+        loop.call_soon_threadsafe(stop.set)
+        thread.join()
+        loop.close()
+
+
+def ask_as_peer(url, *keys):
+    return PeerClient(SimpleNamespace(), tokens_of(*keys), lambda: None, False).get(url, "/", "ok")
+
+
+def ask_as_command(url, **files):
+    with closing(create_client(url, Permission.COMMAND, **files)) as client:
+        return client.request("GET", "/", "ok")
+
+
+@pytest.fixture
+def local_key(monkeypatch):
+    monkeypatch.setenv("PRIOMON_KEY", OLD.text)
+
+
+@pytest.mark.parametrize(
+    ("asking", "serving"),
+    [
+        ((OLD,), (OLD, NEW)),
+        ((OLD, NEW), (OLD,)),
+        ((OLD, NEW), (NEW, OLD)),
+        ((NEW, OLD), (OLD, NEW)),
+        ((NEW,), (NEW, OLD)),
+    ],
+)
+def test_members_use_tls_at_every_step_of_a_key_rotation(asking, serving):
+    with agent_with(*serving) as url:
+        assert ask_as_peer(url, *asking)["ok"]
+
+
+def test_members_and_browsers_share_a_port_with_a_certificate_of_the_user(tmp_path):
+    write_certificate(tmp_path / "own")
+    with agent_with(OLD, certificate=Certificate(tmp_path / "own", tmp_path / "own")) as url:
+        assert ask_as_peer(url, OLD)["ok"]
+        password = derive_token(OLD, Permission.READ)
+        with closing(Client(url.replace("http", "https"), password, tmp_path / "own")) as browser:
+            assert browser.request("GET", "/", "ok")["ok"]
+
+
+def test_certificate_is_loaded_from_a_file_on_windows(monkeypatch):
+    monkeypatch.setattr(trust, "IS_WINDOWS", True)
+    key = Key.generate()
+    with agent_with(key) as url:
+        assert ask_as_peer(url, key)["ok"]
+
+
+@pytest.mark.parametrize("ask", [ask_as_command, lambda url: ask_as_peer(url, OLD)])
+@pytest.mark.parametrize("has_certificate", [False, True])
+def test_other_server_is_sent_nothing(tmp_path, local_key, ask, has_certificate):
+    write_certificate(tmp_path / "own", host=member_tls.server_name(OLD))
+    with Site(answer, tmp_path / "own" if has_certificate else None) as site:
+        with pytest.raises(UntrustedError, match="has not proved"):
+            ask(site.url.replace("https", "http"))
+        assert site.requests == []
+
+
+def test_agent_of_another_cluster_is_sent_nothing(local_key):
+    with agent_with(NEW) as url, pytest.raises(UntrustedError):
+        ask_as_command(url)
+
+
+def test_command_uses_tls_with_any_agent_but_its_own(local_key, monkeypatch):
+    with agent_with(OLD) as url:
+        assert ask_as_command(url)["ok"]
+        monkeypatch.setenv("PRIOMON_HTTP", url.removeprefix("http://"))
+        received = ask_as_command(url)
+    assert LOCAL_TOKEN_HEADER in received and "authorization" not in received
+
+
+def test_named_key_file_reaches_any_server_and_prefers_tls(tmp_path):
+    write_key(tmp_path / "key", OLD)
+    with agent_with(OLD) as url, Site(answer) as proxy:
+        assert ask_as_command(url, key_file=tmp_path / "key")["ok"]
+        assert ask_as_command(proxy.url, key_file=tmp_path / "key") == {"ok": True}
+
+
+def test_token_file_is_sent_alone(tmp_path, local_key):
+    token_file = write_secret(tmp_path, derive_token(OLD, Permission.READ))
+    with agent_with(OLD) as url:
+        assert LOCAL_TOKEN_HEADER not in ask_as_command(url, token_file=token_file)
 
 
 def test_command_accepts_a_home_made_authority_with_the_defaults_of_python_3_13(

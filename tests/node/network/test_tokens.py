@@ -7,7 +7,13 @@ from pathlib import Path
 import pytest
 
 from priomon_node.network.keys import Key, Keyring, KeyringError, write_key
-from priomon_node.network.tokens import Permission, Tokens, derive_token, find_token, read_token
+from priomon_node.network.tokens import (
+    Permission,
+    Tokens,
+    derive_token,
+    load_local_keys,
+    read_token,
+)
 from tests.support.secret_files import write_secret
 
 
@@ -38,7 +44,7 @@ def test_no_tokens_without_files_or_keys() -> None:
 def test_tokens_are_derived_from_cluster_keys_if_there_are_no_token_files(tmp_path: Path) -> None:
     old, new = Key(bytes(32)), Key(bytes(31) + b"1")
     tokens = Tokens(load_keys=lambda: Keyring((new, old)))
-    assert tokens.trusts_localhost
+    assert tokens.are_derived
     assert tokens.permissions == {
         derive_token(key, permission): permission for key in (old, new) for permission in Permission
     }
@@ -48,7 +54,7 @@ def test_tokens_are_derived_from_cluster_keys_if_there_are_no_token_files(tmp_pa
         and len(derive_token(old, Permission.READ)) == 19
     )
     files = Tokens(write_secret(tmp_path, "file"), load_keys=lambda: Keyring((new,)))
-    assert (files.permissions, files.trusts_localhost) == ({"file": Permission.READ}, False)
+    assert (files.permissions, files.are_derived) == ({"file": Permission.READ}, False)
 
 
 def test_token_is_rotated_by_reloading(tmp_path: Path) -> None:
@@ -117,4 +123,4 @@ def test_key_variable_overrides_the_default_key_file(tmp_path: Path, variable: s
         "STATE_DIRECTORY": str(tmp_path),
         variable: key.text,
     }
-    assert find_token(environment, Permission.COMMAND) == derive_token(key, Permission.COMMAND)
+    assert load_local_keys(environment) == (key,)

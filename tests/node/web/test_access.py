@@ -127,14 +127,14 @@ def test_tokenless_server_rejects_non_loopback_host_header(host: str) -> None:
     assert ask(with_token_files(), host=host)[0] == 401
 
 
-def test_remote_client_needs_the_cluster_password() -> None:
+def test_every_client_needs_the_cluster_password() -> None:
     app = middleware(reader=Permission.READ)
-    app._tokens.trusts_localhost = True
-    assert ask(app)[0] == 200
+    app._tokens.are_derived = True
+    assert ask(app)[0] == 401
     assert ask(app, client="10.0.0.9")[0] == 401  # whatever name it used
     assert ask(app, host="10.0.0.1:7947")[0] == 401
     assert ask(app, client="10.0.0.9", host="10.0.0.1:7947", **READER)[0] == 200
-    assert ask(app, origin="http://evil.example")[0] == 403
+    assert ask(app, host="web-1:7947", origin="http://evil.example", **READER)[0] == 403
 
 
 @pytest.mark.parametrize(
@@ -142,7 +142,7 @@ def test_remote_client_needs_the_cluster_password() -> None:
 )
 def test_proxied_request_is_not_local(header: str) -> None:
     app = middleware(reader=Permission.READ)
-    app._tokens.trusts_localhost = True
+    app._tokens.are_derived = True
     assert ask(app, **{header: "10.0.0.9"})[0] == 401
     assert ask(app, **{header: "10.0.0.9"}, **READER)[0] == 200
     status, reason = ask(middleware(local=Permission.COMMAND), **{header: "10.0.0.9"})
@@ -375,7 +375,7 @@ def test_health_check_is_served_at_the_request_limit() -> None:
 
 def test_changed_tokens_take_effect_immediately() -> None:
     tokens = Tokens()
-    tokens.permissions, tokens.trusts_localhost = {"reader": Permission.READ}, False
+    tokens.permissions, tokens.are_derived = {"reader": Permission.READ}, False
     opened: Callable[[], int] = lambda: ask(  # noqa: E731
         AccessMiddleware(ok_app, tokens, Permission.READ, render_error), **READER
     )[0]

@@ -51,7 +51,7 @@ def app(agent: Any) -> App:
 def admin_tokens(token: str) -> Tokens:
     """Return tokens that accept only this admin token."""
     tokens = Tokens()
-    tokens.permissions, tokens.trusts_localhost = {token: Permission.COMMAND}, False
+    tokens.permissions, tokens.are_derived = {token: Permission.COMMAND}, False
     return tokens
 
 

@@ -11,11 +11,12 @@ from starlette.requests import Request
 from priomon_node.client.headers import LOCAL_TOKEN_HEADER
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import (
+    Holder,
+    Login,
     Permission,
     Tokens,
     derive_local_token,
     derive_token,
-    find_local_token,
 )
 from priomon_node.web import access
 from priomon_node.web.access import AccessMiddleware
@@ -66,23 +67,23 @@ def test_removing_a_cluster_key_ends_the_streams_and_tickets_derived_from_it():
     keys = [NEW, OLD]
     tokens = Tokens(load_keys=lambda: Keyring(tuple(keys)))
     _, scope = follow_stream(tokens, derive_token(OLD, Permission.READ), [])
-    ticket = tokens.issue_ticket(None, scope["key"])
-    assert tokens.ticket_login_time(ticket) is not None
+    ticket = tokens.issue_ticket(scope["holder"])
+    assert tokens.read_ticket(ticket) is not None
 
     received, _ = follow_stream(
         tokens, derive_token(OLD, Permission.READ), [tokens.load, keys.pop, tokens.load]
     )
     assert received == ["0", "1", "2"]
-    assert tokens.ticket_login_time(ticket) is None
+    assert tokens.read_ticket(ticket) is None
 
 
 @pytest.mark.parametrize(("bearer", "expected"), [("removed", ["0"]), ("kept", ["0", "1"])])
 def test_removing_a_token_ends_only_its_streams(tmp_path, bearer, expected):
     tokens = Tokens(write_secret(tmp_path, "removed\nkept"), load_keys=lambda: Keyring((NEW,)))
-    ticket = tokens.issue_ticket()
+    ticket = tokens.issue_ticket(Holder(Permission.READ))
     write_secret(tmp_path, "kept")
     assert follow_stream(tokens, bearer, [tokens.load])[0] == expected
-    assert tokens.ticket_login_time(ticket) is None
+    assert tokens.read_ticket(ticket) is None
 
 
 def test_local_token_is_accepted_only_from_this_machine_when_token_files_are_configured(tmp_path):
@@ -92,7 +93,7 @@ def test_local_token_is_accepted_only_from_this_machine_when_token_files_are_con
         Permission.READ,
         render_error,
     )
-    local = {LOCAL_TOKEN_HEADER: find_local_token({"PRIOMON_KEY": NEW.text})}
+    local = {LOCAL_TOKEN_HEADER: derive_local_token(NEW)}
     assert ask(app, "POST", **local)[0] == 200
     assert ask(app, client="10.0.0.9", **local)[0] == 401
     assert ask(app, x_forwarded_for="10.0.0.9", **local)[0] == 401
@@ -100,10 +101,6 @@ def test_local_token_is_accepted_only_from_this_machine_when_token_files_are_con
     for right in Permission:  # the cluster's passwords gain nothing
         assert ask(app, authorization=f"Bearer {derive_token(NEW, right)}")[0] == 401
         assert ask(app, **{LOCAL_TOKEN_HEADER: derive_token(NEW, right)})[0] == 401
-
-
-def test_local_token_is_not_sent_when_a_token_file_is_given(tmp_path):
-    assert find_local_token({"PRIOMON_KEY": NEW.text}, write_secret(tmp_path, "reader")) is None
 
 
 def test_number_of_checked_cookies_is_limited(monkeypatch):
@@ -117,9 +114,11 @@ def test_number_of_checked_cookies_is_limited(monkeypatch):
 @pytest.mark.parametrize(("days", "status"), [(29.9, 200), (30.1, 401), (-0.1, 200), (-365, 401)])
 def test_login_expires_on_the_server_and_cannot_be_extended(days, status):
     now = int(time.time())
-    cookie = access.cookie_value("commander", now - int(days * 86_400))
+    cookie = access.cookie_value("commander", Login(now - int(days * 86_400), "a"))
     assert ask(with_token_files(), cookie=f"priomon={cookie}")[0] == status
-    assert ask(with_token_files(), cookie=f"priomon={now}-{cookie.partition('-')[2]}")[0] == 401
+    assert (
+        ask(with_token_files(), cookie=f"priomon={now - 1}_a-{cookie.partition('-')[2]}")[0] == 401
+    )
 
 
 @pytest.mark.parametrize(("password", "status"), [(None, 403), ("reader", 403), ("commander", 200)])
@@ -156,7 +155,7 @@ def test_key_that_is_not_loaded_yet_allows_only_a_local_reload(headers, is_admin
     tokens = Tokens(load_keys=lambda: Keyring(tuple(keys)))
     app = AccessMiddleware(ok_app, tokens, Permission.READ, render_error)
     keys[0] = NEW
-    assert ask(app, "POST", "/v1/reload", **headers)[0] == (200 if is_admin else 403)
-    assert ask(app, "POST", "/v1/leave", **headers)[0] == 403
+    assert ask(app, "POST", "/v1/reload", **headers)[0] == (200 if is_admin else 401)
+    assert ask(app, "POST", "/v1/leave", **headers)[0] == 401
     assert ask(app, "POST", "/v1/reload", client="10.0.0.9", **headers)[0] == 401
     assert ask(app, "POST", "/v1/reload", x_forwarded_for="10.0.0.9", **headers)[0] == 401

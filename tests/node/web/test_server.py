@@ -15,7 +15,7 @@ import pytest
 
 from priomon_core.errors import PriomonError
 from priomon_node.web import server as http_server
-from priomon_node.web.server import Certificate
+from priomon_node.web.tls import Certificate
 from tests.support.certificates import Authority
 from tests.support.http_clients import (
     HELLO,

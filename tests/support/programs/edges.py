@@ -131,7 +131,7 @@ def _replace_network(cluster):
     def send_from_new_port(data, target):
         cluster.deliver(data, Address(current_host.get().address.host, NEW_PORT), target)
 
-    def connect(host, port):
+    def connect(host, port, *_):
         return HttpConnection(cluster, current_host.get(), Address(host, port))
 
     async def serve(app, host, port, stop, on_listening, *_, **__):
@@ -150,6 +150,7 @@ def _replace_network(cluster):
         (run, "UdpTransport", lambda _socket, protocol: UdpSocket(current_host.get(), protocol)),
         (agent, "send_from_new_port", send_from_new_port),
         (http_client, "HTTPConnection", connect),
+        (http_client, "MemberConnection", connect),
         (server, "serve", serve),
         (dispatcher, "SubprocessTransport", lambda: cluster.transport),
         (check_service, "run_probe", run_probe),

@@ -3,7 +3,7 @@
 import { DialogOutlet } from "../components/dialog.js";
 import { Icon, Mark } from "../components/icon.js";
 import { ViewHeader } from "../components/layout.js";
-import { ErrorLine } from "../components/text.js";
+import { ErrorLine, LoginLink } from "../components/text.js";
 import { SettingsView } from "../lib/admin.js";
 import { checkKey, clusterStore, isCutOff, lossStore } from "../lib/cluster.js";
 import { formatDuration } from "../lib/format.js";
@@ -99,6 +99,14 @@ function CutOffWarning({ agent }) {
     </p>`;
 }
 
+/** @param {{ agent: string }} props */
+function LoweredRole({ agent }) {
+  return html`
+    <p id="lowered" class="banner" data-tone="warn" role="status">
+      <${Mark} tone="warn" /><span>This page has moved to ${agent}, where you can only read. <${LoginLink} /> to make changes.</span>
+    </p>`;
+}
+
 export function App() {
   const cluster = useStore(clusterStore);
   const loss = useStore(lossStore);
@@ -126,6 +134,7 @@ export function App() {
     <main>
       ${loss && html`<${ConnectionLoss} ...${loss} hasValues=${cluster !== null} />`}
       ${cluster && !loss && !isOverview && isCutOff() && html`<${CutOffWarning} agent=${cluster.self} />`}
+      ${cluster?.login === "admin" && !cluster.may_change && html`<${LoweredRole} agent=${cluster.self} />`}
       <div class="view" key=${viewKey}>${back}<${Guard}>${view?.content}<//></div>
       <${DialogOutlet} />
     </main>

@@ -26,12 +26,12 @@ function countByPage(cluster) {
   ]);
 }
 
-/** @param {{ isAdmin: boolean }} props */
-function Session({ isAdmin }) {
-  if (!isAdmin) return html`<${LoginLink} />`;
+/** @param {{ isAdmin: boolean, isLoggedIn: boolean }} props */
+function Session({ isAdmin, isLoggedIn }) {
+  if (!isAdmin && !isLoggedIn) return html`<${LoginLink} />`;
   return html`
     <form method="post" action=${agentUrl("login")}>
-      <span>Logged in as admin</span>
+      ${isAdmin ? html`<span>Logged in as admin</span>` : html`<${LoginLink} />`}
       <${Button} kind="quiet" type="submit" name="logout" value="1">Log out<//>
     </form>`;
 }
@@ -56,7 +56,7 @@ export function TopBar({ cluster, page }) {
       <div>
         <a class="brand" href="#">PrioMon</a>
         <nav aria-label="Views">${links}</nav>
-        <div id="session">${cluster && html`<${Session} isAdmin=${cluster.may_change} />`}</div>
+        <div id="session">${cluster && html`<${Session} isAdmin=${cluster.may_change} isLoggedIn=${cluster.login !== null} />`}</div>
       </div>
     </header>`;
 }

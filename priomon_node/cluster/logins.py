@@ -1,0 +1,89 @@
+"""Issues links that log a browser in once, and records logouts for the whole cluster.
+
+A logout is an entry of the configuration store, which expires with its login. The entries use a
+fixed set of keys, because each key leaves a tombstone. At `MAX_LOGOUTS`, the entry of the oldest
+login gives way to one that ends all logins up to its time, so that no ended login comes back.
+"""
+
+from __future__ import annotations
+
+import secrets
+import time
+from itertools import count
+from typing import NamedTuple
+
+from priomon_core.config import SECOND
+from priomon_core.shared.entry import MAX_LIFE_SECONDS
+from priomon_node.agent import Agent
+from priomon_node.network.tokens import LOGIN_SECONDS, Login
+from priomon_node.runtime.bounded_dict import BoundedDict
+
+LINK_SECONDS = 600
+MAX_LINKS = 64
+MAX_LOGOUTS = 256
+SLOTS = 4096  # so many that two agents rarely choose the same one at the same time
+PREFIX, CUTOFF_KEY = "logout ", "logouts until"
+
+
+class _Logouts(NamedTuple):
+    """The logouts in the store, as they were after its first `changes` changes."""
+
+    changes: int
+    by_key: dict[str, Login]
+    cutoff: int
+
+
+class Logins:
+    """The login links of one agent, and the logouts of its cluster.
+
+    An agent that `forgets` its state cannot know the logouts from before its start unless it has a
+    peer, so it then accepts no login from that time.
+    """
+
+    def __init__(self, agent: Agent, forgets: bool = False) -> None:
+        self._agent = agent
+        self._store = agent.node.stores.config
+        self._known_since = int(time.time()) if forgets else 0
+        self._links = BoundedDict[str, int](MAX_LINKS)  # when each code expires, in ns
+        self._logouts = _Logouts(-1, {}, 0)
+
+    def create_link(self) -> str:
+        """Return the path of a link that logs in one browser as a reader, within `LINK_SECONDS`."""
+        code = secrets.token_hex(10)
+        self._links[code] = self._agent.now_ns() + LINK_SECONDS * SECOND
+        return f"/login?code={code}"
+
+    def use_link(self, code: str) -> bool:
+        """Return whether a link's code is valid. It is not valid afterwards."""
+        return code in self._links and self._agent.now_ns() < self._links.pop(code)
+
+    def is_ended(self, login: Login) -> bool:
+        """Return whether somebody has logged out of a login."""
+        if login.time < self._known_since and self._agent.peers.is_alone:
+            return True
+        logouts = self._read_logouts()
+        return login.time <= logouts.cutoff or login in logouts.by_key.values()
+
+    def end(self, login: Login) -> None:
+        """End a login on all agents. Raises `StoreFullError`."""
+        logouts = self._read_logouts()
+        if len(logouts.by_key) >= MAX_LOGOUTS:
+            key, oldest = min(logouts.by_key.items(), key=lambda each: each[1])
+            if oldest.time > logouts.cutoff:
+                self._put(CUTOFF_KEY, oldest)
+            self._store.remove([key], self._agent.now_ns())
+        keys = (f"{PREFIX}{slot % SLOTS}" for slot in count(int(login.id, 16)))
+        self._put(next(key for key in keys if key not in logouts.by_key), login)
+        self._agent.flush()
+
+    def _put(self, key: str, login: Login) -> None:
+        seconds = min(max(0, login.time + LOGIN_SECONDS - int(time.time())) + 1, MAX_LIFE_SECONDS)
+        self._store.put({key: str(login)}, self._agent.now_ns(), seconds * SECOND)
+
+    def _read_logouts(self) -> _Logouts:
+        if self._logouts.changes != self._store.changes:
+            entries = self._store.find(PREFIX.strip(), self._agent.now_ns())
+            by_key = {each.key: login for each in entries if (login := Login.parse(each.text))}
+            cutoff = by_key.pop(CUTOFF_KEY, Login(0, "")).time
+            self._logouts = _Logouts(self._store.changes, by_key, cutoff)
+        return self._logouts
