@@ -90,7 +90,7 @@ def sweep(
     from priomon_lab.sweep.run import LiveSweep
     from priomon_results.store import Store
     from priomon_sim.cli.sweep import report_sweep
-    from priomon_sim.host.progress import print_notes, run_progress
+    from priomon_sim.host.progress import run_progress
     from priomon_sim.sweeps.inputs import save_inputs
     from priomon_sim.sweeps.resume import print_restart_note
 
@@ -104,7 +104,6 @@ def sweep(
     placement = Placement(pool, network == "kernel", slowdown)
     with exiting_on_errors(context), noting_interrupts() as stop:
         plan = load_live_plan(scenario, parse_overrides(overrides), placement, log)
-        print_notes(plan.describe_merged_points(), quiet)
         name = plan.scenario.name
         make_folder(folder := output or Path("results") / name)
         with (

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
+from itertools import chain
 from operator import attrgetter
 from typing import Any
 
 from priomon_core.errors import SettingError
 from priomon_results.measure.summary import Summary
+from priomon_results.settings import flatten_settings
 from priomon_results.store import Store
 from priomon_sim.engine.workload import find_implied_step
 from priomon_sim.host.provenance import code_version
@@ -16,6 +19,7 @@ from priomon_sim.scenario.groups import PROTOCOL_KEYS
 from priomon_sim.scenario.units import Values
 from priomon_sim.scenario.workload import Workload
 
+FILTER_PATH = re.compile(r"(metrics\.([^.]+)\.)?(filter|filter_parameters)(\..+)?")
 # A scenario and its baseline must have the same values for these settings, except for the
 # `PROTOCOL_KEYS` of groups.
 BASELINE_SETTINGS = (
@@ -73,6 +77,20 @@ def select_shared_values(values: Values, groups: Mapping[str, Any]) -> Values:
             case [section, *_] if section in BASELINE_SETTINGS:
                 shared[path] = value
     return shared
+
+
+def select_unfiltered_values(values: Values, settings: Mapping[str, Any]) -> Values:
+    """Return a point's values, and those that remove every filter from it and from `settings`."""
+    values = {path: value for path, value in values.items() if not FILTER_PATH.fullmatch(path)} | {
+        "filter": "none"
+    }
+    for path, _ in chain(flatten_settings(settings), flatten_settings(values)):
+        if match := FILTER_PATH.fullmatch(path):
+            owner, key = match[1] or "", match[3]
+            metrics = values.get("metrics")  # these replace the scenario's
+            if not (owner and isinstance(metrics, Mapping) and match[2] not in metrics):
+                values = values | {owner + key: "none" if key == "filter" else {}}
+    return values
 
 
 def _describe_machines(scenario: Scenario) -> dict[str, object]:

@@ -28,7 +28,6 @@ from priomon_sim.scenario.errors import Problem, ScenarioError, warn_user
 from priomon_sim.scenario.examples import TAG_KEYS
 from priomon_sim.scenario.model import Scenario as Scenario
 from priomon_sim.scenario.model import find_source_file as find_source_file
-from priomon_sim.scenario.overridden_list import drop_overridden_list
 from priomon_sim.scenario.repairs import PLACEHOLDERS, add_models
 from priomon_sim.scenario.stored_copies import read_scenario
 from priomon_sim.scenario.yaml_source import Source, format_path, parse_scalar
@@ -54,7 +53,8 @@ def schema() -> dict[str, Any]:
             model["properties"][tag]["description"] = model["description"]
     allow_bare_words(result)
     result["required"].remove("nodes")
-    result |= {"if": {"required": ["groups"]}, "else": {"required": ["nodes"]}}
+    has_nodes_elsewhere = {"anyOf": [{"required": ["groups"]}, {"required": ["sweep"]}]}
+    result |= {"if": has_nodes_elsewhere, "else": {"required": ["nodes"]}}
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", **result}
 
 
@@ -126,7 +126,6 @@ def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = 
     problems = list(problems)
     data = source.data
     expand_bare_words(data)
-    drop_overridden_list(source)
     invalid_keys: set[str] = set()
     # Drop invalid top-level keys until the rest is valid, so that it can be checked for conflicts.
     while True:

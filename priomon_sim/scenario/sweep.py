@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from bisect import bisect
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from itertools import combinations, product
 from random import Random
 from typing import Annotated, Any, Literal, Self
@@ -20,7 +20,6 @@ from priomon_core.errors import SettingError
 from priomon_sim.scenario.errors import describe_value
 from priomon_sim.scenario.fields import OrNone, Settings, Shorthand, yaml_default
 from priomon_sim.scenario.units import (
-    RANGE_DIGITS,
     PositiveDuration,
     Values,
     interpolate,
@@ -45,6 +44,12 @@ def _check_count(points: int) -> None:
         raise SettingError(
             f"found {points:,} points in one range or sample, expected at most {MAX_POINTS:,}"
         )
+
+
+def _check_zip(lengths: dict[str, int]) -> None:
+    if len({*lengths.values()}) > 1:
+        sizes = ", ".join(f"{path} has {length}" for path, length in lengths.items())
+        raise SettingError(f"the lists under zip must have the same length, but {sizes}")
 
 
 def _check_path(path: str) -> str:
@@ -74,8 +79,8 @@ class Axis(Settings):
     points: OrNone[Annotated[int, Field(ge=2)]] = yaml_default("none")
     """The number of values in a range, including both ends.
 
-    Omit it under random and latin. Intermediate values are rounded to four significant digits, or
-    to integers if both ends are integers. Default: none.
+    Omit it under random and latin. Intermediate values are rounded to about four digits, or to
+    integers for a setting that takes nothing else. Default: none.
     """
     scale: Literal["linear", "log"] = "linear"
     """The spacing of a range. linear: equal differences; log: equal ratios. Default: linear."""
@@ -100,10 +105,10 @@ class Axis(Settings):
             seen.add(to_plain_value(value))
         return self
 
-    def value_at(self, fraction: float) -> Any:
+    def value_at(self, fraction: float, points: int = 2, is_integer: bool = False) -> Any:
         """Return the value at a fraction (0 to 1) of the way through the range or list."""
         if self.is_range:
-            return interpolate(self.start, self.stop, fraction, self.scale)
+            return interpolate(self.start, self.stop, fraction, self.scale, points, is_integer)
         return self.values[int(fraction * len(self.values))]
 
     def count_steps(self) -> int:
@@ -118,16 +123,22 @@ class Axis(Settings):
         _check_count(self.points)
         return self.points
 
-    def steps(self) -> list[Any]:
+    def all_steps(self, is_integer: bool) -> list[Any]:
+        """Return the value of each step, even if rounding makes it equal to the next."""
+        count = self.count_steps()
+        steps = (self.value_at(step / (count - 1), count, is_integer) for step in range(count))
+        return [*(self.values or steps)]
+
+    def steps(self, is_integer: bool = False) -> list[Any]:
         """Return all distinct values in order. Raises `SettingError` as `count_steps` does."""
         if not self.is_range:
             return list(self.values)
         last = self.count_steps() - 1
 
         def value_of(step: int) -> Any:
-            return self.value_at(step / last)
+            return self.value_at(step / last, last + 1, is_integer)
 
-        # Rounding leaves few of a million steps, so search for the end of each series of equals.
+        # Few of a million steps may be distinct integers, so search for the end of each series.
         values = [value_of(0)]
         step = 1
         while step < last:
@@ -136,16 +147,6 @@ class Axis(Settings):
             if values[-1] == values[-2]:
                 step = bisect(range(last), False, step, key=lambda at: value_of(at) != values[-1])
         return list(dict.fromkeys([*values, value_of(last)]))
-
-    def describe_rounding(self, path: str, asked: int, found: int) -> str:
-        """Return a note for a range that has only `found` distinct values instead of `asked`."""
-        cause = f"values are rounded to {RANGE_DIGITS} digits; list them to keep them all"
-        if isinstance(self.start, int) and isinstance(self.stop, int):
-            cause = (
-                "both ends are integers; for fractions, write "
-                f"`from: {self.start}.0, to: {self.stop}.0`"
-            )
-        return f"The range of {path} has {found:,} values instead of {asked:,}, because {cause}."
 
 
 AxisOrList = Annotated[Axis, Shorthand("values", list[Any])]
@@ -161,18 +162,28 @@ class Drawn(Settings):
     over: dict[Path, AxisOrList] = Field(min_length=1)
     """The ranges (without `points`) or lists to sample from, by setting path. No default."""
 
-    def draw(self, *, latin: bool) -> list[Values]:
-        """Sample the points. Raises `SettingError` if a range sets its own `points`."""
+    @model_validator(mode="after")
+    def _check(self) -> Self:
         if any(axis.points for axis in self.over.values()):
             raise SettingError(
                 "a range under `over` cannot set `points`; set `points` next to `over` instead"
             )
         _check_count(self.points)
-        points = []
-        for fractions in sample_unit_cube(self.over, self.points, self.seed, latin=latin):
-            points.append(
-                {path: axis.value_at(fractions[path]) for path, axis in self.over.items()}
-            )
+        return self
+
+    def draw(self, integers: Set[str], *, latin: bool) -> list[Values]:
+        """Sample the points. The settings in `integers` take no fractions."""
+        cube = sample_unit_cube(self.over, self.points, self.seed, latin=latin)
+        for resolution in (self.points, 100 * self.points**2):  # more digits if points coincide
+            points = [
+                {
+                    path: axis.value_at(fractions[path], resolution, path in integers)
+                    for path, axis in self.over.items()
+                }
+                for fractions in cube
+            ]
+            if len({*map(repr, points)}) == self.points:
+                break
         return points
 
 
@@ -215,9 +226,11 @@ class Space(Settings):
                 names = a if a == b else f"{a} and {b}"
                 raise SettingError(
                     f"found {names} in two parts of the sweep that are combined; "
-                    "vary each setting in only one part"
+                    "vary each setting in only one part, or empty the other, as in `list: []`"
                 )
-        self.parts()  # raises SettingError if a part is invalid
+        for axis in self.grid.values():
+            axis.count_steps()
+        _check_zip({path: axis.count_steps() for path, axis in self.together.items()})
         return self
 
     def paths(self) -> list[str]:
@@ -230,76 +243,78 @@ class Space(Settings):
         paths += dict.fromkeys(path for space in self.either for path in space.paths())
         return paths
 
-    def parts(self) -> list[list[Values]]:
+    def parts(self, integers: Set[str] = frozenset()) -> list[list[Values]]:
         """Return the lists of sweep points whose Cartesian product makes up this parameter space.
 
-        The points under the key `either` are not included. Raises `SettingError`.
+        The points under the key `either` are not included. The ranges of the settings in `integers`
+        are rounded.
         """
         parts = []
         for path, axis in self.grid.items():
-            parts.append([{path: value} for value in axis.steps()])
+            parts.append([{path: value} for value in axis.steps(path in integers)])
         if self.together:
-            columns = {path: axis.steps() for path, axis in self.together.items()}
-            if len({len(values) for values in columns.values()}) > 1:
-                sizes = ", ".join(f"{path} has {len(values)}" for path, values in columns.items())
-                raise SettingError(f"the lists under zip must have the same length, but {sizes}")
+            columns = {
+                path: axis.all_steps(path in integers) for path, axis in self.together.items()
+            }
             rows = zip(*columns.values(), strict=True)
             parts.append([dict(zip(columns, row, strict=True)) for row in rows])
         if self.listed:
             parts.append(list(self.listed))
         if self.random:
-            parts.append(self.random.draw(latin=False))
+            parts.append(self.random.draw(integers, latin=False))
         if self.latin:
-            parts.append(self.latin.draw(latin=True))
+            parts.append(self.latin.draw(integers, latin=True))
         return parts
 
-    def describe_merged_points(self) -> Iterator[str]:
-        """Yield a note for each range whose rounding makes some points equal."""
-        for path, axis in (self.grid | self.together).items():
-            if (found := len(axis.steps())) < axis.count_steps():
-                yield axis.describe_rounding(path, axis.count_steps(), found)
+    def list_starts(self) -> Iterator[tuple[Values, dict[str, Axis]]]:
+        """Yield a point that has the first value of each axis, and those axes, per alternative."""
+        axes = self.grid | self.together
         for sample in filter(None, (self.random, self.latin)):
-            points = sample.draw(latin=sample is self.latin)
-            if len(set(map(repr, points))) < len(points):
-                for path, axis in sample.over.items():
-                    if axis.is_range:
-                        found = len({point[path] for point in points})
-                        yield axis.describe_rounding(path, len(points), found)
-        for space in self.either:
-            yield from space.describe_merged_points()
+            axes |= sample.over
+        start = {path: axis.value_at(0) for path, axis in axes.items()}
+        start |= self.listed[0] if self.listed else {}
+        inner = [each for space in self.either for each in space.list_starts()]
+        for own_start, own_axes in inner or [({}, {})]:
+            yield start | own_start, axes | own_axes
 
-    def size(self) -> int:
+    def size(self, integers: Set[str] = frozenset()) -> int:
         """Return the number of points, without enumerating them."""
-        size = math.prod(map(len, self.parts()))
+        size = math.prod(
+            len(axis.steps(True)) if path in integers else axis.count_steps()
+            for path, axis in self.grid.items()
+        )
+        size *= math.prod(map(len, self.model_copy(update={"grid": {}}).parts(integers)))
         if self.either:
-            size *= sum(space.size() for space in self.either)
+            size *= sum(space.size(integers) for space in self.either)
         return size
 
-    def points(self) -> Iterator[Values]:
+    def points(self, integers: Set[str] = frozenset()) -> Iterator[Values]:
         """Yield every point (combination of settings).
 
         The points under `either` vary fastest, followed by the last list of `parts()`.
         """
-        parts = self.parts()
+        parts = self.parts(integers)
         if self.either:
-            parts.append([point for space in self.either for point in space.points()])
+            parts.append([point for space in self.either for point in space.points(integers)])
         for combination in product(*parts):
             point: Values = {}
             for values in combination:
                 point |= values
             yield point
 
-    def sample(self, count: int, random: Random) -> Iterator[Values]:
+    def sample(
+        self, count: int, random: Random, integers: Set[str] = frozenset()
+    ) -> Iterator[Values]:
         """Yield `count` points, sampled uniformly with replacement."""
-        parts = self.parts()
-        sizes = [space.size() for space in self.either]
+        parts = self.parts(integers)
+        sizes = [space.size(integers) for space in self.either]
         for _ in range(count):
             point: Values = {}
             for part in parts:
                 point |= random.choice(part)
             if self.either:
                 (space,) = random.choices(self.either, sizes)
-                point |= next(space.sample(1, random))
+                point |= next(space.sample(1, random, integers))
             yield point
 
 
@@ -321,8 +336,9 @@ class Sweep(Space):
     baseline: OrNone[dict[Path, Any]] = yaml_default("none")
     """The settings of a baseline, by path.
 
-    It runs on each network and workload in the sweep, and each point's traffic is compared with it
-    in the measure saving. Default: none.
+    Each point's traffic is compared with it in the measure saving. {filter: none} stands for each
+    point without its filters. Any other baseline, such as another strategy, runs once on each
+    network and workload. Default: none.
     """
     goal: str = ""
     """The goal that a strategy must meet in a tournament, written as for `tune --goal`, such as

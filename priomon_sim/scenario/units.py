@@ -213,7 +213,7 @@ Budget = Annotated[int, BUDGET]
 # For each quantity: the factor from its base unit to the unit in result tables, and that unit.
 TABLE_UNITS = {DURATION: (1 / SECOND, "s"), SHARE: (1.0, ""), RATE: (1.0, "B/s"), SIZE: (1.0, "B")}
 FREE_TEXT_PATH = re.compile(r"parameters\b|\b(name|unit|path|nodes)$")
-RANGE_DIGITS = 4  # significant digits of an interpolated value
+RANGE_DIGITS = 4  # the fewest significant digits of an interpolated value
 
 PlainValue = float | int | bool | str
 Values = dict[str, Any]
@@ -259,11 +259,14 @@ def respell(value: Any) -> Any:
     return value
 
 
-def interpolate(start: Any, stop: Any, fraction: float, scale: str) -> Any:
+def interpolate(
+    start: Any, stop: Any, fraction: float, scale: str, points: int = 2, is_integer: bool = False
+) -> Any:
     """Interpolate between `start` and `stop` at `fraction` (0 to 1), keeping their notation.
 
-    For example, two durations give a duration. Raises `SettingError` unless the ends are two
-    different numbers or quantities of the same kind. On a log scale, they must also be positive.
+    For example, two durations give a duration. The result has enough digits to tell so many
+    `points` apart, unless it `is_integer`. Raises `SettingError` unless the ends are two different
+    numbers or quantities of the same kind. On a log scale, they must also be positive.
     """
 
     start, stop = respell(start), respell(stop)
@@ -291,15 +294,19 @@ def interpolate(start: Any, stop: Any, fraction: float, scale: str) -> Any:
     if fraction == 1:
         return stop
     exact = first + (last - first) * fraction
+    width = abs(last - first) / max(abs(first), abs(last))
     if scale == "log":
-        exact = first * (last / first) ** fraction
-    rounded = float(f"{exact:.{RANGE_DIGITS}g}")
-    is_integer = isinstance(first, int) and isinstance(last, int)
+        exact, width = first * (last / first) ** fraction, abs(math.log(last / first))
+    digits = max(RANGE_DIGITS, 1 + math.ceil(math.log10(max(points - 1, 1) / min(width, 1))))
+    rounded = float(f"{exact:.{digits}g}")
+    has_whole_ends = isinstance(first, int) and isinstance(last, int)
     if quantity is BUDGET:  # tables show it as text, and `format` would write 271400 kB/month
-        return f"{rounded / 1e6:g} MB/month"
+        return f"{rounded / 1e6:.15g} MB/month"
     if quantity:
-        return quantity.format(round(rounded) if is_integer else rounded)
-    return round(exact) if is_integer else rounded
+        return quantity.format(round(rounded) if has_whole_ends else rounded)
+    if is_integer:
+        return round(exact)
+    return round(rounded) if has_whole_ends and rounded.is_integer() else rounded
 
 
 def _is_finite_number(value: object) -> bool:

@@ -7,41 +7,23 @@ cannot restore all that a run may leave behind.
 from __future__ import annotations
 
 import json
-from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cache
-from typing import Any, NamedTuple
+from typing import Any
 
 from priomon_core.subclassing import is_built_in
 from priomon_results.store import Store
-from priomon_results.sweep.store import FILE_HASHES_KEY, Outcome, Point, planned_points
-from priomon_sim.scenario.classes import find_classes, find_plugins
+from priomon_results.sweep.store import FILE_HASHES_KEY, Outcome, Point
+from priomon_sim.scenario.classes import find_classes
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.plan import BaseScenario
-from priomon_sim.sweeps.worker import values_of
 from priomon_sim.user_code.runs import join_names
 
 IGNORED_KEYS = {"wall_seconds", "notes"}
 LEAK_NOTE = "a repetition gave another result, so runs may have seen each other's state"
-
-
-class Sample(NamedTuple):
-    """The stored runs to repeat, and the numbers of points to be reused and left unchecked."""
-
-    runs: list[Point]
-    points: int = 0
-    unchecked: int = 0
-
-    def describe_gap(self) -> str:
-        """Return the note for a sample that leaves points unchecked."""
-        return (
-            f"only {self.points - self.unchecked:,} of the {self.points:,} reused points of your "
-            "class were checked, because the sweep was interrupted or they have one seed; if a "
-            "file or value that your code reads has changed, use a new folder"
-        )
 
 
 @dataclass(slots=True)
@@ -68,38 +50,24 @@ class LeakCheck:
 
 def choose_runs(
     base: BaseScenario, store: Store, sweep: int, planned: Sequence[Point] | None = None
-) -> Sample:
+) -> list[Point]:
     """Choose the stored runs to repeat before the `planned` ones (by default, all) are reused.
 
-    A point with several seeds gets its latest run, which is the most likely to have seen the state
-    of others. An interrupted sweep is spared that, or short jobs might never get past the check.
-    Each remaining combination of plug-ins gets its quickest run. Runs that the plan lacks count
-    for that, because a later plan may mix them with new ones.
+    Each point gets its latest run, which is the most likely to have seen the state of others. Its
+    seed need not be planned, because a later plan may mix it with new ones.
     """
     stored = _read_users_runs(base, store, sweep)
-    wanted = {(_identify(run), run.seed) for run in (stored if planned is None else planned)}
-    seeds = Counter(point for point, _ in wanted)
-    by_id = sorted(stored, key=lambda run: run.id)
-    latest = {_identify(run): run for run in by_id if (_identify(run), run.seed) in wanted}
-    runs = []
-    if not planned_points(store, sweep, ["pending"]):
-        runs = [run for point, run in latest.items() if seeds[point] > 1]
-    covered = set(map(_list_plugins, runs))
-    quickest = {_list_plugins(run): run for run in reversed(stored)}
-    runs += [run for plugins, run in quickest.items() if plugins not in covered]
-    return Sample(runs, len(latest), len(latest.keys() - map(_identify, runs)))
+    wanted = {*map(_identify, stored if planned is None else planned)}
+    latest = {_identify(run): run for run in stored if _identify(run) in wanted}
+    return [*latest.values()] or stored[-1:]  # new points must not join an outdated sweep
 
 
 def _identify(run: Point) -> str:
     return json.dumps(run.parameters)
 
 
-def _list_plugins(run: Point) -> tuple[str, ...]:
-    return tuple(name for _, name in find_plugins(values_of(run)))
-
-
 def _read_users_runs(base: BaseScenario, store: Store, sweep: int) -> list[Point]:
-    """Return the complete runs that have a user's class and current files, the quickest first."""
+    """Return the complete runs that have a user's class and current files, the latest last."""
     if all(map(is_built_in, find_classes(base.source.data).values())):
         return []
     inputs = InputHashes(base)
@@ -114,7 +82,7 @@ def _read_users_runs(base: BaseScenario, store: Store, sweep: int) -> list[Point
 
     rows = store.query(
         "SELECT id, seed, parameters FROM point WHERE sweep = ? AND status = 'complete'"
-        " ORDER BY wall_seconds",
+        " ORDER BY id",
         sweep,
     )
     return [

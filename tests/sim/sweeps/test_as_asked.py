@@ -1,12 +1,13 @@
 """A sweep runs the points that were asked for, or says why it has fewer."""
 
 import json
-import re
 from cProfile import Profile
 
 import pytest
 
 import priomon_sim as sim
+from priomon_results.store import Store
+from priomon_sim.experiments.twin import remove_filters
 from priomon_sim.host.plain_python import is_compiling_quicker
 from priomon_sim.scenario.sweep import Axis
 from priomon_sim.sweeps.plan import load_plan
@@ -33,18 +34,61 @@ def test_arguments_are_merged_into_the_sweep_of_the_file(tmp_path, arguments, ru
         "{either: [{latin: {points: 5, over: {metrics.cpu.bound: {%s}}}}]}",
     ],
 )
-def test_note_on_merged_points_has_the_spelling_that_keeps_them(small, sweep):
-    [note] = load_plan(small, [("sweep", sweep % "from: 1, to: 2")]).describe_merged_points()
-    assert "metrics.cpu.bound has 2 values instead of 5" in note
-    plan = load_plan(small, [("sweep", sweep % re.search("`(.*)`", note)[1])])
-    assert (len(plan.points), plan.describe_merged_points()) == (5, [])
+def test_range_between_integers_keeps_its_points(small, sweep):
+    assert len(load_plan(small, [("sweep", sweep % "from: 1, to: 2")]).points) == 5
+    assert len(load_plan(small, [("sweep", sweep % "from: 10000, to: 10001")]).points) == 5
+
+
+@pytest.mark.parametrize(
+    ("path", "values"),
+    [
+        ("gossip.fanout", [1, 2]),
+        ("faults.0.nodes", [1, 2]),
+        ("gossip.period", [1, 1.25, 1.5, 1.75, 2]),
+    ],
+)
+def test_range_is_rounded_only_for_an_integer_setting(small, path, values):
+    sweep = f"{{grid: {{{path}: {{from: 1, to: 2, points: 5}}}}}}"
+    plan = load_plan(small, [("sweep", sweep), ("faults", "[{kind: crash, at: 1 s, nodes: 1}]")])
+    assert [point.values[path] for point in plan.points] == values
+
+
+def test_grid_may_supply_the_nodes(tmp_path):
+    file = tmp_path / "s.yaml"
+    file.write_text("duration: 1\nsweep: {grid: {nodes: {from: 4, to: 5, points: 3}}}")
+    assert [point.values["nodes"] for point in load_plan(file).points] == [4, 5]
+
+
+def test_unfiltered_baseline_is_each_point_without_its_filters(small):
+    grid = "{gossip.period: [1 s, 2 s], metrics.memory.filter: [bounded, weighted]}"
+    sweep = f"{{baseline: {{filter: none}}, grid: {grid}}}"
+    plan = load_plan(small, [("sweep", sweep), ("metrics.cpu.filter", "bounded")])
+    assert len(plan.points) == 4 + 2
+    for point in plan.points[:4]:
+        own, baseline = (
+            plan.base.variant(each.values, 1) for each in (point, plan.points[point.baseline - 1])
+        )
+        assert baseline.dump() == remove_filters(own).dump()
+
+
+@pytest.mark.parametrize(("path", "is_wrong"), [("gossip.period", True), ("duration", False)])
+def test_saving_of_an_earlier_release_is_marked(tmp_path, path, is_wrong):
+    settings = {"defaults": "agent", "nodes": 2, "duration": 3}
+    sweep = {"grid": {path: ["2 s", "3 s"]}, "baseline": {"filter": "none"}, "seeds": 1}
+    assert "Before" not in str(sim.sweep(**settings, sweep=sweep, folder=tmp_path))
+    with Store(database := tmp_path / "notebook-sweep.db") as store:
+        store.query("UPDATE sweep SET code_version = '0.13.0+0'")
+        store.query("""UPDATE point SET axes = json_remove(axes, '$."gossip.period"')
+            WHERE is_baseline""")
+    assert ("Before 0.14.0" in str(sim.reopen(database))) == is_wrong
 
 
 @pytest.mark.parametrize("points", [2, 3, 7, 500])
 @pytest.mark.parametrize("ends", [(1, 9), (40, 2), (1.00001, 1.02), ("1 s", "1.01 s")])
 def test_range_has_the_value_of_every_step(ends, points):
     axis = Axis.model_validate({"from": ends[0], "to": ends[1], "points": points})
-    assert axis.steps() == [*dict.fromkeys(axis.value_at(n / (points - 1)) for n in range(points))]
+    assert len(axis.steps()) == points
+    assert axis.steps(True) == [*dict.fromkeys(axis.all_steps(True))]
 
 
 def test_work_of_planning_a_list_grows_linearly(tmp_path):

@@ -7,8 +7,7 @@ import pytest
 import priomon_sim as sim
 from priomon_results.alarm_interval import find_alarm_interval
 from priomon_results.sweep.table import format_level
-from priomon_sim.scenario.errors import ScenarioError, ScenarioWarning
-from priomon_sim.sweeps.plan import load_plan
+from priomon_sim.scenario.errors import ScenarioError
 
 SMALL = {"nodes": 3, "duration": "6 s", "seeds": 1, "quiet": True}
 QUERIES = Path("scenarios/queries.yaml")
@@ -25,16 +24,12 @@ def test_former_label_applies_and_any_text_describes_a_point(tmp_path):
     assert [format_level(text) for text in ("[12] push", "")] == ["[12] push", ""]
 
 
-def test_grid_replaces_the_list_of_a_file_that_varies_the_same_setting():
+def test_grid_never_drops_a_list_that_varies_the_same_setting():
     grid = {"queries.level": ["from(3)", "majority"]}
-    with pytest.warns(ScenarioWarning, match="left out, because your grid varies queries.level"):
-        scenario = sim.load(QUERIES, sweep={"grid": grid})
-    assert (scenario.sweep.size(), scenario.plots["success"].by) == (20, "queries.level")
-    with pytest.warns(ScenarioWarning):
-        assert len(load_plan(QUERIES, [("sweep.grid", str(grid))]).points) == 2
-    assert sim.load(QUERIES, sweep={"grid": {"nodes": [10, 20]}}).sweep.size() == 60
     with pytest.raises(ScenarioError, match="in two parts"):
-        sim.load(QUERIES, sweep={"grid": grid, "list": [{"queries.level": "majority"}]})
+        sim.load(QUERIES, sweep={"grid": grid})
+    assert sim.load(QUERIES, sweep={"grid": grid, "list": []}).sweep.size() == 20
+    assert sim.load(QUERIES, sweep={"grid": {"nodes": [10, 20]}}).sweep.size() == 60
 
 
 @pytest.mark.parametrize(

@@ -43,7 +43,7 @@ def plan_sweep(file, **sweep):
     ],
 )
 def test_points_share_a_baseline_unless_their_machines_differ(file, path, values, count):
-    plan = plan_sweep(file, grid={path: values}, baseline={"filter": "none"})
+    plan = plan_sweep(file, grid={path: values}, baseline={"gossip.strategy": "tree"})
     scenarios = {point.number: plan.base.variant(point.values, 1) for point in plan.points}
     assert len(scenarios) == 2 + count
     for point in plan.points[:2]:

@@ -125,8 +125,8 @@ def test_skip_where_condition_removes_sweep_points(plan_from: Any) -> None:
 
 def test_baseline_runs_once_per_cluster(plan_from: Any) -> None:
     sweep = "  grid:\n    gossip.fanout: [1, 2]\n    nodes: [8, 16]\n"
-    plan = plan_from(sweep + "  baseline: {filter: none}\n")
-    assert values(plan, baselines=True) == [(8, "none"), (16, "none")]
+    plan = plan_from(sweep + "  baseline: {gossip.strategy: demon}\n")
+    assert values(plan, baselines=True) == [(8, "demon"), (16, "demon")]
     assert [point.baseline for point in plan.points] == [5, 6, 5, 6, None, None]
 
 
@@ -140,7 +140,7 @@ def test_baseline_has_the_same_metrics_as_its_point(plan_from: Any, metrics, bas
         if "gpu" in metrics
         else f"{{metrics: {metrics}}}"
     )
-    plan = plan_from(f"  list: [{{metrics: {{}}}}, {second}]\n  baseline: {{filter: none}}\n")
+    plan = plan_from(f"  list: [{{metrics: {{}}}}, {second}]\n  baseline: {{gossip.fanout: 2}}\n")
     assert [point.baseline for point in plan.points[:2]] == baselines
     assert ("metrics" in plan.points[-1].values) is ("gpu" in metrics)
 

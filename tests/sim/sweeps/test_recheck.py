@@ -89,12 +89,8 @@ def test_every_point_with_several_seeds_is_checked(user_folder):
         assert sweep(grid={"nodes": [2, 40]}, seeds=2) == [2, 2, limit, limit]
 
 
-@pytest.mark.parametrize(
-    ("seeds", "is_interrupted", "repeated"), [(2, False, 3), (2, True, 1), (1, False, 1)]
-)
-def test_sweep_says_if_it_checks_only_some_points(
-    user_folder, capsys, seeds, is_interrupted, repeated
-):
+@pytest.mark.parametrize(("seeds", "is_interrupted"), [(2, False), (2, True), (1, False)])
+def test_one_run_of_every_point_is_repeated(user_folder, capsys, seeds, is_interrupted):
     user_folder.write_protocol(1, before="print('run')")
     sweep(grid={"nodes": [2, 3, 4]}, seeds=seeds)
     if is_interrupted:
@@ -102,9 +98,7 @@ def test_sweep_says_if_it_checks_only_some_points(
             connection.execute("UPDATE point SET status = 'pending' WHERE id = 6")
     capsys.readouterr()
     sweep(grid={"nodes": [2, 3, 4]}, seeds=seeds)
-    output, notes = capsys.readouterr()
-    assert output.count("run") == repeated + is_interrupted  # the missing run is made once
-    assert ("only 1 of the 3 reused points" in notes) == (repeated == 1)
+    assert capsys.readouterr().out.count("run") == 3 + is_interrupted  # and the missing run
 
 
 @pytest.mark.essential
