@@ -101,7 +101,7 @@ class PointRow(NamedTuple):
 def pair_headlines(before: Side, after: Side) -> Iterator[PointRow]:
     """Yield a row for each headline that differs at a point, and can be compared there."""
     for point, first, second in split_by_point(before, after):
-        for headline, a, b, effect, pairs in judge_difference(first, second).rows:
+        for headline, a, b, effect, pairs in judge_difference(first, second).shown_rows:
             if not a or not b or effect in ("same", "not comparable"):
                 continue
             row = PointRow(Criterion(headline.measure), point, pairs or [(a.median, b.median)])

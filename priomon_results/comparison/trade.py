@@ -18,7 +18,7 @@ from priomon_results.comparison.changes import Changes, OtherChange, SettingChan
 from priomon_results.comparison.corrections import find_corrections
 from priomon_results.comparison.purposes import PurposeChange
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_factor
-from priomon_results.measure.built_in import BYTES_KEY
+from priomon_results.measure.built_in import BYTES_KEY, COMPUTED_SAVING_ENTRY
 from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.measure.caveats import OVERLOADED, describe_caveats
 from priomon_results.measure.definitions import explain_redefinition, find_redefining
@@ -113,16 +113,22 @@ class Trade:
         """The changed settings, followed by the other differences."""
         return [*self.causes.settings, *self.causes.others]
 
+    @property
+    def shown_rows(self) -> list[TradeRow]:
+        """The rows without the saving vs. JSON, which only the JSON document has."""
+        return [row for row in self.rows if row.headline.name != COMPUTED_SAVING_ENTRY.name]
+
     def section(self) -> Section:
         """Return the table of all headlines, with the changes as its title."""
         changes = "; ".join(map(str, self.changes))
         title = f"Changed {changes}" if changes else "No setting changed"
         headings = ["measure", "before", "after", "change", "effect"]
-        return Section(title, headings, [row.cells() for row in self.rows], " ".join(self.notes))
+        rows = [row.cells() for row in self.shown_rows]
+        return Section(title, headings, rows, " ".join(self.notes))
 
     def labels(self, effect: Effect) -> list[str]:
         """Return the names of the headlines that have an effect beyond doubt."""
-        rows = [row for row in self.rows if row.headline not in self.doubtful]
+        rows = [row for row in self.shown_rows if row.headline not in self.doubtful]
         return [row.headline.label for row in rows if row.effect == effect]
 
     def sentences(self) -> list[str]:
@@ -231,7 +237,7 @@ def judge_difference(before: Side, after: Side, is_brief: bool = False) -> Trade
             rows.append(TradeRow(headline, a, b, "not comparable"))
         if a and b and (a.is_pending or b.is_pending):
             notes.append(f"The {headline.label} is not comparable: a run ended too soon for it.")
-        if a and b and redefining:
+        if a and b and redefining and headline.name != COMPUTED_SAVING_ENTRY.name:
             notes += _explain_redefined(headline, redefining[0])
     notes += _note_not_stored(rows, summaries)
     if describe_yardstick(summaries) and any(headline.kind == ACCURACY for headline in new):

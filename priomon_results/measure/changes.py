@@ -97,6 +97,13 @@ class ChangeTracker:
         began: Integers = self._began[self._is_live & (self._groups == group), metric]
         return began.compress((began >= since) & (began != NEVER))
 
+    def count_held(self, sampled: ChangeTracker, since: int) -> Integers:
+        """Count the waiting changes that a sample has seen, as [groups, metrics]."""
+        is_held = (self._began >= since) & (self._began != NEVER) & (sampled._began != NEVER)
+        counts = np.zeros_like(self._columns)
+        np.add.at(counts, self._groups[self._is_live], is_held[self._is_live])
+        return counts
+
     def count(self, since: int) -> ChangeCounts:
         """Count the changes that began at or after `since` (ns), and have ended."""
         sums = [counts.since(since).astype(np.int64) for counts in self._counts]

@@ -419,8 +419,9 @@ def find_cut(run: Run) -> TrafficCut | None:
 
 
 def run_saving_findings(run: Run, store: Store) -> Findings | None:
-    """Return a stored run's bandwidth saving, using any results of the `saving` command."""
-    return saving_findings(run.strategy, variants_of(with_saving_runs(run, store)))
+    """Return a stored run's saving vs. JSON, if the `saving` command has measured it."""
+    variants = variants_of(with_saving_runs(run, store))
+    return saving_findings(run.strategy, variants) if len(variants) > 1 else None
 
 
 def _is_filtered(summary: Summary) -> bool:

@@ -146,6 +146,10 @@ class Tracking:
                 latencies.weigh(self.weights[group])
         return result
 
+    def count_held(self, since: int) -> Integers:
+        """Count the changes from `since` (ns) on that the filter holds, as [groups, metrics]."""
+        return self.changes.count_held(self._sampled_changes, since)
+
     def _add_waiting(self, latencies: Latencies, began: Integers) -> None:
         latencies.pending.add((self.now - began) / 1e9, self._receivers * (began < self.now))
 

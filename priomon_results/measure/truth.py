@@ -29,11 +29,13 @@ class ValueResults:
         tracking.flush()
         self._tracking, self._since = tracking, since
         self._counts = tracking.changes.count(since)
+        self._held = tracking.count_held(since)
         self._reactions = tracking.latencies(Start.CHANGE, since)
 
     def count_changes(self, selected: Selection) -> dict[str, Any]:
-        """Return the numbers of all changes and of the missed ones."""
-        return self._counts.summary(selected, self._tracking.weights)
+        """Return the numbers of ended changes, of the missed ones, and of those still held."""
+        ended = self._counts.summary(selected, self._tracking.weights)
+        return ended | {"held_by_filter": int(self._held[selected].sum())}
 
     def describe(self, selected: Selection) -> dict[str, Any]:
         """Return all results."""

@@ -15,7 +15,6 @@ from priomon_core.errors import SettingError
 from priomon_results.formatting import format_seconds
 from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.measure.saving import (
-    BASELINE_DESCRIPTION,
     with_saving_runs,
 )
 from priomon_results.measure.traffic_cut import read_cut
@@ -188,9 +187,7 @@ PLOTS = (
         "saving",
         (
             "The priority filter skips samples that are within the error bound of the last "
-            "published value. Its cut is measured by repeating the run without it. The saving vs. "
-            f"JSON compares with the original prototype, {BASELINE_DESCRIPTION}; each of its bars "
-            "adds one change to the bar above."
+            "published value. Its cut is measured by repeating the run without it."
         ),
         lambda runs: plot_saving(runs[-1]),
         lambda runs: has_saving(runs[-1].run),

@@ -28,19 +28,19 @@ ROOM_FOR_NOTES = 1.7  # the length of a linear axis, in longest bars
 
 
 def has_saving(run: Run) -> bool:
-    """Return whether `plot_saving` has anything to show."""
-    return bool(find_cut(run) or find_saving(run.strategy, variants_of(run)))
+    """Return whether a run has a traffic cut, which the plot `saving` shows by default."""
+    return bool(find_cut(run))
 
 
 def plot_saving(run: RunRows) -> Chart:
-    """Plot a run's traffic cut and its saving vs. JSON as bar charts."""
-    variants = variants_of(run.run)
-    if not has_saving(run.run):
+    """Plot a run's traffic cut, and its saving vs. JSON if that was measured or asked for."""
+    variants, cut = variants_of(run.run), find_cut(run.run)
+    saving = find_saving(run.run.strategy, variants) if len(variants) > 1 or not cut else None
+    if not (cut or saving):
         reason = explain_missing_factors(run.run.strategy, variants)
         reason = reason.partition(". ")[0] or "No traffic to compare with the baseline was stored."
         return make_chart("Traffic cut", {"": [run]}, reason=reason)
-    saving = find_saving(run.run.strategy, variants)
-    return saving_chart(saving, describe_runs([run.run]), find_cut(run.run))
+    return saving_chart(saving, describe_runs([run.run]), cut)
 
 
 def saving_chart(saving: Saving | None, caption: str, cut: TrafficCut | None = None) -> Chart:

@@ -146,7 +146,16 @@ def test_short_table_keeps_the_most_urgent_and_the_least_accurate_metric(run):
     metrics = {"a": results(), "b": results("low", 0.1), "c": results("critical", 1)}
     section = metric_section(changed(run, truth=TRUTH | {"metrics": metrics}), 2)
     assert [row[0] for row in section.rows] == ["b", "c"]
-    assert "1 more metric" in section.note
+
+
+def test_summary_shows_the_weak_side(run):
+    metrics = {"a": results(), "b": results("low", 0.1) | {"held_by_filter": 3}}
+    run = changed(run, truth=TRUTH | {"metrics": metrics}, busiest_node_name="oslo")
+    run = changed(run, busiest_node_bytes_per_second=3000)
+    rows = {name: cells for name, *cells in overview_rows(run)}
+    assert rows["Accuracy"] == ["80%", "mean; the least accurate, b, has 10%"]
+    assert rows["Traffic"][1] == "mean; the busiest, oslo, sent 3 kB/s"
+    assert [row[3] for row in metric_section(run).rows] == ["4 of 20", "4 of 23, 3 held"]
 
 
 @pytest.mark.parametrize(

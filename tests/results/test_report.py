@@ -343,7 +343,7 @@ CRASHES = {"crashes": 2, "unnoticed": 1, "seconds": {"t99": {"p50": 6.0}}}
         ({}, "Convergence time", "14 s", "every node"),
         ({}, "Delivery rate", "90%", "or a newer one, in 5 s"),
         ({}, "Low reaction to a sample", "20 s", "from a sample"),
-        ({}, "Traffic", "1 kB/s", "mean per node"),
+        ({}, "Traffic", "1 kB/s", "the busiest sent 3 kB/s"),
         ({}, "Traffic cut", "-", "not measured"),
         ({}, "Saving over baseline-demon", "25x", "lag is 1.5 s"),
         ({"queries": {"count": 1, "success": 0.5}}, "Query success", "50%", "1 quorum read "),

@@ -97,9 +97,9 @@ LOSSY = {"network": {"loss": "10%", "latency": "30 ms"}, "duration": 20}
 @pytest.mark.parametrize(
     ("settings", "count"),
     [
-        (LOSSY | {"faults": [JOIN, SPIKE]}, 8),
-        (BUDGET | {"filter": "none", "queries": {"rate": 2}}, 6),
-        ({"faults": [{"kind": "crash", "at": 6, "nodes": 1}], "duration": 25}, 8),
+        (LOSSY | {"faults": [JOIN, SPIKE]}, 9),
+        (BUDGET | {"filter": "none", "queries": {"rate": 2}}, 7),
+        ({"faults": [{"kind": "crash", "at": 6, "nodes": 1}], "duration": 25}, 9),
     ],
 )
 def test_every_figure_that_a_summary_leads_with_is_in_its_sweep_and_can_be_a_goal(

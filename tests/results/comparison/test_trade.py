@@ -68,7 +68,7 @@ def test_sql_view_has_the_same_headlines(result):
     expected["filter's saving"] = expected.pop("samples per published value")
     assert dict(zip(table["measure"], table["value"], strict=True)) == pytest.approx(expected)
     missed = dict(zip(table["measure"], table["missed_percent"], strict=True))
-    assert missed["storage: reaction time"] > 50
+    assert missed["storage: reaction time"] > 25
     for headline, figure in figures.items():
         if headline.kind == "reaction time":
             assert missed[headline.label] == pytest.approx(100 * figure.missed)

@@ -50,8 +50,8 @@ def measure(rows, snapshot_every=1, warmup=0, stops=False):
 
 
 def measure_disk(*values):
-    """Return the results of a low-priority metric that has just changed, and so must wait."""
-    return measure([(0, value) for value in (0, 10, *values)], warmup=2)["low"]
+    """Return the results of a low-priority metric that has just turned, and so must wait."""
+    return measure([(0, value) for value in (10, 20, 10, *values)], warmup=3)["low"]
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,7 @@ def test_change_that_still_waits_is_pending():
 
 
 def test_change_stops_waiting_when_its_node_is_down():
-    low = measure([(0, 0), (0, 10), (0, 12), (0, 12)], warmup=2, stops=True)["low"]
+    low = measure([(0, 10), (0, 20), (0, 10), (0, 12), (0, 12)], warmup=3, stops=True)["low"]
     assert low["reaction_seconds"]["count"] == 0
 
 

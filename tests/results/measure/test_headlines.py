@@ -100,10 +100,10 @@ queries: {{rate: 5, level: from(5)}}
 
     accuracy = {format_percent(summary["truth"]["accuracy"])}
     assert find(r"within their bound (\S+%)") == accuracy
-    assert find(r"(\S+%) of the values within") == accuracy
+    assert find(r"Accuracy (\S+%) mean") == accuracy
     assert find(r"Delivery rate (\S+%)") == find(r"\(tree\): (\S+%) in time")
     assert find(r"Query success (\S+%)") == find(r"(\S+%) of \d+ reads succeeded")
-    assert find(r"saving vs. JSON is (\S+)x") == find(r"Saving vs. JSON: (\S+)x") != set()
+    assert not find("Saving vs. JSON")
     assert find(r"Traffic cut (\S+)x") == find(r"Traffic cut: (\S+)x") != set()
     assert find(r"Detection time (\S+ s)") == find(r"(?<!to )all nodes: median (\S+ s)")
     spread = format_seconds(summary["dissemination_seconds"]["t50"])
@@ -138,9 +138,7 @@ def test_sweep_marks_the_points_whose_runs_were_too_short(call, tmp_path):
     assert "warning │ │ too short │" in printed
     for text in (printed, words_of(tmp_path / "sweep.html")):
         assert 'At 1 point ("too short"), the time without faults was too short' in text
-        assert (
-            "not comparable in saving vs. JSON: the traffic with JSON follows gossip.period" in text
-        )
+    assert "JSON" not in printed
     assert "!: too short" in words_of(tmp_path / "plots/headlines.svg")
 
 

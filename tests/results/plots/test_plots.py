@@ -89,7 +89,8 @@ def test_draw_all_writes_reproducible_svg_files(make_run: MakeRun, tmp_path: Pat
     with Store(tmp_path / "fake.sqlite", readonly=True) as store:
         paths = draw_all(store, runs, tmp_path / "new" / "here", png=False)
         again = draw_all(store, runs, tmp_path / "there", png=False)
-    assert [path.name for path in paths] == [f"{plot.name}.svg" for plot in PLOTS]
+    names = [plot.name for plot in PLOTS if plot.name != "saving"]  # it needs a traffic cut
+    assert [path.name for path in paths] == [f"{name}.svg" for name in names]
     assert len({path.read_bytes() for path in paths}) == len(paths)
     assert [path.read_bytes() for path in again] == [path.read_bytes() for path in paths]
 

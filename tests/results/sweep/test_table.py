@@ -202,7 +202,7 @@ def test_overview_layout_depends_on_the_settings(
         )
     )
     chart = plot_overview(table)
-    assert len(chart.panels) == 2 * panels  # of the traffic, and of the saving
+    assert len(chart.panels) == panels
     assert {shape.label for shape in chart.panels[0].shapes} == labels
     assert len(chart.panels[0].notes) == (49 if len(axes["a"]) == 7 else 0)
 
@@ -225,8 +225,7 @@ def test_sweep_plot_shows_median_and_range_and_connects_points_on_a_numeric_axis
             seeds=6,
         )
     )
-    panel, saving = plot_overview(found).panels
-    assert saving.y.label == "saving vs. JSON (times)"
+    (panel,) = plot_overview(found).panels
     assert [shape.y.tolist() for shape in panel.shapes] == [
         [[5, 10], [6, 11]],
         [[7.5], [8.5]],
@@ -278,7 +277,7 @@ def test_sweep_over_an_error_bound_shows_the_error_in_the_unit_of_the_metric(
     table = read(
         make_sweep({"metrics.cpu.bound": [5, 10]}, lambda bound, seed: 100.0 / bound, change=errors)
     )
-    assert main_measures(table) == ["bytes per node", "saving over the prototype", "cpu: error p99"]
+    assert main_measures(table) == ["bytes per node", "cpu: error p99"]
 
 
 @pytest.mark.parametrize(("extra", "is_heat_map"), [(0, False), (1, True)])
@@ -337,7 +336,7 @@ def test_report_has_points_sensitivities_and_failures(
     }
     html = (tmp_path / "sweep.html").read_text()
     assert "3 points, each with 3 seeds. 1 run failed; the reasons are below." in html
-    assert "Most of the variation of traffic, saving vs. JSON is due to gossip.fanout." in html
+    assert "Most of the variation of traffic is due to gossip.fanout." in html
     assert "102 [101 103]" in html and "Points: medians of 3 seeds [range]" in html
     assert "crashed &lt;here&gt;" in html
     assert "<figure><svg" in html

@@ -303,10 +303,9 @@ def test_summary_mentions_the_replay_speed_of_a_trace(small: Path) -> None:
     (small.parent / "hourly.csv").write_text(
         CSV + "".join(f"{3600 * hour},{hour},2,3,4\n" for hour in range(9))
     )
-    result = invoke(
-        small, "--set", "workload={kind: trace, path: hourly.csv}", "--output", small.parent / "out"
-    )
-    assert "3,600 times faster than the recording" in result.stdout
+    workload = "workload={kind: trace, path: hourly.csv}"
+    result = invoke(small, "--set", workload, "--output", small.parent / "out", "--details")
+    assert "3,600 times faster than the recording" in " ".join(result.stdout.split())
     assert "3,600 times faster than the recording" in repr(
         sim.reopen(small.parent / "out/small.db")
     )

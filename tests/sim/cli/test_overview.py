@@ -71,6 +71,33 @@ def test_summary_shows_conditions_traffic_cut_and_accuracy(tmp_path):
     assert order == sorted(order)
 
 
+def test_notes_take_three_lines_and_details_has_the_rest(tmp_path):
+    text = SMALL + "\nfilter_parameters: {n: 1}\nalarm_every: 100 ms\nsample_every: 2 min\n"
+    *notes, _ = run(tmp_path, text).rpartition("\n\n")[2].splitlines()
+    first = next(index for index, line in enumerate(notes) if line.startswith("note: "))
+    assert len(notes[first:]) <= 3 and notes[-1].endswith("measures and notes.")
+    details = " ".join(run(tmp_path, text, "--details").split())
+    stored = sim.reopen(tmp_path / "it.db")._rows.run.notes
+    assert len(stored) > 1 and all(note in details for note in stored)
+
+
+def test_changes_that_the_filter_holds_at_the_end_are_counted(tmp_path):
+    calm = dict.fromkeys(
+        ("cpu", "memory", "network", "storage"), {"model": "constant", "value": 10}
+    )
+    rise = {"kind": "spike", "nodes": "node0", "metric": "cpu", "value": 20, "exact": True}
+    faults = [rise | {"at": "4 s", "lasts": "3 s"}, rise | {"at": "10 s", "lasts": "1 h"}]
+    settings = {"nodes": 2, "duration": 15, "faults": faults, "measure": {"after": "0 s"}}
+    low, high = (
+        sim.run(
+            **settings, workload={"kind": "synthetic", **calm}, metrics={"cpu": {"priority": each}}
+        )
+        for each in ("low", "high")
+    )
+    assert (low.truth["held_by_filter"], high.truth["held_by_filter"]) == (1, 0)
+    assert "0 of 3, 1 held" in low._repr_html_()
+
+
 def test_details_option_prints_all_summary_rows(tmp_path):
     screen = run(tmp_path, SMALL, "--details")
     for row in (

@@ -95,7 +95,7 @@ def test_summary_has_one_factor_which_is_the_cut_in_traffic(call):
 
     titles = re.findall(r">([^<]*\dx[^<]*)</text>", Path("plots/saving.svg").read_text("utf-8"))
     assert titles[0].startswith(f"Traffic cut: {factor}x by the filter; accuracy")
-    assert titles[1].startswith("Saving vs. JSON")
+    assert len(titles) == 1
     assert titles[0] in Path("report.html").read_text("utf-8")
 
 

@@ -48,7 +48,7 @@ def test_summary_and_report_lead_with_the_faults(tmp_path, monkeypatch):
         assert "At 4 s, a partition cut off node4 and node5 from the other 4 for 10 s." in text
         assert f"At 18 s, node1 crashed for good; all knew within {format_seconds(known)}." in text
         assert outdated and f"{format_percent(outdated)} of answers were outdated" in text
-        assert f"the busiest sent {format_bytes(stored.busiest_node_bytes_per_second)}/s" in text
+        assert f", sent {format_bytes(stored.busiest_node_bytes_per_second)}/s" in text
     headlines = dict(stored.db.execute("SELECT measure, value FROM headlines"))
     assert f"Recovery {format_seconds(headlines['recovery'])}" in words
     assert f"Agreement time {format_seconds(headlines['agreement time'])}" in words
