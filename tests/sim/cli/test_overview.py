@@ -82,9 +82,9 @@ def test_notes_take_three_lines_and_details_has_the_rest(tmp_path):
 
 
 def test_changes_that_the_filter_holds_at_the_end_are_counted(tmp_path):
-    calm = dict.fromkeys(
-        ("cpu", "memory", "network", "storage"), {"model": "constant", "value": 10}
-    )
+    calm = {
+        key: {"model": "constant", "value": 10} for key in ("cpu", "memory", "network", "storage")
+    }
     rise = {"kind": "spike", "nodes": "node0", "metric": "cpu", "value": 20, "exact": True}
     faults = [rise | {"at": "4 s", "lasts": "3 s"}, rise | {"at": "10 s", "lasts": "1 h"}]
     settings = {"nodes": 2, "duration": 15, "faults": faults, "measure": {"after": "0 s"}}
