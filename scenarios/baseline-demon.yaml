@@ -3,6 +3,7 @@
 # three peers, and every sample is published. Nodes, topology, network, workload and seed are the same as in
 # loss20.yaml, so only the protocol differs.
 description: The workload of loss20 with the baseline protocol.
+defaults: simulator   # the published protocol, without an agent's additions
 seed: 1
 nodes: 1000
 duration: 60 s

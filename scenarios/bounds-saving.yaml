@@ -8,16 +8,10 @@ duration: 60 s
 start: known             # the nodes already know each other
 
 # As agents with a key have it.
-gossip: {sealed: true}
-detection: {detector: swim}
 
 network:
   latency: {kind: uniform, low: 10 ms, high: 100 ms}
   loss: 5%
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: trace

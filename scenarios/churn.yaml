@@ -7,12 +7,6 @@ nodes: 100
 duration: 120 s
 start: known
 
-gossip:
-  sealed: true
-
-detection:
-  detector: swim
-
 network:
   latency: {kind: uniform, low: 5 ms, high: 50 ms}
   loss: 2%
@@ -25,10 +19,6 @@ faults:
     per_minute: 30        # departures in the whole cluster, at random times
     leave: 50%            # half of them leave gracefully, the others crash
     down: 30 s            # mean time until a node restarts
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: synthetic

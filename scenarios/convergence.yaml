@@ -6,13 +6,8 @@ description: The convergence time of 10 to 1,000 nodes, by packet loss and kind 
 nodes: 100
 duration: 15 s
 
-gossip: {sealed: true}
-detection: {detector: swim}
 network:
   latency: {kind: uniform, low: 10 ms, high: 100 ms}
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 workload: {kind: trace, path: traces/workstation.csv.gz, every: 1 s}
 
 measure: {after: 0 s, every: 4 s}   # the warm-up is the subject here, so all figures include it

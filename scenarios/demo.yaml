@@ -1,7 +1,6 @@
 # yaml-language-server: $schema=schema.json
 # The first run of `make demo`. It takes a few seconds even if the simulator is not compiled.
 description: Twenty nodes with 20% packet loss, alarms and a crash.
-defaults: agent        # encrypt, detect failures and sample as installed agents do
 seed: 1
 nodes: 20
 duration: 60 s

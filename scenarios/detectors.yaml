@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=schema.json
 # A sweep that compares failure detectors under packet loss, in larger clusters, and with slow nodes.
 description: Three nodes crash; failure detectors by packet loss, cluster size and share of CPU-starved nodes.
+defaults: simulator   # the bare protocols, without encryption
 seed: 1
 nodes: 50
 duration: 180 s

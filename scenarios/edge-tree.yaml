@@ -6,10 +6,6 @@ duration: 120 s
 
 gossip:
   period: 2 s             # half as many rounds, half the traffic
-  sealed: true
-
-detection:
-  detector: swim
 
 topology:
   kind: barabasi-albert
@@ -30,9 +26,6 @@ network:
 metrics:
   cpu:
     bound: 10
-    average: true         # as in agents, a sample is the mean since the previous one
-  network:
-    average: true
   temperature:
     unit: degC
     bound: 1.5

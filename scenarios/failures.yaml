@@ -8,9 +8,6 @@ nodes: 200
 duration: 60 s
 start: known              # the nodes already know each other
 
-gossip:
-  sealed: true
-
 detection:
   detector: swim          # a silent node is probed through other nodes, then suspected, then declared dead
 
@@ -22,10 +19,6 @@ faults:
   - kind: crash
     at: 15 s
     nodes: 50 %           # a random sample of the running nodes; or names: "node007, node01*"
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: synthetic

@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=schema.json
 # A sweep that shows how many peers a node should gossip with under packet loss.
 description: Fan-out and packet loss, on 100 nodes.
+defaults: simulator   # the bare protocols, without encryption
 seed: 1
 nodes: 100
 gossip:

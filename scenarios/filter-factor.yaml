@@ -7,12 +7,7 @@ nodes: 100
 duration: 80 s        # after the warm-up, one minute: the interval at which unchanged values are sent again
 start: known
 
-gossip: {sealed: true}
-detection: {detector: swim}
 network: {latency: 20 ms}
-metrics: &four            # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 workload: &recorded {kind: trace, path: traces/workstation.csv.gz, every: 1 s}
 
 measure: {after: 20 s, every: 20 s}
@@ -22,7 +17,7 @@ x-metrics:
   - &memory {unit: "%", bound: 2}
   - &network {unit: B/s, bound: 2, scale: log, floor: 10000, average: true}
   - &storage {unit: "%", bound: 1, priority: low}
-  - &twelve {<<: *four,
+  - &twelve {
     cpu2: *cpu, memory2: *memory, network2: *network, storage2: *storage,
     cpu3: *cpu, memory3: *memory, network3: *network, storage3: *storage,
     }
@@ -73,9 +68,9 @@ sweep:
   list:
     - {description: "idle, 32 metrics", metrics: *thirty-two, workload: *idle-thirty-two}
     - {description: "idle, 12 metrics", metrics: *twelve, workload: *idle-twelve}
-    - {description: "idle, 4 metrics", metrics: *four, workload: *idle}
+    - {description: "idle, 4 metrics", metrics: {}, workload: *idle}
     - {description: "recorded, 32 metrics", metrics: *thirty-two, workload: *recorded-thirty-two}
-    - {description: "recorded, 4 metrics", metrics: *four, workload: *recorded}
+    - {description: "recorded, 4 metrics", metrics: {}, workload: *recorded}
 
 plots:
   factor:

@@ -7,12 +7,7 @@ duration: 4 min
 start: known
 sample_every: 1 s                     # whatever the period
 
-gossip: {sealed: true}
-detection: {detector: swim}
 network: {latency: 20 ms}
-metrics:                              # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: trace

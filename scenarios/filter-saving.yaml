@@ -6,14 +6,8 @@ description: The saving of the priority filter alone, for four workloads.
 nodes: 100
 duration: 90 s
 start: known
-gossip: {sealed: true}
-detection: {detector: swim}
 network: {latency: 20 ms}
 measure: {after: 20 s}
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 sweep:
   seeds: 3

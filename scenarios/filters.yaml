@@ -6,12 +6,10 @@ nodes: 20
 duration: 5 min
 start: known
 
-gossip: {sealed: true}
-detection: {detector: swim}
 network: {latency: 20 ms}
 
 metrics:
-  cpu: {priority: low, bound: 0.25, average: true}   # at other priorities, weighted is the same as bounded
+  cpu: {priority: low, bound: 0.25}   # at other priorities, weighted is the same as bounded
   memory: {enabled: false}
   network: {enabled: false}
   storage: {enabled: false}

@@ -7,9 +7,6 @@ nodes: 60
 duration: 140 s
 start: known
 
-gossip:
-  sealed: true
-
 detection:
   detector: swim          # waits up to six times as long for a node that recently came back
 
@@ -19,10 +16,6 @@ faults:
   - {kind: partition, at: 50 s, lasts: 12 s, nodes: *loose}
   - {kind: partition, at: 70 s, lasts: 12 s, nodes: *loose}
   - {kind: partition, at: 90 s, lasts: 12 s, nodes: *loose}
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: synthetic

@@ -3,7 +3,6 @@
 # survives a dropout, and how many shops fit the data plan.
 description: Office servers, shops on metered mobile lines, and cloud workers that join later.
 duration: 10 min
-defaults: agent
 
 groups:
   office: {count: 30}

@@ -3,7 +3,6 @@
 # priority for all, on fast and on slow lines.
 description: Five databases with a critical CPU among 95 kiosks with a low-priority one.
 duration: 5 min
-defaults: agent
 start: known
 
 groups:

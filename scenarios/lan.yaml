@@ -6,19 +6,11 @@ duration: 60 s
 
 gossip:
   period: 500 ms          # traffic is cheap here, and half the period gives half the lag
-  sealed: true
-
-detection:
-  detector: swim
 
 network:
   latency: 0.2 ms
   loss: 0.01%
   bandwidth: 1 Gbit/s
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: synthetic

@@ -7,12 +7,6 @@ nodes: 50
 duration: 150 s
 start: known
 
-gossip:
-  sealed: true
-
-detection:
-  detector: swim
-
 network:
   latency: 20 ms
   bandwidth: 32 kbit/s  # per node and direction

@@ -7,7 +7,6 @@
 #
 #   python -m priomon_lab cluster scenarios/live-alarms.yaml --strict
 description: Ten real agents with 30% packet loss, four priorities and a crash.
-defaults: agent
 seed: 1
 nodes: 10
 duration: 60 s

@@ -10,10 +10,8 @@ duration: 90 s
 gossip:
   strategy: scuttlebutt   # comparable in a single run; a tree's shape depends on the order of arrival
   period: 1 s
-  sealed: true
 
 detection:
-  detector: swim
   reconnect: 2 s          # how often each dead node is retried, so that the partition heals in time
 
 network:
@@ -26,10 +24,6 @@ faults:
   - {kind: pause, at: 25 s, lasts: 15 s, nodes: node5}          # is declared dead, and refutes that
   - {kind: partition, at: 45 s, lasts: 15 s, nodes: "node6, node7"}
   - {kind: crash, at: 50 s, nodes: node3, back_after: 5 s}      # restarts before either side declares it dead
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: trace

@@ -2,7 +2,7 @@
 # fleet.yaml in small, for real agents: priomon lab cluster scenarios/live-fleet.yaml
 description: Ten agents as office servers, metered shops behind a firewall, and cloud workers that join.
 duration: 90 s
-defaults: agent
+workload: synthetic
 
 groups:
   office: {count: 3}

@@ -3,7 +3,6 @@
 #   python -m priomon_lab sweep scenarios/live-grid.yaml
 #   docker compose run --rm sweep
 description: Cluster size and gossip period, on real agents and simulated.
-defaults: agent           # encrypt, detect failures and sample as installed agents do
 seed: 1
 nodes: 10
 duration: 32 s

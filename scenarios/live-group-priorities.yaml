@@ -3,7 +3,6 @@
 #   priomon lab cluster scenarios/live-group-priorities.yaml --strict
 description: Twelve agents, of which three have a critical CPU and nine a low-priority one.
 duration: 120 s
-defaults: agent
 
 groups:
   db: {count: 3, metrics: {cpu: {priority: critical}}}

@@ -6,11 +6,6 @@ seed: 1
 nodes: 10
 duration: 180 s
 
-gossip:
-  sealed: true
-detection:
-  detector: swim
-
 network:
   latency: 20 ms
   bandwidth: 8 kbit/s     # per node and direction

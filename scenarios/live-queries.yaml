@@ -4,7 +4,6 @@
 description: Quorum reads among ten real agents, half of which crash.
 nodes: 10
 duration: 40 s
-defaults: agent
 
 network:
   latency: {kind: uniform, low: 10 ms, high: 50 ms}

@@ -6,11 +6,6 @@ seed: 1
 nodes: 10
 duration: 150 s
 
-gossip:
-  sealed: true
-detection:
-  detector: swim
-
 topology:
   kind: sites
   remote:
@@ -25,7 +20,7 @@ faults:
   - {kind: partition, at: 50 s, lasts: 30 s, site: 1}
 
 metrics:
-  cpu: {bound: 1, priority: low, average: true}
+  cpu: {bound: 1, priority: low}
   storage: {bound: 1, priority: low}
   network: {enabled: false}
   memory: {bound: 1, priority: critical, silence: 5 min}

@@ -11,18 +11,10 @@ sweep: {seeds: 6}
 
 gossip:
   strategy: tree
-  sealed: true
-
-detection:
-  detector: swim
 
 network:
   latency: {kind: uniform, low: 5 ms, high: 50 ms}
   loss: 20%
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: trace

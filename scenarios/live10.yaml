@@ -9,10 +9,6 @@ duration: 60 s
 gossip:
   strategy: scuttlebutt   # comparable in a single run; a tree's shape depends on the order of arrival
   period: 1 s
-  sealed: true            # agents with a key encrypt, which adds 33 B to every datagram
-
-detection:
-  detector: swim          # the agents' default
 
 # One-way delay, added to the machine's own network delay.
 network:
@@ -21,10 +17,6 @@ network:
     low: 5 ms
     high: 50 ms
   loss: 0%                # --set network.loss=20%
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: trace

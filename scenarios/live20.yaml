@@ -8,10 +8,6 @@ duration: 90 s
 
 gossip:
   strategy: tree
-  sealed: true            # agents with a key encrypt, which adds 33 B to every datagram
-
-detection:
-  detector: swim
 
 metrics:
   cpu: {alarm: 80}

@@ -13,16 +13,11 @@ filter: weighted
 # memory, and only briefly more than 5%, so about two of the nodes cross this threshold per second.
 metrics:
   memory: {alarm: 5}
-  cpu: {average: true}    # as in agents, a sample is the mean since the previous one
-  network: {average: true}
 
 # The agents' defaults: updates travel up and down a tree once per period, and SWIM detects failures.
 gossip:
   strategy: tree          # scuttlebutt would compare versions with random peers instead
   period: 1 s
-  sealed: true            # agents with a key encrypt, which adds 33 B to every datagram
-detection:
-  detector: swim
 
 # An overlay: each node gossips only with its 16 neighbours, as it would with peer sampling.
 topology:

@@ -6,15 +6,8 @@ nodes: 20
 duration: 24 h
 data: 10 MB/month     # or {budget: 10 MB/month, nodes: 1} to meter only one node
 
-gossip:
-  sealed: true
-
-detection:
-  detector: swim
-
 metrics:
-  cpu: {alarm: 80, average: true}
-  network: {average: true}   # as in agents, a sample is the mean since the previous one
+  cpu: {alarm: 80}
 
 network:
   latency: {kind: lognormal, median: 60 ms, sigma: 0.4}

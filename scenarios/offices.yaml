@@ -2,17 +2,10 @@
 description: Nodes behind NAT, and a relay that crashes.
 nodes: 20
 duration: 3 min
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 workload:
   kind: trace
   path: traces/workstation.csv.gz
   every: 1 s
-gossip:
-  sealed: true
-detection:
-  detector: swim
 network:
   latency: 10 ms
   loss: 1%

@@ -7,9 +7,6 @@ nodes: 60
 duration: 80 s
 start: known
 
-gossip:
-  sealed: true
-
 detection:
   detector: swim          # probes through other nodes before it suspects a node
 
@@ -31,10 +28,6 @@ faults:
     lasts: 40 s
     nodes: node03
     peers: node04         # one link, in both directions
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: synthetic

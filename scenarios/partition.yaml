@@ -7,11 +7,7 @@ nodes: 100
 duration: 120 s
 start: known
 
-gossip:
-  sealed: true
-
 detection:
-  detector: swim
   reconnect: 2 s          # how often each dead node is retried; healing takes a few such intervals
 
 network:
@@ -25,10 +21,6 @@ faults:
   - kind: crash
     at: 30 s
     nodes: 2              # both sides must learn about crashes during the partition
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: synthetic

@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=schema.json
 # A sweep that shows how often to gossip as a cluster grows.
 description: Gossip period and cluster size, from 25 to 400 nodes.
+defaults: simulator   # the bare protocols, without encryption
 seed: 1
 nodes: 100
 gossip:

@@ -6,13 +6,9 @@ nodes: 30
 duration: 6 min
 start: known
 
-gossip: {sealed: true}
-detection: {detector: swim}
 network: {latency: 20 ms}
 
 metrics:
-  cpu: {average: true}    # as in agents, a sample is the mean since the previous one
-  network: {average: true}
   memory: {alarm: 80}     # is checked every 250 ms, whatever the period
 
 workload:

@@ -7,12 +7,6 @@ nodes: 50
 duration: 150 s
 start: known
 
-gossip:
-  sealed: true          # count the bytes that encryption adds, as agents have it
-
-detection:
-  detector: swim
-
 network:
   latency: 20 ms
   bandwidth: 16 kbit/s  # per node and direction; about a quarter of what all updates would need

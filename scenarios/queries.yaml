@@ -6,13 +6,8 @@ nodes: 100
 duration: 57 s
 start: known
 
-gossip: {sealed: true}
-detection: {detector: swim}
 network:
   latency: {kind: uniform, low: 10 ms, high: 50 ms}
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 workload: {kind: synthetic, every: 1 s}
 
 faults:

@@ -1,7 +1,6 @@
 # yaml-language-server: $schema=schema.json
 # The smallest useful run: 50 nodes on a local network. It takes a few seconds. Change a value and run it again.
 description: 50 nodes on a fast network, without faults.
-defaults: agent    # encrypt, detect failures and sample as installed agents do
 seed: 1            # the same seed gives the same run on every machine
 nodes: 50
 duration: 20 s     # virtual time; units: ns, us, ms, s, min, h

@@ -7,12 +7,6 @@ nodes: 100
 duration: 100 s
 start: known
 
-gossip:
-  sealed: true
-
-detection:
-  detector: swim
-
 network:
   latency: {kind: uniform, low: 5 ms, high: 50 ms}
   loss: 1%
@@ -22,10 +16,6 @@ faults:
   - {kind: crash, at: 30 s, nodes: "node3*, node4*, node5*", back_after: 3 s}   # back before they are declared dead
   - {kind: crash, at: 45 s, nodes: "node6*, node7*, node8*"}                    # down until ...
   - {kind: restart, at: 70 s, nodes: 25 of down}                                # ... an operator restarts all but five
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: synthetic

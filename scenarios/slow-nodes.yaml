@@ -7,12 +7,6 @@ nodes: 128
 duration: 120 s
 start: known
 
-gossip:
-  sealed: true
-
-detection:
-  detector: swim
-
 network:
   latency: {kind: uniform, low: 1 ms, high: 20 ms}
 
@@ -23,10 +17,6 @@ faults:
     nodes: 8
     blocked: 16 s         # mean time that a node is blocked ...
     running: 500 ms       # ... and mean time that it then runs
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: synthetic

@@ -2,6 +2,7 @@
 # A sweep that compares strategies as a cluster grows, with the same filter and fan-out. The baseline is the
 # protocol of the original prototype with its own defaults.
 description: Strategies and cluster size, from 25 to 400 nodes.
+defaults: simulator   # the bare protocols, without encryption
 seed: 1
 nodes: 100
 duration: 60 s

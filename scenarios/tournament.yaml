@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=schema.json
 # A tournament that compares the strategies by packet loss and cluster size, on a synthetic and a recorded workload.
 description: Three strategies on 20 to 300 nodes, with and without packet loss, on two workloads.
+defaults: simulator   # the bare protocols, without encryption
 seed: 1
 nodes: 100
 duration: 60 s

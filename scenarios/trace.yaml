@@ -6,14 +6,8 @@ nodes: 20
 duration: 5 min
 
 # As agents with a key have it.
-gossip: {sealed: true}
-detection: {detector: swim}
 
 start: known              # the nodes already know each other's first values
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload:
   kind: trace

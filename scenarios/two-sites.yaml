@@ -6,11 +6,6 @@ nodes: 50
 duration: 150 s
 start: known
 
-gossip:
-  sealed: true
-detection:
-  detector: swim
-
 topology:
   kind: sites
   remote:                 # the main site has the other 25 nodes
@@ -19,10 +14,6 @@ topology:
 network:
   latency: 1 ms           # within a site
   queue: 256 kB           # 32 s of traffic on the line
-
-metrics:                  # as in agents, a sample is the mean since the previous one
-  cpu: {average: true}
-  network: {average: true}
 
 workload: {kind: synthetic, every: 1 s}
 

@@ -6,8 +6,6 @@ nodes: 200
 duration: 120 s
 
 # As agents with a key have it.
-gossip: {sealed: true}
-detection: {detector: swim}
 
 topology:
   kind: random-geometric  # sites at random positions, linked if they are close
@@ -32,8 +30,6 @@ network:
 metrics:
   storage:
     enabled: false
-  cpu: {average: true}    # as in agents, a sample is the mean since the previous one
-  network: {average: true}
 
 workload:
   kind: synthetic

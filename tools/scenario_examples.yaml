@@ -1,7 +1,6 @@
 # The examples of docs/reference/scenario-settings.md, by heading. A section that has none here takes
 # the first line of priomon_sim/scenario/examples.py that fits. The tests load them all.
 Top level: |
-  defaults: agent
   nodes: 50
   duration: 2 min
 groups.NAME.metrics.NAME: |

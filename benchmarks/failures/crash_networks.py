@@ -51,7 +51,7 @@ CASES = {
 def measure(case: Settings, seed: int) -> tuple[list[float], int]:
     """Return the sorted times until all survivors knew of each crash, and the false deaths."""
     settings = AGENTS | case | {"measure": {"every": "10 s", "spread_origins": 1}}
-    run = sim.run(quiet=True, seed=seed, **settings)
+    run = sim.run(defaults="simulator", quiet=True, seed=seed, **settings)
     times = [time or math.inf for (time,) in run.db.execute("SELECT seconds_to_all FROM failures")]
     return sorted(times), run.detection["accused"]["death"]
 

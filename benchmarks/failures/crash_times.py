@@ -37,7 +37,9 @@ def unplug(workload: Settings, seed: int, gap: float | None = None) -> Any:
         fault | {"at": f"{25 + FAULT_EVERY_SECONDS * i:.1f} s", "nodes": f"node{4 * i + 1:02}"}
         for i in range(10)
     ]
-    return sim.run(quiet=True, seed=seed, faults=faults, **CLUSTER, **workload).detection
+    return sim.run(
+        defaults="simulator", quiet=True, seed=seed, faults=faults, **CLUSTER, **workload
+    ).detection
 
 
 def find_longest_gap(workload: Settings, seeds: Sequence[int]) -> float:

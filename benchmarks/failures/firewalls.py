@@ -48,7 +48,6 @@ def measure(nodes: int, period: int, hubs: int, loss: str, seed: int, is_open: b
             "hubs": {"count": hubs},
             "shops": {"count": nodes - hubs, **({} if is_open else {"reaches": "hubs"})},
         },
-        defaults="agent",
         start="seed",
         seed=seed,
         duration=END * period,

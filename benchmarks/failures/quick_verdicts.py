@@ -35,7 +35,7 @@ def load_faults(period: int, unit: str, seed: int, **fault: Any) -> Any:
         "measure": {"every": 10 * period, "spread_every": period, "spread_origins": 1},
         "faults": [fault | {"at": at, "nodes": f"node{6 * i:02}"} for i, at in enumerate(times)],
     }
-    return sim.load(seed=seed, **AGENTS | mesh(loss="2%") | settings)
+    return sim.load(defaults="simulator", seed=seed, **AGENTS | mesh(loss="2%") | settings)
 
 
 def count_deaths(scenario: Any) -> int:

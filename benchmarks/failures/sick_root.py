@@ -61,14 +61,24 @@ def measure_lag(root_faults: Sequence[Settings], seed: int) -> float:
                 lags.extend([0.0] * (len(versions) - len(outdated)))
             yield env.timeout(PROBE_EVERY_SECONDS)
 
-    sim.run(quiet=True, seed=seed, faults=root_faults, processes=[probe], restarts=0, **CLUSTER)
+    sim.run(
+        defaults="simulator",
+        quiet=True,
+        seed=seed,
+        faults=root_faults,
+        processes=[probe],
+        restarts=0,
+        **CLUSTER,
+    )
     return quantile(lags, 0.99)
 
 
 def measure_detection(root_faults: Sequence[Settings], seed: int) -> float:
     """Return the time until half of the nodes have detected the crash of another node."""
     crash = {"kind": "crash", "at": CRASH_AT_SECONDS, "nodes": HEALTHY[-1]}
-    run = sim.run(quiet=True, seed=seed, faults=[*root_faults, crash], **CLUSTER)
+    run = sim.run(
+        defaults="simulator", quiet=True, seed=seed, faults=[*root_faults, crash], **CLUSTER
+    )
     return (run.detection["seconds"]["t50"] or {}).get("p50") or math.inf
 
 

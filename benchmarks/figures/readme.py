@@ -20,7 +20,6 @@ SEEDS = range(1, 7)
 CLUSTER: dict[str, Any] = {
     "nodes": 20,
     "duration": "60 s",
-    "defaults": "agent",
     "network": {"latency": "20 ms"},
     "quiet": True,
 }

@@ -26,7 +26,6 @@ CPU_ALARM, MEMORY_ALARM = 80, 90
 BUDGET = 10_000_000  # bytes per month
 STEADY = {"model": "constant", "value": CALM}
 COMMON: dict[str, Any] = {
-    "defaults": "agent",
     "quiet": True,
     "metrics": {"cpu": {"alarm": CPU_ALARM}, "memory": {"alarm": MEMORY_ALARM}},
     "workload": dict.fromkeys(("cpu", "memory", "network", "storage"), STEADY),
@@ -107,7 +106,6 @@ def measure_spending(seed: int, has_nat: bool) -> list[float]:
         nodes=12,
         seed=seed,
         duration=end,
-        defaults="agent",
         data={"budget": f"{BUDGET // 1000} kB/month", "nodes": ", ".join(devices)},
         network={"latency": "50 ms", "loss": loss, "routers": devices if has_nat else []},
     )

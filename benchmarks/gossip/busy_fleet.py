@@ -26,6 +26,7 @@ def simulate(loss: float, seed: int, **settings: Any) -> Any:
     """Run the fleet once."""
     latency = {"kind": "uniform", "low": "1 ms", "high": "20 ms"}
     return sim.run(
+        defaults="simulator",
         nodes=NODES,
         seed=seed,
         start="known",

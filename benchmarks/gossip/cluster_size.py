@@ -17,7 +17,6 @@ HEADINGS = ("Machines", "Period", "Sent", "Sent, busiest", "A month", "A month, 
 def measure(machines: int, period_seconds: int) -> list[str]:
     """Return the cells of one row."""
     run = sim.run(
-        defaults="agent",
         groups={"all_machines": {"count": machines}},  # groups have monthly figures
         duration=ROUNDS * period_seconds,
         start="known",

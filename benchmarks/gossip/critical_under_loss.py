@@ -13,6 +13,7 @@ HEADINGS = ("Packet loss", "Critical updates reach 99%", "High-priority ones", "
 def measure(loss: str, seed: int) -> tuple[float, float, float]:
     """Return the seconds for critical and for high-priority updates, and the traffic in B/s."""
     run = sim.run(
+        defaults="simulator",
         nodes=1000,
         duration="40 s",
         start="known",

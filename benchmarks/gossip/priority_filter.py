@@ -31,7 +31,10 @@ LAN = {
 
 def measure(label: str, **settings: Any) -> tuple[str, str, str]:
     """Return a row with the traffic and the CPU's accuracy under these settings."""
-    runs = [sim.run(**LAN, **settings, seed=seed, quiet=True).summary for seed in SEEDS]
+    runs = [
+        sim.run(defaults="simulator", **LAN, **settings, seed=seed, quiet=True).summary
+        for seed in SEEDS
+    ]
     traffic = median([run["bytes_per_node_per_second"] for run in runs])
     accuracy = median([run["truth"]["metrics"]["cpu"]["accuracy"] for run in runs])
     return label, f"{traffic:,.0f} B/s", f"{accuracy:.1%}"

@@ -1,4 +1,5 @@
 description: 40 calm rounds of 60 s, with about one probe per round.
+defaults: simulator
 nodes: 100
 duration: 40 min
 start: known

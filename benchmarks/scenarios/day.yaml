@@ -1,5 +1,4 @@
 description: A day of 30 nodes with a daily load cycle. One of them is down for an hour.
-defaults: agent
 nodes: 30
 duration: 24 h
 gossip: {period: 60 s}

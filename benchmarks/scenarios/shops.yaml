@@ -1,5 +1,4 @@
 description: 280 shops behind firewalls, which reach only 20 servers.
-defaults: agent
 duration: 60 s
 groups:
   office: {count: 20}

@@ -1,5 +1,6 @@
 # The cases of `make scoreboard`: a sweep whose points are named by their descriptions.
 # The warm-up is fixed, so that two builds are measured over the same time.
+defaults: simulator
 seed: 1
 nodes: 20
 duration: 70 s
@@ -70,7 +71,7 @@ sweep:
     - {description: most-crash, faults: [{kind: crash, at: 25 s, nodes: 16}]}
     - {description: restarts, network.loss: 2%, faults: [{kind: leave, at: 25 s, nodes: node0*, back_after: 3 s}, {kind: crash, at: 45 s, nodes: node1*, back_after: 3 s}]}
     - {description: rejoin-lossy, network.loss: 20%, duration: 55 s, faults: [{kind: crash, at: 21 s, nodes: 1, back_after: 20 s}]}
-    - {description: churn, network.loss: 2%, faults: [{kind: churn, at: 20 s, lasts: 30 s, per_minute: 12, down: 15 s}]}
+    - {description: churn, network.loss: 2%, faults: [{kind: churn, at: 20 s, lasts: 30 s, per_minute: 12, down: 15 s, steady: false}]}
     - {description: partition, faults: [{kind: partition, at: 25 s, lasts: 20 s, nodes: 40%}]}
     - {description: starved, faults: [{kind: starve, at: 20 s, nodes: 2, blocked: 3 s, running: 1 s}]}
     - {description: partition-lossy, nodes: 30, duration: 65 s, faults: [{kind: partition, at: 22 s, lasts: 25 s, nodes: 40%}],

@@ -101,6 +101,7 @@ def run_protocol(protocol: type, nodes: int) -> float:
     """Run a protocol of the library, and return its final error."""
     latency = {"kind": "uniform", "low": MIN_LATENCY_SECONDS, "high": MAX_LATENCY_SECONDS}
     run = sim.run(
+        defaults="simulator",
         nodes=nodes,
         duration=ROUNDS,
         gossip={"strategy": protocol},

@@ -97,7 +97,9 @@ def compare_planning():
 def compare_isolation():
     """Print the time of each protocol with and without isolation."""
     for protocol in (Stateful, Stateless):
-        scenario = sim.load(nodes=20, duration="10 s", gossip={"strategy": protocol})
+        scenario = sim.load(
+            defaults="simulator", nodes=20, duration="10 s", gossip={"strategy": protocol}
+        )
         base = BaseScenario(scenario.source(), Path())
         shared = Pool(partial(run_point, base))
         measure_seconds(shared, 1)  # a warm-up

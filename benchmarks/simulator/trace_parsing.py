@@ -27,7 +27,13 @@ def time_sweep(runs: int, rows: int) -> float:
         workload = {"kind": "trace", "path": path}
         started = sum(os.times()[:4])  # with child processes
         sim.sweep(
-            nodes=4, duration=5, workload=workload, grid={"nodes": [4]}, seeds=runs, quiet=True
+            defaults="simulator",
+            nodes=4,
+            duration=5,
+            workload=workload,
+            grid={"nodes": [4]},
+            seeds=runs,
+            quiet=True,
         )
         return sum(os.times()[:4]) - started
 

@@ -23,6 +23,7 @@ from priomon_sim.tune.space import Candidate
 SCENARIO = """
 nodes: 24
 duration: 60 s
+defaults: simulator
 start: known
 network: {latency: {kind: uniform, low: 5 ms, high: 50 ms}, loss: 5%}
 workload: {kind: synthetic}

@@ -9,7 +9,6 @@ from typing import Any
 from priomon_core.metrics import Priority
 from priomon_lab.orchestrator.pool import Capacity, Overrides
 from priomon_lab.orchestrator.scenarios import find_scenario, list_scenarios
-from priomon_sim.planning.sampling import find_undecided_means
 from priomon_sim.scenario.document import Scenario, load
 
 PREFIX = "set."  # a field's name is this, followed by the path of its setting
@@ -61,10 +60,7 @@ def remember_fields(path: Path, fields: Mapping[str, str], capacity: Capacity) -
 
 
 def read_form(path: Path, fields: Mapping[str, str]) -> Overrides:
-    """Return the number of nodes, and the settings whose fields differ from the scenario's.
-
-    With another period, a sample may span several rows of the workload, so it becomes their mean.
-    """
+    """Return the number of nodes, and the settings whose fields differ from the scenario's."""
     scenario = load(path)
     defaults = _read_settings(scenario) | {"nodes": ""}
     overrides = []
@@ -72,10 +68,6 @@ def read_form(path: Path, fields: Mapping[str, str]) -> Overrides:
         text = str(fields.get(PREFIX + setting, "")).strip()
         if text and text != default:
             overrides.append((setting, f"{text}%" if setting == "network.loss" else text))
-    if "gossip.period" in dict(overrides):
-        overrides += [
-            (f"metrics.{name}.average", "true") for name in find_undecided_means(scenario)
-        ]
     return overrides
 
 

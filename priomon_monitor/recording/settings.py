@@ -15,7 +15,7 @@ from priomon_core.alarm_checks import MEAN_METRICS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.formatting import format_names
-from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.metrics import BUILT_IN, DEFAULT_FILTER, NETWORK, Metric
 from priomon_core.state.description import format_description
 from priomon_monitor.recording.result import METRIC_FIELDS, Recording
 from priomon_node.runtime.types import Json
@@ -61,6 +61,7 @@ class CommonSettings:
             "detection": _format_section(DetectionSettings, self._detection),
             "sample_every": format_seconds(self._sample_every_ns / SECOND),
             "alarm_every": format_seconds(alarm_seconds) if alarm_seconds else "none",
+            "filter": DEFAULT_FILTER,  # otherwise, a scenario assumes another for some metrics
             "metrics": disabled | {metric.name: _format_metric(metric) for metric in self.metrics},
         }
 
@@ -136,4 +137,6 @@ def _format_metric(metric: Metric) -> Json:
     for key in ("silence", "lasting_error"):
         if key in values:
             values[key] = format_seconds(values[key])
+    if metric.name == NETWORK.name:
+        values.setdefault("lasting_error", "none")
     return values

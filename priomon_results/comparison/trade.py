@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 from statistics import fmean
 from typing import Any, Literal, NamedTuple
 
-from priomon_results.alarm_interval import note_different_checks
 from priomon_results.comparison.changes import Changes, OtherChange, SettingChange, find_changes
 from priomon_results.comparison.corrections import find_corrections
 from priomon_results.comparison.purposes import PurposeChange
@@ -33,7 +32,6 @@ from priomon_results.measure.headlines import (
 from priomon_results.measure.names import ACCURACY
 from priomon_results.measure.purposes import PURPOSES_KEY
 from priomon_results.schema import Run
-from priomon_results.settings import flatten_settings
 from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.stats.significance import (
     SIGNIFICANCE_LEVEL,
@@ -43,7 +41,6 @@ from priomon_results.stats.significance import (
     welch_p_value,
 )
 from priomon_results.sweep.store import Sweep
-from priomon_results.workload_speed import note_different_speeds
 
 Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
 DIRECTIONS: tuple[Effect, Effect] = ("better", "worse")
@@ -217,11 +214,6 @@ def judge_difference(before: Side, after: Side, is_brief: bool = False) -> Trade
     is_paired = _can_pair(before, after)
     has_baseline = not any(map(OVERLOADED.applies, before.summaries))
     rows, notes = [], changes.describe_doubts()
-    notes += note_different_speeds(before.source.parameters, after.source.parameters)
-    notes += note_different_checks(
-        (dict(flatten_settings(side.source.parameters)), side.source.code_version)
-        for side in (before, after)
-    )
     corrections = find_corrections(
         *((side.source.code_version, side.summaries) for side in (before, after))
     )

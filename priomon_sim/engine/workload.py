@@ -16,9 +16,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from priomon_core.config import SECOND, GossipSettings
+from priomon_core.config import SECOND
 from priomon_core.metrics import Metric
-from priomon_results import workload_speed
 from priomon_results.formatting import format_duration, format_number
 from priomon_sim.engine.group_machines import assign_group_replays, find_group_machines
 from priomon_sim.engine.recorded_machines import assign_replays, reorder_machines
@@ -29,7 +28,6 @@ from priomon_sim.inputs.trace_clock import align_machines
 from priomon_sim.inputs.trace_pauses import close_pauses, mark_filled, remove_marks
 from priomon_sim.inputs.trace_reading import list_names
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.workload import (
     AS_RECORDED,
     Columns,
@@ -40,7 +38,6 @@ from priomon_sim.scenario.workload import (
     Workload,
 )
 from priomon_sim.scenario.workload import Trace as TraceSettings
-from priomon_sim.scenario.yaml_source import format_path
 
 SPARE_ROWS = 2  # a run starts and ends in the middle of a row
 CACHED_TRACES = 8
@@ -58,32 +55,6 @@ class WorkloadRows(NamedTuple):
     step: int  # the duration (ns) of a row
     notes: list[str]  # on the source of the values
     summary: dict[str, Any]  # the entries that it adds to the run's summary
-
-
-def find_implied_step(scenario: Scenario) -> int | None:
-    """Return the duration (ns) of the workload's rows, unless it has a speed of its own."""
-    settings = scenario.model_dump(
-        mode="json", include={"groups", "workload", "sample_every", "gossip"}
-    )
-    step = workload_speed.find_implied_step(settings)
-    return None if step is None else round(DURATION.parse(step))
-
-
-def note_implied_speed(scenario: Scenario) -> list[str]:
-    """Return a note if the gossip period or the sampling interval has changed the workload."""
-    if find_implied_step(scenario) in (None, GossipSettings().period):
-        return []
-    implied = [item for item in scenario.list_workloads().items() if item[1].every is None]
-    cause, line = "sampling interval", "workload: {kind: synthetic, every: 1 s}"
-    if implied:
-        path, workload = implied[-1]
-        line = f"{format_path(path)}.every: 1 s"
-        if workload.kind == "trace":
-            cause, line = "gossip period", f"{format_path(path)}.every: recorded"
-    return [
-        f"the workload changes once per {cause}, so a longer one looks more accurate than "
-        f"it is; set `{line}`"
-    ]
 
 
 def true_values(

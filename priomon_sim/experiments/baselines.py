@@ -12,7 +12,6 @@ from priomon_core.errors import SettingError
 from priomon_results.measure.summary import Summary
 from priomon_results.settings import flatten_settings
 from priomon_results.store import Store
-from priomon_sim.engine.workload import find_implied_step
 from priomon_sim.host.provenance import code_version
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.groups import PROTOCOL_KEYS
@@ -98,12 +97,11 @@ def _describe_machines(scenario: Scenario) -> dict[str, object]:
     return {name: each.model_dump(exclude=PROTOCOL_KEYS) for name, each in scenario.groups.items()}
 
 
-def _pin_speed(scenario: Scenario) -> Workload | None:
+def _pin_speed(scenario: Scenario) -> Workload:
     """Return the scenario's workload, with its speed written out."""
-    workload, step = scenario.workload, find_implied_step(scenario)
-    if workload and step and workload.every is None:
-        return workload.model_copy(update={"every": step})
-    return workload
+    workload = scenario.simulated_workload
+    implied = scenario.gossip.period if workload.kind == "trace" else scenario.sample_interval
+    return workload.model_copy(update={"every": implied}) if workload.every is None else workload
 
 
 def find_stored_run(scenario: Scenario, store: Store) -> tuple[int, Summary] | None:

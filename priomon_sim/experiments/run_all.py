@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 
 from priomon_results.measure.summary import Summary
 from priomon_results.store import Store, Tables
-from priomon_results.workload_speed import note_different_speeds
 from priomon_sim.experiments.baselines import check_baseline, find_stored_run
 from priomon_sim.experiments.outputs import save_inputs, write_outputs
 from priomon_sim.host.garbage import gc_disabled
@@ -73,13 +72,10 @@ def run_all(
                     runs.append(run)
                 run, summary = execute_next(scenario, baseline_summary, save)
                 runs.append(run)
-                notes = list(store.run(run).notes)
-                if baseline is not None:
-                    notes += note_different_speeds(scenario.dump(), baseline.dump())
                 outputs = {
                     "database": str(store.path),
                     "report": str(folder / "report.html"),
-                    "notes": notes,
+                    "notes": list(store.run(run).notes),
                 }
                 summaries.append(summary | outputs)
         if _has_long_history(scenarios[-1]):

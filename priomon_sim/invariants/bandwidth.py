@@ -112,6 +112,7 @@ def random_network(seed: int) -> ScenarioData:
     return {
         "name": f"bandwidth-{seed}",
         "seed": seed,
+        "defaults": "simulator",
         "duration": f"{settled_at + MEASURED_SECONDS} s",
         "start": random.choice(["cold", "known"]),
         "gossip": {"sealed": True},

@@ -184,12 +184,14 @@ def random_scenario(seed: int) -> ScenarioData:
     faults.sort(key=lambda fault: fault["at"])
     data: ScenarioData = {
         "name": f"seed-{seed}",
+        "defaults": "simulator",
         "seed": seed,
         "nodes": nodes,
         "duration": _duration(WARMUP_SECONDS + fault_seconds + 1),
         "filter": random.choice(["weighted", "bounded", "none", "schedule"]),
         "start": random.choice(["cold", "cold", "known"]),
         "sample_every": _duration(max(1.0, period)),
+        "alarm_every": "none",
         "workload": {"kind": "synthetic"},
         "topology": topology,
         "gossip": _random_gossip(
@@ -350,6 +352,7 @@ def _with_default_protocol(seed: int, random: Random, **settings: Any) -> Scenar
     """Return a scenario with the agents' protocol settings and the given other `settings`."""
     data: ScenarioData = {
         "name": f"seed-{seed}",
+        "defaults": "simulator",
         "seed": seed,
         "duration": _duration(2 * SLOW_LINE_SECONDS),
         "filter": random.choice(["bounded", "none"]),

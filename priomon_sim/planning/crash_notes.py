@@ -7,15 +7,6 @@ from collections.abc import Iterator, Sequence
 from priomon_sim.faults.actions import CutLinks, DegradeLinks, StopNode, drops_everything
 from priomon_sim.planning.network_plan import NetworkPlan
 from priomon_sim.planning.timeline import Timeline
-from priomon_sim.scenario.model import Scenario
-
-
-def note_undetected_crashes(scenario: Scenario, timeline: Timeline) -> Iterator[str]:
-    """Note that nodes crash without a failure detector."""
-    if scenario.detection.detector == "none" and any(
-        isinstance(action, StopNode) and not action.announced for _, action in timeline.actions
-    ):
-        yield "no node can detect the crashes; add `detection: {detector: swim}`, as agents have"
 
 
 def note_forwarding_vertices(network: NetworkPlan, timeline: Timeline) -> Iterator[str]:

@@ -13,7 +13,7 @@ from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
 from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkModel
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.network.routes import ActiveFault, Pair
-from priomon_sim.planning.crash_notes import note_forwarding_vertices, note_undetected_crashes
+from priomon_sim.planning.crash_notes import note_forwarding_vertices
 from priomon_sim.planning.gateway_notes import note_metered_gateways
 from priomon_sim.planning.join_notes import note_leftover_nodes
 from priomon_sim.planning.network_plan import NetworkPlan, Rule
@@ -30,7 +30,6 @@ ALL_REPLACED = "has no effect between neighbours, because each link has its own 
 
 def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> list[str]:
     """Return notes on the settings that have no effect, or less than they seem to."""
-    can_detect = scenario.level == "replica" and not _uses_tcp(scenario)
     return [
         *network.notes,
         *note_metered_gateways(scenario, network.names),
@@ -44,7 +43,6 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *_note_missing_ticks(scenario),
         *_note_idle_faults(scenario, timeline),
         *note_leftover_nodes(scenario, network.names, timeline),
-        *(note_undetected_crashes(scenario, timeline) if can_detect else ()),
         *note_forwarding_vertices(network, timeline),
     ]
 

@@ -39,27 +39,6 @@ def find_check_window(scenario: Scenario) -> int:
     return min(max(CHECK_WINDOW_NS, scenario.alarm_interval), scenario.sample_interval)
 
 
-def find_undecided_means(scenario: Scenario) -> list[str]:
-    """Return the metrics that agents measure as means, if the scenario does not set `average`."""
-    return [
-        name
-        for name in MEAN_METRICS
-        if scenario.metrics[name].enabled
-        and "average" not in scenario.metrics[name].model_fields_set
-    ]
-
-
-def note_instant_samples(scenario: Scenario, step: int) -> Iterator[str]:
-    """Yield a note if a sample reads one row where an agent would report the mean of several."""
-    names, rows = find_undecided_means(scenario), _count_rows_per_sample(scenario, step)
-    if names and rows > 1:
-        settings = ", ".join(f"{name}: {{average: true}}" for name in names)
-        yield (
-            f"a sample of {join_words(names)} reads one of {rows:,} rows, but a real agent reports "
-            f"their mean; set `metrics: {{{settings}}}`"
-        )
-
-
 def note_frequent_refreshes(scenario: Scenario) -> Iterator[str]:
     """Yield a note if so many samples are refreshes that the filter has little to skip."""
     if scenario.level != "replica":

@@ -1,4 +1,4 @@
-"""The settings that `defaults: agent` stands for.
+"""The settings of installed agents, which a scenario has unless it says `defaults: simulator`.
 
 The simulator cannot import the agent, so a test compares them with a default agent's export.
 """
@@ -10,28 +10,38 @@ from typing import Any
 from priomon_core.alarm_checks import MEAN_METRICS
 from priomon_core.config import DetectionSettings
 from priomon_core.metrics import MEMORY, NETWORK, STORAGE
+from priomon_sim.scenario.gossip import Gossip
+from priomon_sim.scenario.workload import Synthetic
 
 NETWORK_LASTING_ERROR = "3 s"
 WATCHED_METRICS = (MEMORY.name, STORAGE.name)  # agents do not delay what an alert rule watches
 SYNTHETIC_STEP = "1 s"
 
 
-def add_agent_defaults(given: dict[str, Any]) -> dict[str, Any]:
+def add_defaults(given: dict[str, Any]) -> dict[str, Any]:
     """Return a scenario's settings, which may be invalid, with the agents' for the omitted keys."""
+    strategy = _look_up(given, "gossip", "strategy")
+    if given.get("defaults") == "simulator":
+        return given
+    if isinstance(strategy, str) and Gossip.model_construct(strategy=strategy).level != "replica":
+        return {"defaults": "simulator"} | given
     defaults = {
         "gossip": {"sealed": True},
         "detection": {"detector": DetectionSettings().detector},
         "metrics": _choose_metric_defaults(given),
-        "workload": _choose_workload_defaults(given),
+        **_choose_workload_defaults(given),
     }
+    if str(strategy).lower() == "demon":  # it has neither, and agents cannot run it
+        del defaults["gossip"], defaults["detection"]
     if isinstance(groups := given.get("groups"), dict):
-        defaults["groups"] = {
-            name: {"workload": _choose_workload_defaults(group)}
-            if _look_up(group, "workload")
-            else {}
-            for name, group in groups.items()
-        }
+        defaults["groups"] = {name: _choose_workload_defaults(groups[name]) for name in groups}
     return _merge(defaults, given)
+
+
+def create_default_workload(defaults: str | None) -> Synthetic:
+    """Return the built-in models, at the speed that the setting `defaults` gives them."""
+    every = "sample" if defaults == "simulator" else SYNTHETIC_STEP
+    return Synthetic.model_validate({"kind": "synthetic", "every": every})
 
 
 def find_undelayed_metrics(given: dict[str, Any]) -> list[str]:
@@ -55,12 +65,12 @@ def _choose_metric_defaults(given: dict[str, Any]) -> dict[str, Any]:
     return metrics
 
 
-def _choose_workload_defaults(given: dict[str, Any]) -> dict[str, str]:
-    """Give the workload a speed of its own, because real machines do not follow the period."""
-    if "workload" not in given:
-        return {"kind": "synthetic", "every": SYNTHETIC_STEP}
+def _choose_workload_defaults(given: Any) -> dict[str, Any]:
+    """Give a workload a speed of its own, because real machines do not follow the period."""
+    if _look_up(given, "workload") is None:
+        return {}
     is_trace = _look_up(given, "workload", "kind") == "trace"
-    return {"every": "recorded" if is_trace else SYNTHETIC_STEP}
+    return {"workload": {"every": "recorded" if is_trace else SYNTHETIC_STEP}}
 
 
 def _look_up(value: Any, *keys: str) -> Any:

@@ -101,6 +101,11 @@ def yaml_default(default: Any) -> Any:
     return Field(default=default)
 
 
+def agent_default(default: Any, bare: Any) -> Any:
+    """Declare a field that agent_defaults.py fills in, and its value for the bare protocol."""
+    return Field(default=bare, json_schema_extra={"default": default})
+
+
 def omit_if_empty(*keys: str) -> Any:
     """Return a serializer that leaves optional sections out of dumps and hashes while empty."""
 

@@ -63,7 +63,7 @@ def find_unsupported(scenario: Scenario) -> Iterator[YamlPath]:
 
 
 def _unsupported_with_arrays(scenario: Scenario) -> Iterator[YamlPath]:
-    plain = Scenario.model_validate({"nodes": 2, "duration": "1 s"})
+    plain = Scenario.model_validate({"defaults": "simulator", "nodes": 2, "duration": "1 s"})
     default_models = Synthetic.model_validate({"kind": "synthetic"})
     is_set = {
         ("metrics",): scenario.filter == plain.filter

@@ -33,7 +33,7 @@ from priomon_results.stored_settings import EARLIER_FORMAT, FORMAT, FORMAT_KEY
 from priomon_sim.faults.targets import NumberedNames, match_nodes, parse_targets
 from priomon_sim.inputs.copies import hash_file
 from priomon_sim.network.links import MAX_LEAN_NODES
-from priomon_sim.scenario.agent_defaults import add_agent_defaults
+from priomon_sim.scenario.agent_defaults import add_defaults, create_default_workload
 from priomon_sim.scenario.budget import DataOrBudget
 from priomon_sim.scenario.faults import Faults, Queries
 from priomon_sim.scenario.fields import (
@@ -64,7 +64,7 @@ from priomon_sim.scenario.plots import Plot, PlotName
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.topology import Complete, Topology
 from priomon_sim.scenario.units import DURATION, PositiveDuration
-from priomon_sim.scenario.workload import Synthetic, Workload
+from priomon_sim.scenario.workload import Workload
 from priomon_sim.scenario.yaml_source import Location, Source, YamlPath
 from priomon_sim.user_code.sources import hash_class
 
@@ -126,12 +126,12 @@ class Scenario(Settings):
     """
     duration: PositiveDuration
     """The virtual time to simulate. No default."""
-    defaults: Literal["simulator", "agent"] = "simulator"
-    """The values of omitted settings. simulator: the defaults in this reference; agent: those of an
-    installed agent, with encryption, failure detection, its samples and filters, and a workload
-    whose speed does not follow the gossip period.
+    defaults: Literal["agent", "simulator"] = "agent"
+    """The values of omitted settings. agent: those of an installed agent; simulator: the bare
+    protocol, without encryption, failure detection and averaged samples, on a workload that changes
+    once per sample. A protocol without replicas always has the latter.
 
-    Default: simulator.
+    Default: agent.
     """
     filter: Filter = DEFAULT_FILTER
     """The filter that decides which samples are published, unless a metric sets its own. bounded:
@@ -140,7 +140,7 @@ class Scenario(Settings):
     the original prototype's rule, which compares with the previous sample; none: every sample;
     MODULE:CLASS: your own filter.
 
-    Default: weighted.
+    Default: weighted; unless you set this, memory and storage have bounded, as in agents.
     """
     filter_parameters: FilterParameters = yaml_default({})
     """The values of the parameters that your filter declares with sim.parameter, by name.
@@ -189,8 +189,9 @@ class Scenario(Settings):
     """The interval at which a node checks its alarm thresholds between samples, from 1 ms.
 
     A crossing is published at once. As in agents, this applies to memory, swap and load, and to cpu
-    and network if samples are at least 1 s apart. auto: 250 ms, or none if you set sample_every;
-    none: only samples raise alarms. Default: auto.
+    and network if samples are at least 1 s apart. auto: 250 ms; none: only samples raise alarms.
+
+    Default: auto.
     """
     together: bool = False
     """Whether all nodes start their rounds at the same time, as in synchronous theoretical models.
@@ -205,7 +206,7 @@ class Scenario(Settings):
     Default: cold.
     """
     detection: Detection = Detection()
-    """Settings of failure detection. Default: no detection."""
+    """Settings of failure detection. Default: those of an agent."""
     faults: Faults = ()
     """The faults to inject, as a list of {at, kind, nodes, ...}. Default: none."""
     older: OrNone[Targets] = yaml_default("none")
@@ -252,8 +253,7 @@ class Scenario(Settings):
     @model_validator(mode="before")
     @classmethod
     def _apply_defaults(cls, given: Any) -> Any:
-        is_agent = isinstance(given, dict) and given.get("defaults") == "agent"
-        return add_agent_defaults(given) if is_agent else given
+        return add_defaults(given) if isinstance(given, dict) else given
 
     @model_validator(mode="before")
     @classmethod
@@ -271,7 +271,7 @@ class Scenario(Settings):
     def _complete_workload(cls, workload: Workload | None, info: ValidationInfo) -> Workload | None:
         """Use the default models if only some groups have a workload, even on real agents."""
         if workload is None and any(each.workload for each in info.data.get("groups", {}).values()):
-            return Synthetic.model_validate({"kind": "synthetic"})
+            return create_default_workload(info.data.get("defaults"))
         return workload
 
     @field_validator("metrics", mode="before")
@@ -331,6 +331,11 @@ class Scenario(Settings):
         return self.gossip.level
 
     @property
+    def simulated_workload(self) -> Workload:
+        """The workload of simulated nodes, which have no machine to measure."""
+        return self.workload or create_default_workload(self.defaults)
+
+    @property
     def effective_workload_seed(self) -> int:
         """The seed from which the workload is drawn."""
         return self.seed if self.workload_seed is None else self.workload_seed
@@ -343,9 +348,7 @@ class Scenario(Settings):
     @property
     def alarm_interval(self) -> int:
         """The time between a node's checks of its alarm thresholds, in ns, or 0 for none."""
-        if self.alarm_every is not None:
-            return self.alarm_every
-        return 0 if self.sample_every else DEFAULT_ALARM_EVERY_NS
+        return DEFAULT_ALARM_EVERY_NS if self.alarm_every is None else self.alarm_every
 
     def enabled_metrics(self, group: str = "") -> tuple[Metric, ...]:
         """Return the enabled metrics in column order: built-in ones first, then custom ones.

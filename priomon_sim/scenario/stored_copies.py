@@ -55,7 +55,8 @@ def _is_spelled_out(settings: dict[str, Any]) -> bool:
 def _is_exported(settings: dict[str, Any]) -> bool:
     """Return whether `priomon export --scenario` wrote these settings."""
     is_described_so = str(settings.get("description")).startswith("A recording of ")
-    return is_described_so and settings.get("start") == "known"
+    is_measured = settings.get("measured", "none") != "none"
+    return is_measured or (is_described_so and settings.get("start") == "known")
 
 
 def _is_earlier_sweep(path: Path, name: object) -> bool:

@@ -27,6 +27,7 @@ from priomon_sim.scenario.fields import (
     OrNone,
     Settings,
     Shorthand,
+    agent_default,
     at_least,
     yaml_default,
 )
@@ -100,13 +101,13 @@ class Trace(Settings):
     Default: auto.
     """
     every: Annotated[PositiveDuration | None, Keyword("period", (("recorded", AS_RECORDED),))] = (
-        yaml_default("period")
+        agent_default("recorded", bare="period")
     )
     """The virtual time per row. period: one gossip period, so that every round has a new sample
     (repeated samples would make any filter look good); recorded: the original interval.
 
-    Give a duration or recorded to compare gossip periods on the same machines. A recording without
-    times needs a duration. Default: period.
+    A recording without times needs a duration. Default: recorded, or period with `defaults:
+    simulator`.
     """
     align: Literal["time", "start"] = "time"
     """The way in which the machines' rows are matched. time: rows that were recorded together are
@@ -312,11 +313,12 @@ class Synthetic(Settings, extra="allow"):
     """
 
     kind: Literal["synthetic"]
-    every: Annotated[PositiveDuration | None, Keyword("sample")] = yaml_default("sample")
+    every: Annotated[PositiveDuration | None, Keyword("sample")] = agent_default(
+        "1 s", bare="sample"
+    )
     """The time between two steps of the models. sample: the scenario's `sample_every`.
 
-    Give a duration, such as 1 s, to compare gossip periods or sampling intervals on the same
-    machines. Default: sample.
+    Default: 1 s, or sample with `defaults: simulator`.
     """
     __pydantic_extra__: dict[str, Model]
 

@@ -42,8 +42,6 @@ def find_machine_changes(before: Scenario, after: Scenario) -> dict[str, Any]:
     changes = {path: value for path, value in new.items() if value != old.get(path)}
     if "period" in changes and new["sample_every"] != new["period"]:
         changes["sample_every"] = new["sample_every"]  # it would follow the period
-    if "sample_every" in changes:
-        changes["alarm_every"] = new["alarm_every"]  # `sample_every` would turn it off
     enabled = {metric.name for metric in after.enabled_metrics()}
     if disabled := [each.name for each in before.enabled_metrics() if each.name not in enabled]:
         changes["disable"] = ",".join(disabled)

@@ -141,8 +141,7 @@ def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
     for path, workload in scenario.list_workloads().items():
         if isinstance(workload, Trace) and workload.every is None:
             pinned[format_path((*path, "every"))] = scenario.gossip.period
-    pinned["alarm_every"] = scenario.alarm_interval  # `sample_every` would turn the checks off
-    return [(path, DURATION.format(each) if each else "none") for path, each in pinned.items()]
+    return [(path, DURATION.format(each)) for path, each in pinned.items()]
 
 
 @dataclass(frozen=True, slots=True)

@@ -40,11 +40,6 @@ def test_all_simulations_have_the_workload_of_the_live_run(tmp_path, kind, given
     assert read_workload(live) != read_workload(sim.load(**settings, seed=other.seed))
 
 
-def test_a_scenario_without_a_workload_seed_keeps_its_hash():
-    assert "workload_seed" not in sim.load(nodes=2, duration=1).dump()
-    assert sim.load(nodes=2, duration=1, workload_seed=0).dump()["workload_seed"] == 0
-
-
 def test_fixing_the_inputs_keeps_the_notes_on_what_the_user_wrote():
     scenario = sim.load(nodes=2, duration=1, defaults="agent", metrics={"memory": "low"})
     fixed = seeds.with_fixed_inputs(scenario)

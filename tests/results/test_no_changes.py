@@ -13,6 +13,7 @@ from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
 from priomon_results.sweep.plots import plot_heat_map
 from priomon_results.sweep.table import read_table
+from tests.support import bare
 
 SETTINGS = {
     "nodes": 4,
@@ -29,7 +30,7 @@ SEEDS = range(1, 6)
 @pytest.fixture(scope="module")
 def summaries():
     metrics = {"cpu": {"bound": RARELY_LEFT}}
-    return [sim.run(**SETTINGS, metrics=metrics, seed=seed).summary for seed in SEEDS]
+    return [bare.run(**SETTINGS, metrics=metrics, seed=seed).summary for seed in SEEDS]
 
 
 def reaction_times(summaries):
@@ -94,7 +95,7 @@ def test_sweep_has_the_median_of_the_runs_with_changes(summaries, tmp_path):
 
 
 def test_view_point_table_has_the_median_of_the_runs_with_changes(summaries):
-    sweep = sim.sweep(**SETTINGS, grid={BOUND: [RARELY_LEFT]}, seeds=len(SEEDS))
+    sweep = bare.sweep(**SETTINGS, grid={BOUND: [RARELY_LEFT]}, seeds=len(SEEDS))
     query = "SELECT seeds, median, lacks_changes FROM point_table WHERE measure = ?"
     times = reaction_times(summaries)
     assert sweep.db.execute(query, [REACTION]).fetchall() == [(len(times), median(times), 0)]

@@ -20,6 +20,7 @@ from priomon_results.plots.values import plot_values
 from priomon_sim.cli.tables import print_overview
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS
 from priomon_sim.sweeps.goals import available_measures, parse_goals
+from tests.support import bare
 
 FLEET = {
     "duration": 30,
@@ -205,7 +206,7 @@ def test_fleet_figures_from_few_origins_estimate_those_from_all():
         "faults": [{"kind": "partition", "at": 5, "nodes": "far"}],
     }
     few, every = (
-        sim.run(**settings, measure={"spread_origins": count, "after": 10}, quiet=True)
+        bare.run(**settings, measure={"spread_origins": count, "after": 10}, quiet=True)
         for count in (2, 12)
     )
     assert few.delivery["rate"] == pytest.approx(every.delivery["rate"], abs=0.02)
@@ -224,7 +225,7 @@ def test_summary_without_groups_names_a_machine_that_is_far_behind():
 def test_late_restart_makes_no_machine_the_worst_except_in_the_details():
     restart = {"kind": "crash", "at": 98.99, "back_after": 1, "nodes": "node2"}
     settings = {"network": {"latency": "50 ms"}, "measure": {"every": 5}, "faults": [restart]}
-    run = sim.run(nodes=4, duration=120, **settings, quiet=True)
+    run = bare.run(nodes=4, duration=120, **settings, quiet=True)
     assert max(row["mean_lag_seconds"] for row in run.db["node_totals"].rows) > 3
     assert "furthest behind" not in " ".join(introduce(run._rows.run))
     assert "furthest behind" in " ".join(list_details(run._rows.run))

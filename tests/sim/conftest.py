@@ -21,6 +21,7 @@ nodes: 8
 duration: 6 s
 workload: {kind: synthetic}
 measure: {every: 1 s}
+defaults: simulator
 """
 
 

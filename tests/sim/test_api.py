@@ -23,6 +23,7 @@ from priomon_results import files
 from priomon_results.store import Store, StoreError
 from priomon_sim import api, protocol
 from priomon_sim.scenario.errors import ScenarioError, ScenarioWarning
+from tests.support import bare
 from tests.support.sim_cli import fail_runs
 from tests.support.waiting import WAIT_SECONDS
 
@@ -89,7 +90,7 @@ def test_table_uses_the_installed_data_frame_library(monkeypatch: pytest.MonkeyP
 
 
 def test_figure_renders_as_svg_and_saves_to_files(tmp_path: Path) -> None:
-    run = sim.run(**SMALL, quiet=True)
+    run = bare.run(**SMALL, quiet=True)
     figure = run.plot("lag")
     assert figure._repr_svg_().startswith("<svg")
     figure.save(tmp_path / "lag.svg")
@@ -107,7 +108,7 @@ def test_replay_renders_in_a_notebook_and_saves_as_html(tmp_path: Path) -> None:
 
 
 def test_sweep_table_has_a_row_per_point_and_measure() -> None:
-    results = sim.sweep(grid={"gossip.fanout": [1, 2]}, seeds=2, quiet=True, **SMALL)
+    results = bare.sweep(grid={"gossip.fanout": [1, 2]}, seeds=2, quiet=True, **SMALL)
     sent = [
         each
         for measure, each in zip(results.table["measure"], results.table["median"], strict=True)
@@ -199,7 +200,7 @@ def test_custom_protocol_converges_with_small_datagrams_and_packet_loss(limit: s
 
 
 def test_runs_and_sweeps_can_be_saved_resumed_and_reopened(tmp_path: Path) -> None:
-    run = sim.run(folder=tmp_path / "kept", quiet=True, **SMALL)
+    run = bare.run(folder=tmp_path / "kept", quiet=True, **SMALL)
     again = sim.reopen(tmp_path / "kept/notebook.db")
     assert isinstance(again, api.Run)
     assert again.summary == run.summary
@@ -210,11 +211,11 @@ def test_runs_and_sweeps_can_be_saved_resumed_and_reopened(tmp_path: Path) -> No
         "quiet": True,
         **SMALL,
     }
-    first = sim.sweep(**arguments)
+    first = bare.sweep(**arguments)
     database = tmp_path / "notebook-sweep.db"
     with Store(database, readonly=True) as store:
         seconds = store.query("SELECT wall_seconds FROM point")
-    sim.sweep(**arguments)
+    bare.sweep(**arguments)
     with Store(database, readonly=True) as store:
         assert store.query("SELECT wall_seconds FROM point") == seconds  # nothing was run again
     opened = sim.reopen(database)
@@ -229,8 +230,8 @@ def test_overrides_apply_to_a_loaded_scenario_just_as_to_a_scenario_file():
         "network": {"links": [{"from": "node0", "to": "*", "loss": "50%"}]},
     }
     changes = {"seed": 5, "nodes": 12, "filter": "none", "network": {"latency": "30 ms"}}
-    loaded = sim.load(**written)
-    assert sim.load(loaded, **changes) == sim.load(
+    loaded = bare.load(**written)
+    assert sim.load(loaded, **changes) == bare.load(
         **written | changes | {"network": written["network"] | changes["network"]}
     )
     run = sim.run(loaded, **changes, quiet=True)
@@ -250,8 +251,8 @@ def test_run_database_holds_only_that_run_and_its_views_include_node_names(tmp_p
         "detection": {"detector": "swim"},
         "quiet": True,
     }
-    sim.run(**settings, folder=tmp_path)
-    run = sim.run(
+    bare.run(**settings, folder=tmp_path)
+    run = bare.run(
         **settings, folder=tmp_path, faults=[{"kind": "crash", "at": "3 s", "nodes": "node2"}]
     )
     assert isinstance(run.db, sqlite_utils.Database)

@@ -14,6 +14,7 @@ from examples.epidemics import Pull, Push, PushPull, PushSum
 from priomon import PriomonError
 from priomon_sim.cli.main import main
 from priomon_sim.runner.probing.lean import LeanProber
+from tests.support import bare
 
 MILLION = Path(__file__).parents[2] / "scenarios/million.yaml"
 SECOND = 10**9
@@ -43,7 +44,7 @@ class Logger(sim.ArrayProtocol):
 
 def run(protocol=Logger, gossip=(), **settings):
     gossip = {"strategy": protocol, "step": "50 ms", **dict(gossip)}
-    return sim.run(**{"nodes": 200, "duration": "5 s", "quiet": True} | settings, gossip=gossip)
+    return bare.run(**{"nodes": 200, "duration": "5 s", "quiet": True} | settings, gossip=gossip)
 
 
 def arrivals():

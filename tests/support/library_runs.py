@@ -2,14 +2,14 @@
 
 import networkx as nx
 
-import priomon_sim as sim
+from tests.support import bare
 
 
 def run(protocol, parameters=(), **settings):
     """Run a protocol, by default with a constant latency, and keep its state."""
     gossip = {"strategy": protocol, "parameters": dict(parameters)}
     settings = {"network": {"latency": "10 ms"}} | settings
-    return sim.run(gossip=gossip, keep_state=True, quiet=True, **settings)
+    return bare.run(gossip=gossip, keep_state=True, quiet=True, **settings)
 
 
 def series(result, name):

@@ -2,9 +2,9 @@
 
 import networkx as nx
 
-import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.runner.building.replicas import build_simulation
+from tests.support import bare
 
 LOW, HIGH = 50, 95
 
@@ -28,7 +28,7 @@ class AlarmCluster:
             "duration": 100 * period + 600,
             "measure": {"every": period},
         }
-        scenario = sim.load(nodes=len(self.graph), seed=seed, **defaults | settings)
+        scenario = bare.load(nodes=len(self.graph), seed=seed, **defaults | settings)
         simulation = build_simulation(scenario, None, 1)
         self.driver = simulation.driver
         self.timeline = simulation.plan.timeline

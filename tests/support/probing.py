@@ -4,6 +4,7 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 import priomon_sim as sim
+from tests.support import bare
 
 
 class Send(NamedTuple):
@@ -44,7 +45,7 @@ def probe(sends, protocol=Probe, nodes=6, duration=60, **settings):
     """Return the run, and the number and the delay (s) of each message in the order of arrival."""
     Probe.sends, Probe.arrivals = sends, []
     gossip = {"strategy": protocol, "period": duration}
-    run = sim.run(
+    run = bare.run(
         nodes=nodes,
         duration=duration,
         gossip=gossip,

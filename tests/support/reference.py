@@ -8,7 +8,7 @@ from collections import Counter, defaultdict
 from itertools import count, permutations
 from random import Random
 
-import priomon_sim as sim
+from tests.support import bare
 
 WARM_UP = 3  # s
 
@@ -53,7 +53,7 @@ def run_with_reference(settings, looks_per_second=100):
     """Return the key `truth` of a run's summary, and the `Reference` that watched the run."""
     reference = Reference()
     processes = [watch_with(reference, looks_per_second)]
-    return sim.run(**settings, processes=processes, quiet=True).truth, reference
+    return bare.run(**settings, processes=processes, quiet=True).truth, reference
 
 
 def watch_with(reference, looks_per_second=100):

@@ -10,6 +10,7 @@ from priomon_sim.scenario.document import load
 SCENARIO = """
 nodes: {nodes}
 duration: 60 s
+defaults: simulator
 filter: none
 gossip: {{strategy: demon, fanout: {fanout}, period: {round_seconds} s}}
 workload: {{kind: synthetic}}

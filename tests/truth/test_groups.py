@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-import priomon_sim as sim
+from tests.support import bare
 from tests.support.group_recount import PRIORITIES, Recount, random_fleet
 from tests.support.reference import Reference, watch_with
 
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.parametrize(
 def test_every_cell_of_the_table_equals_a_recount(seed):
     settings = random_fleet(seed)
     recount = Recount(settings)
-    run = sim.run(**settings, processes=recount.processes, quiet=True)
+    run = bare.run(**settings, processes=recount.processes, quiet=True)
     rows = {row["group_name"]: row for row in run.db["node_groups"].rows}
     for group in GROUPS:
         del rows[group]["reaction_seconds"], rows[group]["accuracy_percent"]  # see the next test
@@ -36,10 +36,10 @@ def test_every_cell_of_the_table_equals_a_recount(seed):
 @pytest.mark.verify
 def test_values_of_each_group_and_their_weighted_total_agree_with_random_looks(seed):
     settings = random_fleet(seed)
-    scenario = sim.load(**settings)
+    scenario = bare.load(**settings)
     tracked, members = {*scenario.create_fleet().choose_origins(5)}, scenario.group_members()
     references = {group: Reference(tracked & {*members[group]}) for group in GROUPS}
-    run = sim.run(**settings, processes=[*map(watch_with, references.values())], quiet=True)
+    run = bare.run(**settings, processes=[*map(watch_with, references.values())], quiet=True)
     rows = {row["group_name"]: row for row in run.db["node_groups"].rows}
     within = total = 0
     for group, reference in references.items():
@@ -75,7 +75,7 @@ def test_same_override_in_every_group_equals_the_setting_of_the_scenario(seed):
     for name, group in by_group["groups"].items():
         group["metrics"] = {"cpu": override}
         del shared["groups"][name]["metrics"]
-    first, second = (sim.run(**settings, quiet=True) for settings in (by_group, shared))
+    first, second = (bare.run(**settings, quiet=True) for settings in (by_group, shared))
     assert {**first.summary, "wall_seconds": 0} == {**second.summary, "wall_seconds": 0}
     for table in ("distribution", "true_error", "headlines"):
         assert [*first.db[table].rows] == [*second.db[table].rows]

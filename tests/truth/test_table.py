@@ -21,6 +21,7 @@ import priomon_sim as sim
 from priomon_results.stats.quantiles import median, quantile
 from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.network.topology import Graph, hop_counts
+from tests.support import bare
 from tests.support.delays import constant, lognormal, normal, uniform
 
 ROOT = Path(__file__).parents[2]
@@ -211,14 +212,14 @@ def test_epidemic_matches_the_final_size_equation(
     for _ in range(1_000):
         left = math.exp(-protocol.fanout * (1 - left))
     runs = [
-        sim.run(nodes=120, duration="5 s", seed=seed, gossip={"strategy": protocol}, **RUMOURS)
+        bare.run(nodes=120, duration="5 s", seed=seed, gossip={"strategy": protocol}, **RUMOURS)
         for seed in range(8)
     ]
     assert_mean_matches(left, [1 - run.coverage_final for run in runs])
 
 
 def test_flood_takes_one_delay_per_hop() -> None:
-    run = sim.run(
+    run = bare.run(
         nodes=61,
         duration="5 s",
         topology={"kind": "ring"},
@@ -284,7 +285,7 @@ def test_push_pull_matches_an_independent_model(loss: float) -> None:
     seen = []
     for seed in range(4):  # each node publishes the same value anew every 30 s, at a round
         network = {"latency": "20 ms", "loss": loss}
-        run = sim.run(
+        run = bare.run(
             nodes=100,
             duration="50 s",
             start="known",

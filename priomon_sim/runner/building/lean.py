@@ -51,9 +51,7 @@ class Samples:
         scenario = self._scenario
         values = scenario.nodes * build.count_values(scenario) * len(self.metrics)
         check_memory(scenario, 8 * values)
-        if scenario.workload is None:
-            return build.default_series(scenario, self.metrics, self._interval), self._interval
-        rows = create_rows(scenario, scenario.workload, self.metrics, self._interval)
+        rows = create_rows(scenario, build.choose_workload(scenario), self.metrics, self._interval)
         self.summary = rows.summary
         return rows.series, rows.step
 

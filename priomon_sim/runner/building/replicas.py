@@ -31,7 +31,6 @@ from priomon_sim.engine.lifecycle import EventDriver
 from priomon_sim.engine.queries import QueryLoad
 from priomon_sim.engine.row_starts import ReadingPlan
 from priomon_sim.engine.true_values import TrueValues
-from priomon_sim.engine.workload import note_implied_speed
 from priomon_sim.faults.actions import (
     TimedAction,
 )
@@ -42,7 +41,7 @@ from priomon_sim.network import links
 from priomon_sim.network.identities import node_identities
 from priomon_sim.planning.default_notes import note_undelayed_metrics
 from priomon_sim.planning.plan import Plan, create_plan
-from priomon_sim.planning.sampling import note_instant_samples, plan_averaging
+from priomon_sim.planning.sampling import plan_averaging
 from priomon_sim.planning.seed_node import choose_seed_node
 from priomon_sim.planning.spikes import expand_spikes, note_inexact_spikes
 from priomon_sim.planning.timeline import Timeline
@@ -51,7 +50,7 @@ from priomon_sim.runner.interfaces import Simulation
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.levels import LEVEL_NAMES
 from priomon_sim.scenario.repairs import add_models
-from priomon_sim.scenario.workload import Synthetic
+from priomon_sim.scenario.workload import DEFAULT_MODELS, Workload
 from priomon_sim.suggestions import ADVICE_PREFIX
 
 Series = Sequence[NDArray[np.float64]]
@@ -167,12 +166,15 @@ class ReplicaSimulation(Simulation):
     queries: QueryLoad | None
 
 
-def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPlan:
+def plan_cluster(
+    scenario: Scenario, series: Series | None = None, is_simulated: bool = False
+) -> ClusterPlan:
     """Work out the cluster that a scenario describes.
 
     `series`, if given, replaces the workload with values that real agents measured. Each node has
-    one array, with a row per sample and a column per metric. Raises `PriomonError` if the graph,
-    links, recording or fan-out are invalid.
+    one array, with a row per sample and a column per metric. Without a workload, the plan has
+    values only if it `is_simulated`. Raises `PriomonError` if the graph, links, recording or
+    fan-out are invalid.
     """
     require_replicas(scenario)
     _check_size(scenario, has_workload=series is None and scenario.workload is not None)
@@ -190,20 +192,12 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
             "Instead of a workload, nodes replay the values that real agents measured "
             f"(at least {min(map(len, series)):,} samples each)."
         )
-    elif scenario.workload is not None:
+    elif scenario.workload is not None or is_simulated:
         series, row_lengths, notes, workload_summary = create_fleet_rows(
-            scenario, scenario.workload, metrics, sample_every
-        )
-    else:
-        notes.append(
-            "there is no workload: real agents measure their machines, "
-            "and simulated nodes use the built-in models"
+            scenario, choose_workload(scenario), metrics, sample_every
         )
 
     plan.notes[:0] = notes
-    if series is not None and not is_sampled:
-        plan.notes.extend(note_implied_speed(scenario))
-        plan.notes.extend(note_instant_samples(scenario, min(row_lengths)))
     plan.notes.extend(note_inexact_spikes(scenario, plan.timeline, row_lengths))
     plan.notes.extend(note_undelayed_metrics(scenario))
 
@@ -264,11 +258,8 @@ def plan_replicas(scenario: Scenario, series: Series | None, restarts: int) -> C
     """
     require_replicas(scenario)
     check_fits(scenario, restarts)
-    plan = plan_cluster(scenario, series)
+    plan = plan_cluster(scenario, series, is_simulated=True)
     plan.timeline.generations = [planned + restarts for planned in plan.timeline.generations]
-    if plan.series is None:
-        plan = replace(plan, series=default_series(scenario, plan.metrics, plan.step))
-        plan.notes.extend(note_implied_speed(scenario))
     _check_memory(scenario, sum(plan.timeline.generations), plan.peak_memory - PROCESS_BYTES)
     return plan
 
@@ -368,17 +359,16 @@ def plan_spikes(plan: ClusterPlan) -> list[tuple[int, Spike]]:
     return list(plan.spikes)
 
 
-def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) -> Series:
-    """Generate values from the built-in models, for a scenario without a workload."""
-    workload = Synthetic.model_validate({"kind": "synthetic"})
-    unknown = [metric.name for metric in metrics if metric.name not in workload.metrics]
-    if unknown:
+def choose_workload(scenario: Scenario) -> Workload:
+    """Return the workload of simulated nodes. Raises `SettingError` if a metric has no model."""
+    unknown = [each.name for each in scenario.enabled_metrics() if each.name not in DEFAULT_MODELS]
+    if unknown and scenario.workload is None:
         raise SettingError(
             f"{scenario.name}: there is no built-in model of {join_words(unknown)}; "
             "add a workload section to simulate it\n"
             f"{ADVICE_PREFIX}{add_models(unknown, scenario.source())}"
         )
-    return create_fleet_rows(scenario, workload, metrics, every).series
+    return scenario.simulated_workload
 
 
 # Memory
@@ -386,7 +376,8 @@ def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) ->
 
 def count_values(scenario: Scenario) -> int:
     """Return the number of a node's samples or of its workload's rows, whichever is larger."""
-    steps = [each.every for each in scenario.list_workloads().values() if each.every]
+    workloads = scenario.list_workloads().values() or [scenario.simulated_workload]
+    steps = [each.every for each in workloads if each.every]
     return scenario.duration // min([scenario.sample_interval, *steps])
 
 

@@ -35,7 +35,7 @@ GROUP_MEASURES = ["nodes", "traffic", "monthly data", "monthly data max"]
 
 def run(strategy="tree", **settings):
     defaults = {"groups": GROUPS, "duration": "20 s", "gossip": {"strategy": strategy}}
-    return sim.run(quiet=True, **defaults | settings)
+    return sim.run(quiet=True, **{"defaults": "simulator"} | defaults | settings)
 
 
 def run_steadily(**settings):
@@ -159,6 +159,7 @@ def list_priorities():
 
 def sweep_a_count():
     settings = {"groups": GROUPS, "duration": "5 s", "gossip": {"strategy": own.PushPull}}
+    settings["defaults"] = "simulator"
     grid = {"groups.shops.count": [0, 4]}
     sim.sweep(grid=grid, seeds=2, jobs=1, folder="counts", workload=STEADY, quiet=True, **settings)
     rows = run_command("sim points counts/notebook-sweep.db --format json")
@@ -190,9 +191,16 @@ def add_a_group():
     return {name: each["nodes"] for name, each in summary["node_groups"].items()}
 
 
-Path("fleet.yaml").write_text(yaml.safe_dump({"duration": "5 s", "groups": METERED}))
+Path("fleet.yaml").write_text(
+    yaml.safe_dump({"defaults": "simulator", "duration": "5 s", "groups": METERED})
+)
 
-ask("settings", lambda: sim.load(groups=METERED, duration=20, faults=[JOIN], start="seed").dump())
+ask(
+    "settings",
+    lambda: sim.load(
+        defaults="simulator", groups=METERED, duration=20, faults=[JOIN], start="seed"
+    ).dump(),
+)
 for name, groups in LINES.items():
     ask(f"groups with {name}", measure_groups, groups)
 for nodes in SELECTIONS:

@@ -51,7 +51,7 @@ LIBRARY += ["Flood", "HyParView", "Plumtree", "GossipSub"]
 
 def run(strategy, **settings):
     defaults = {"nodes": 8, "duration": "10 s", "gossip": {"strategy": strategy}}
-    return sim.run(quiet=True, **defaults | settings)
+    return sim.run(quiet=True, **{"defaults": "simulator"} | defaults | settings)
 
 
 def summarize(strategy, **settings):
@@ -124,7 +124,9 @@ def read_headlines(loss):
 
 def sweep_generators():
     settings = {"nodes": 2, "duration": "5 s", "gossip": {"strategy": own.Dice}}
-    sim.sweep(grid={"nodes": [2]}, seeds=2, folder="dice", quiet=True, **settings)
+    sim.sweep(
+        grid={"nodes": [2]}, seeds=2, folder="dice", defaults="simulator", quiet=True, **settings
+    )
     rows = run_command("sim points dice/notebook-sweep.db --format json")
     return {row["measure"]: row["median"] for row in rows}
 
@@ -132,7 +134,7 @@ def sweep_generators():
 def sweep():
     grid = {"network.loss": ["0%", "30%"]}
     settings = {"nodes": 6, "duration": "5 s", "gossip": {"strategy": own.Ping}}
-    sim.sweep(grid=grid, seeds=6, folder="stored", quiet=True, **settings)
+    sim.sweep(grid=grid, seeds=6, folder="stored", defaults="simulator", quiet=True, **settings)
     rows = run_command("sim points stored/notebook-sweep.db --format json")
     return {f"{row['measure']} at point {row['point']}": row for row in rows}
 
@@ -275,7 +277,8 @@ Path("trace.csv").write_text(
     + "".join(f"{second},{second * 37 % 100},40,{second * 9000},70\n" for second in range(20))
 )
 Path("site.yaml").write_text(
-    "{nodes: 4, duration: 10 s, start: known, workload: {kind: trace, path: trace.csv}}"
+    "{defaults: simulator, nodes: 4, duration: 10 s, start: known,"
+    " workload: {kind: trace, path: trace.csv}}"
 )
 ask("run", run_file)
 ask("tune", tune)

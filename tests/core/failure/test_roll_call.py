@@ -4,7 +4,6 @@ from statistics import mean
 
 import pytest
 
-import priomon_sim as sim
 from priomon_core.config import SECOND, STRATEGIES
 from priomon_core.congestion.line_reports import HEARSAY
 from priomon_core.congestion.symptoms import START_ROUNDS
@@ -13,6 +12,7 @@ from priomon_core.failure.liveness import RECENTLY_DEPARTED_PERIODS, SELF_DOUBT_
 from priomon_core.failure.partners import MANY_SUSPECTS
 from priomon_core.failure.roll_call import MAX_PROBES, PROBES_PER_FAILURE
 from priomon_core.state.messages import Ask, Claim, State
+from tests.support import bare
 from tests.support.core_cluster import CoreCluster
 from tests.support.lone_node import Prober
 
@@ -292,7 +292,7 @@ def test_minoritys_verdicts_do_not_reach_the_majority(seconds):
 @pytest.mark.verify
 def test_crash_of_most_nodes_takes_less_than_three_times_as_long_to_detect_as_one():
     def detection_time(crashed):
-        run = sim.run(
+        run = bare.run(
             quiet=True,
             nodes=60,
             duration="40 s",

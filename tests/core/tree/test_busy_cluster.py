@@ -2,12 +2,12 @@
 
 import pytest
 
-import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN, Metric, Priority
 from priomon_core.state.messages import Push
 from priomon_core.state.update_log import new_entries
 from priomon_results.stats.quantiles import median
+from tests.support import bare
 from tests.support.lone_node import MS
 from tests.support.lone_tree import HIGH, LOW, LoneTree
 
@@ -183,7 +183,7 @@ def test_lost_alarm_is_resent_without_waiting_for_a_pulse():
 def measure_fleet(loss):
     """Return the traffic and the median latency of 20 busy nodes, as medians of three seeds."""
     runs = [
-        sim.run(
+        bare.run(
             seed=seed,
             nodes=20,
             duration="160 s",
@@ -210,7 +210,7 @@ def test_light_loss_costs_a_busy_fleet_little_traffic_and_time():
 def test_heavy_loss_does_not_multiply_the_waves():
     latency = {"kind": "uniform", "low": "10 ms", "high": "100 ms"}
     clean, lossy = (
-        sim.run(
+        bare.run(
             nodes=100,
             duration="70 s",
             topology={"kind": "random-regular", "degree": 16},

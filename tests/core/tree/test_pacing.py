@@ -2,11 +2,11 @@
 
 import pytest
 
-import priomon_sim as sim
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import BUILT_IN, Metric, Priority
 from priomon_core.tree import Tree
 from priomon_core.tree.pacing import Pacer
+from tests.support import bare
 from tests.support.lossy_network import LossyNetwork
 
 MS = SECOND // 1000
@@ -119,7 +119,7 @@ def test_alarm_does_not_wait_behind_follow_ups():
 @pytest.mark.verify
 def test_busy_critical_metric_costs_a_few_times_as_much_as_high_priority():
     high, critical = (
-        sim.run(
+        bare.run(
             nodes=100,
             duration="35 s",
             start="known",
@@ -140,7 +140,7 @@ def test_busy_critical_metric_costs_a_few_times_as_much_as_high_priority():
 @pytest.mark.verify
 def test_flapping_alarms_stay_cheap():
     flapping = {"model": "ornstein-uhlenbeck", "mean": 80, "deviation": 0.3, "relaxation": "100 ms"}
-    run = sim.run(
+    run = bare.run(
         nodes=30,
         duration="60 s",
         start="known",

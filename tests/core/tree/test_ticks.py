@@ -3,7 +3,6 @@
 import networkx as nx
 import pytest
 
-import priomon_sim as sim
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.events import Suspected
 from priomon_core.failure.swim import Swim
@@ -11,6 +10,7 @@ from priomon_core.state.messages import Call, Delta, Push, Summary
 from priomon_core.strategy import Strategy
 from priomon_core.tree import Tree
 from priomon_sim.runner.building.replicas import build_simulation
+from tests.support import bare
 from tests.support.long_periods import AlarmCluster
 from tests.support.lossy_network import LossyNetwork
 
@@ -177,7 +177,7 @@ def test_subclass_that_reuses_the_names_of_ticks_keeps_its_trace(reusing):
     assert not any(hasattr(Strategy, name) for name in TICK_METHODS)
 
     def trace(strategy):
-        return sim.run(
+        return bare.run(
             quiet=True,
             nodes=6,
             duration=120,
@@ -207,7 +207,7 @@ class UsersSwim(Swim):
 )
 def test_tree_without_ticks_at_a_long_period_gets_a_note(strategy, detector, period, cause):
     gossip = {"strategy": strategy, "period": period}
-    scenario = sim.load(nodes=3, duration=60, gossip=gossip, detection={"detector": detector})
+    scenario = bare.load(nodes=3, duration=60, gossip=gossip, detection={"detector": detector})
     notes = [note for note in build_simulation(scenario).plan.notes if "no ticks" in note]
     assert [cause in note for note in notes] == ([True] if cause else [])
 

@@ -7,6 +7,7 @@
 #   refused: the run does not start
 
 base:  # with six nodes, unless it is given groups
+  defaults: simulator
   duration: 8 s
   detection: {detector: swim}
   workload: {kind: synthetic, every: 250 ms}
@@ -14,7 +15,7 @@ base:  # with six nodes, unless it is given groups
   faults: [{at: 2 s, kind: crash, nodes: 2}]
 
 # The orchestrator applies these with the simulator's own code, and agents need not know them.
-orchestrator: [name, description, plots, sweep, measured, measure.after, measure.spread_origins, measure.alarm_within, measure.deadline, measure.follow]
+orchestrator: [name, description, plots, sweep, stored_format, measured, measure.after, measure.spread_origins, measure.alarm_within, measure.deadline, measure.follow]
 
 # Sections with these names become one object, which the simulator and the live run share: rows of
 # values, a graph, a distribution or a model of links. Their keys need no examples of their own.

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-import priomon_sim as sim
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.store import Store
 from tests.lab.orchestrator.virtual_run import play_with_twin
+from tests.support import bare
 
 CLUSTER = {
     "nodes": 4,
@@ -21,7 +21,7 @@ CLUSTER = {
 def test_agents_make_the_reads_of_their_simulation(tmp_path):
     faults = [{"kind": "crash", "at": "7 s", "nodes": 2}]
     queries = {"rate": 8, "level": "from(2)", "deadline": "1 s"}
-    scenario = sim.load(**CLUSTER, duration=11, faults=faults, queries=queries)
+    scenario = bare.load(**CLUSTER, duration=11, faults=faults, queries=queries)
     with Store(tmp_path / "runs.db") as store:
         runs = play_with_twin(scenario, store)
         live, twin = (store.rows(run.id, "query") for run in runs)
@@ -40,7 +40,7 @@ def test_agents_make_the_reads_of_their_simulation(tmp_path):
 
 
 def test_a_metered_agent_sends_as_little_as_in_its_simulation(tmp_path):
-    scenario = sim.load(**CLUSTER, duration=20, data={"budget": "100 MB/month", "nodes": "node3"})
+    scenario = bare.load(**CLUSTER, duration=20, data={"budget": "100 MB/month", "nodes": "node3"})
     metered = scenario.node_names().index("node3")
     with Store(tmp_path / "runs.db") as store:
         runs = play_with_twin(scenario, store)

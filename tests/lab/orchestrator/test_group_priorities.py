@@ -2,10 +2,10 @@
 
 import pytest
 
-import priomon_sim as sim
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.store import Store
 from tests.lab.orchestrator.virtual_run import play_with_twin
+from tests.support import bare
 
 GROUPS = {
     "db": {"count": 2, "metrics": {"cpu": {"priority": "critical", "silence": 2}}},
@@ -15,7 +15,7 @@ GROUPS = {
 
 def test_each_group_sends_and_skips_what_its_simulation_does(tmp_path):
     # A node's traffic depends on its place in the tree, and a star allows only one tree.
-    scenario = sim.load(
+    scenario = bare.load(
         topology="star",
         duration=25,
         workload="synthetic",

@@ -3,7 +3,6 @@
 import numpy as np
 import pytest
 
-import priomon_sim as sim
 from priomon_lab.orchestrator import following
 from priomon_lab.orchestrator.machine_samples import MachineSamples, note_shared_host
 from priomon_results.comparison.agreement import compare_groups
@@ -12,6 +11,7 @@ from priomon_results.plots.groups import group_by_scenario
 from priomon_results.plots.values import plot_values
 from priomon_results.store import Store
 from tests.lab.orchestrator.virtual_run import Trouble, create_members, play_with_twin
+from tests.support import bare
 
 CLUSTER = {
     "nodes": 4,
@@ -22,7 +22,7 @@ CLUSTER = {
     "workload": {"kind": "synthetic"},
     "measure": {"spread_every": "500 ms", "every": "1 s", "after": "2 s"},
 }
-NODE2 = sim.load(**CLUSTER).node_names().index("node2")
+NODE2 = bare.load(**CLUSTER).node_names().index("node2")
 
 
 @pytest.fixture
@@ -39,7 +39,7 @@ def read_chart_title(store, runs):
 @pytest.mark.parametrize(("parts", "kind"), [("process", "pause"), ("gossip", "partition")])
 def test_an_outage_that_ends_is_a_fault_of_the_run_and_of_its_simulation(store, parts, kind):
     troubles = [Trouble(NODE2, 4.4, 17.9, f"{parts} http")]
-    runs = live, _ = play_with_twin(sim.load(**CLUSTER), store, troubles)
+    runs = live, _ = play_with_twin(bare.load(**CLUSTER), store, troubles)
     for run in runs:
         [fault] = run.summary["fault_groups"]
         assert (fault["kind"], fault["who"]) == (kind, "node2")
@@ -56,20 +56,20 @@ def test_an_outage_that_ends_is_a_fault_of_the_run_and_of_its_simulation(store, 
 
 
 def test_verdicts_of_peers_alone_remain_false_deaths(store):
-    live, _ = play_with_twin(sim.load(**CLUSTER), store, [Trouble(NODE2, 4.4, 17.9, "gossip")])
+    live, _ = play_with_twin(bare.load(**CLUSTER), store, [Trouble(NODE2, 4.4, 17.9, "gossip")])
     assert live.summary["faults"] == 0 < live.summary["detection"]["false_deaths"]["healthy"]
 
 
 def test_other_late_timers_remain_an_overload(store):
     troubles = [Trouble(NODE2, *span, "process http") for span in [(2.5, 16), (21.5, 25)]]
-    live, _ = play_with_twin(sim.load(**CLUSTER), store, troubles)
+    live, _ = play_with_twin(bare.load(**CLUSTER), store, troubles)
     assert live.summary["faults"] == 1
     assert live.summary["timers"]["longest_delay_seconds"] == pytest.approx(3.5, abs=0.01)
 
 
 @pytest.mark.parametrize("fault", [{"kind": "crash"}, {"kind": "partition", "lasts": 14}])
 def test_losing_contact_during_a_planned_fault_changes_no_result(store, fault):
-    scenario = sim.load(**CLUSTER, faults=[fault | {"at": 4.2, "nodes": "node2"}])
+    scenario = bare.load(**CLUSTER, faults=[fault | {"at": 4.2, "nodes": "node2"}])
     usual, _ = play_with_twin(scenario, store)
     troubled, _ = play_with_twin(scenario, store, [Trouble(NODE2, 3, 22, "http")])
     assert {**troubled.summary, "wall_seconds": 0} == {**usual.summary, "wall_seconds": 0}
@@ -89,7 +89,7 @@ def test_a_real_load_is_stored_charted_and_replayed_in_time(
         "workload": "none",
         "measure": CLUSTER["measure"] | follow,
     }
-    scenario = sim.load(**CLUSTER | changes)
+    scenario = bare.load(**CLUSTER | changes)
     loaded = scenario.node_names().index("node6")
 
     def measure(node, seconds):
@@ -131,7 +131,7 @@ def test_a_note_says_when_all_agents_measure_one_host(hosts, is_noted):
 
 
 def test_the_strict_verdict_sees_packet_loss_that_the_model_lacks(store):
-    scenario = sim.load(
+    scenario = bare.load(
         **CLUSTER | {"duration": 10}, faults=[{"kind": "crash", "at": 6, "nodes": "node1"}]
     )
     for troubles in ([], [Trouble(NODE2, 3, 6, "gossip")]):

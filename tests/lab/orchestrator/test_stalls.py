@@ -28,6 +28,7 @@ nodes: 3
 gossip: {{period: 100 ms}}
 workload: {{kind: trace, path: {TRACE}}}
 measure: {{every: 200 ms, spread_every: 100 ms}}
+defaults: simulator
 """
 
 

@@ -175,6 +175,7 @@ def test_label_has_only_what_its_point_sets(points, names):
 def test_compare_names_the_loss_at_which_the_tree_triples_the_traffic(tmp_path):
     scenario = {
         **{"nodes": 8, "duration": "15 s", "start": "known", "network": {"latency": "20 ms"}},
+        "defaults": "simulator",
         "measure": {"after": "5 s", "every": "2.3 s"},
         "sweep": {"seeds": 3, "grid": {"network.loss": ["0%", "40%"]}},
     }

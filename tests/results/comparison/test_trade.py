@@ -14,6 +14,7 @@ from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.runs import Comparison
 from priomon_results.comparison.trade import weigh_change
 from priomon_results.measure.headlines import read_figures
+from tests.support import bare
 
 TRAFFIC = "bytes_per_node_per_second"
 ACCURACY = "truth.metrics.cpu.accuracy"
@@ -27,7 +28,7 @@ def result():
     scenario = sim.load("scenarios/live-alarms.yaml").dump()
     scenario["metrics"]["storage"] |= {"filter": "weighted", "bound": 1}
     scenario["workload"]["storage"] = {"model": "random-walk", "deviation": 0.7}
-    return sim.run(**scenario, quiet=True)
+    return bare.run(**scenario, quiet=True)
 
 
 @pytest.fixture
@@ -259,19 +260,3 @@ def test_concluding_sentences_rarely_take_noise_for_a_difference(vary):
     assert sum(" ".join(each.sentences()).count("nothing") < 2 for each in trades) < 10
     cheaper = [draw(seed, 0.9) for seed in range(100, 106)]
     assert "traffic" in weigh_change(runs[:6], cheaper).sentences()[0]
-
-
-@pytest.mark.parametrize(
-    ("version", "sample_every", "expected"),
-    [
-        ("0.7.0+a", "period", "`alarm_every` is none before release 0.8.0, and 250 ms by default"),
-        ("0.8.0+a", "1 s", "`alarm_every` is none where `sample_every` is a duration, and 250 ms"),
-        ("0.8.0+a", "period", ""),
-    ],
-)
-def test_differing_default_of_alarm_every_is_named(vary, version, sample_every, expected):
-    before = set_setting(vary({}, code_version=version), "sample_every", sample_every)
-    after = set_setting(vary({}), "sample_every", "period")
-    notes = " ".join(weigh_change([before], [after]).notes)
-    assert expected in notes
-    assert ("alarm_every" in notes) == bool(expected)

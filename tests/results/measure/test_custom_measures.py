@@ -5,6 +5,7 @@ import pytest
 import priomon_sim as sim
 from priomon_core.errors import PriomonError
 from priomon_results.comparison.tolerances import compared_measures
+from tests.support import bare
 
 
 class Clockwatcher(sim.Protocol):
@@ -33,7 +34,7 @@ LEVELS = pytest.mark.parametrize("protocol", [Clockwatcher, LeanClockwatcher, Ar
 
 def run(protocol, parameters=(), **settings):
     gossip = {"strategy": protocol, "parameters": dict(parameters)}
-    return sim.run(nodes=2, duration=5.5, together=True, gossip=gossip, quiet=True, **settings)
+    return bare.run(nodes=2, duration=5.5, together=True, gossip=gossip, quiet=True, **settings)
 
 
 @LEVELS

@@ -11,6 +11,7 @@ from priomon_results.formatting import format_percent, format_seconds
 from priomon_results.measure.caveats import CAVEATS
 from priomon_results.measure.headlines import read_figures
 from priomon_sim.cli.main import main
+from tests.support import bare
 
 SMALL = "nodes: 6\nduration: 20 s\nstart: known\nworkload: {kind: synthetic, every: 1 s}\n"
 READS = """
@@ -22,6 +23,7 @@ faults: [{kind: crash, at: 1 s, nodes: 1}]
 queries: {rate: 10, level: majority, after: 2 s}
 data: 1 GB/month
 sweep: {grid: {faults.0.nodes: [0%, 10%, 80%]}, seeds: 1}
+defaults: simulator
 """
 
 
@@ -113,7 +115,7 @@ queries: {{rate: 5, level: from(5)}}
 
 def test_plot_of_alarms_uses_one_measure_for_all_of_its_runs():
     settings = {"nodes": 4, "duration": 40, "sample_every": 5, "metrics": {"cpu": {"alarm": 30}}}
-    new, old = (sim.run(name=name, quiet=True, **settings) for name in ("new", "old"))
+    new, old = (bare.run(name=name, quiet=True, **settings) for name in ("new", "old"))
     del old._rows.run.summary["truth"]
     [panel] = old.plot("alarms", new)._chart.panels
     first, second = (shape for shape in panel.shapes if shape.label)

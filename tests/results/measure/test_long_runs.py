@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 import priomon_sim as sim
-from tests.support import reference
+from tests.support import bare, reference
 
 NODES = 3
 INCIDENT_ROUNDS = 10
@@ -55,7 +55,7 @@ def test_summary_equals_a_recount_after_the_warmup(tmp_path, monkeypatch, period
             rows.append(random.choices([20, 50, 95], k=NODES))
         rows += rows[-1:] * random.randint(5, rounds // 3)
     settings = replay(tmp_path, period, rows, seed)
-    run = sim.run(**settings, quiet=True)
+    run = bare.run(**settings, quiet=True)
     warmup = run.start_up["seconds"]
     assert run.convergence_seconds <= warmup <= run.convergence_seconds + 21 * period
 
@@ -76,7 +76,7 @@ def test_summary_equals_a_recount_after_the_warmup(tmp_path, monkeypatch, period
             yield env.timeout(at - env.now)
             recount.look(env.now, cluster)
 
-    fixed = sim.run(**settings, processes=[watch], quiet=True).truth
+    fixed = bare.run(**settings, processes=[watch], quiet=True).truth
     assert run.truth["reaction_seconds"] == pytest.approx(fixed["reaction_seconds"])
     assert run.truth["accuracy"] == pytest.approx(fixed["accuracy"])
     assert run.truth["accuracy"] == pytest.approx(recount.share("memory", "within"), abs=0.01)
@@ -88,7 +88,7 @@ def test_summary_equals_a_recount_after_the_warmup(tmp_path, monkeypatch, period
 def test_moving_an_incident_later_does_not_change_what_is_counted(tmp_path, period, rounds):
     seed = round(period * rounds)
     for at in (25, Random(seed).randrange(26, rounds // 2), rounds - 2 * INCIDENT_ROUNDS):
-        truth = sim.run(**replay(tmp_path, period, incident(at, rounds), seed), quiet=True).truth
+        truth = bare.run(**replay(tmp_path, period, incident(at, rounds), seed), quiet=True).truth
         assert truth["alarms"]["count"] == 2 * NODES
         assert truth["changes"] == (INCIDENT_ROUNDS + 1) * NODES
 

@@ -7,16 +7,16 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-import priomon_sim as sim
 from priomon_core.failure.liveness import State
 from priomon_results.measure.detection import DetectionTracker
 from priomon_results.measure.recovery import RecoveryTracker
 from priomon_sim.runner.probing import replicas as probes
+from tests.support import bare
 
 
 def recovery(latency, lasts="5 s"):
     fault = {"kind": "partition", "at": "5 s", "lasts": lasts, "nodes": "node0"}
-    run = sim.run(
+    run = bare.run(
         nodes=3,
         duration="30 s",
         filter="none",
@@ -125,7 +125,7 @@ def test_recovery_and_agreement_match_the_nodes_own_state(monkeypatch, seed):
 
     monkeypatch.setattr(probes, "live_counts", inspect)
     cut = random.choice([3, 15]) * period
-    run = sim.run(
+    run = bare.run(
         nodes=6,
         seed=seed,
         start="known",

@@ -7,8 +7,8 @@ import sys
 import matplotlib
 import pytest
 
-import priomon_sim as sim
 from priomon_results.plots.formulas import typeset_formula
+from tests.support import bare
 
 SETTINGS = {
     "text.usetex": True,
@@ -27,7 +27,7 @@ print(matplotlib.get_backend())
 
 @pytest.mark.parametrize("name", ["lag.png", "lag.svg"])
 def test_settings_do_not_change_a_chart(tmp_path, name):
-    figure = sim.run(nodes=2, duration=2, quiet=True).plot("lag", title=r"Lag at $\alpha$")
+    figure = bare.run(nodes=2, duration=2, quiet=True).plot("lag", title=r"Lag at $\alpha$")
     figure.save(tmp_path / name)
     expected = (tmp_path / name).read_bytes()
     typeset_formula.cache_clear()

@@ -194,15 +194,6 @@ def test_validate_prints_size_and_memory_without_running(
     assert "note: too large for this machine, which has 1 MB" in invoke("validate", small).stdout
 
 
-def test_validate_mentions_that_the_scenario_has_no_workload(small: Path) -> None:
-    result = invoke("validate", small, "--set", "workload=none")
-    assert result.exit_code == 0
-    assert (
-        "note: there is no workload: real agents measure their machines, "
-        "and simulated nodes use the built-in models"
-    ) in result.stdout
-
-
 def test_schema_prints_the_scenario_schema() -> None:
     assert json.loads(invoke("schema").stdout) == schema()
 
@@ -353,6 +344,7 @@ workload: {kind: synthetic}
 faults:
   - {kind: pause, at: 2 s, nodes: node1}
   - {kind: crash, at: 1 s, nodes: 9}
+defaults: simulator
 """
 TRACE = "workload={{kind: trace, path: {}, gaps: refuse}}"
 

@@ -12,6 +12,7 @@ from priomon_results.overview.run import sentences
 from priomon_results.store import Store
 from priomon_sim.cli.main import main
 from priomon_sim.sweeps import goals
+from tests.support import bare
 
 SMALL = (
     "nodes: 20\nduration: 20 s\ndetection: {detector: swim}\nworkload: {kind: synthetic}\n"
@@ -32,6 +33,7 @@ workload:
   memory: {model: random-walk, deviation: 0.03}
   storage: {model: random-walk, deviation: 0.03}
 measure: {every: 61 s, after: 5 min}
+defaults: simulator
 """
 
 
@@ -157,7 +159,7 @@ def test_priorities_scenario_delivers_critical_updates_first_on_a_saturated_link
 
 
 def test_maximum_lag_includes_origins_whose_updates_are_not_tracked():
-    result = sim.run(
+    result = bare.run(
         nodes=40,
         duration="20 s",
         network={"loss": "30%"},

@@ -42,9 +42,9 @@ def test_two_sweeps_in_one_database_are_compared_and_reopened(file):
     earlier = list(sim.reopen(database).runs["bytes per node"])
     alone = invoke("compare", database)
     assert (alone.exit_code, "only one sweep" in alone.stderr) == (2, True)
-    sweep(file, "--set", "gossip.sealed=true")
+    sweep(file, "--set", "gossip.sealed=false")
     changes = json.loads(invoke("compare", database, "--json").stdout)["trade"]["settings"]
-    assert changes == [{"path": "gossip.sealed", "before": False, "after": True}]
+    assert changes == [{"path": "gossip.sealed", "before": True, "after": False}]
     assert list(sim.reopen(database, sweep=1).runs["bytes per node"]) == earlier
     assert list(sim.reopen(database).runs["bytes per node"]) != earlier
 

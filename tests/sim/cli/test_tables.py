@@ -4,15 +4,15 @@ import re
 
 import pytest
 
-import priomon_sim as sim
 from priomon_results.formatting import PLACEHOLDER, Section
 from priomon_sim.cli.tables import print_details, print_section
+from tests.support import bare
 
 
 @pytest.fixture(scope="module")
 def summary(tmp_path_factory):
     folder = tmp_path_factory.mktemp("run")
-    run = sim.run(
+    run = bare.run(
         nodes=3, duration="2 s", workload={"kind": "synthetic"}, quiet=True, folder=folder
     )
     return run.summary | {"notes": ["the same note"], "database": next(folder.glob("*.db"))}

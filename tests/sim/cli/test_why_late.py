@@ -25,6 +25,7 @@ faults:
   - {kind: spike, at: 3.25 s, lasts: 1 h, nodes: node1, metric: memory, value: 97}
   - {kind: partition, at: 5 s, lasts: 3 s, nodes: node4}
   - {kind: spike, at: 5.1234 s, lasts: 1 h, nodes: node2, metric: memory, value: 97}
+defaults: simulator
 """
 
 

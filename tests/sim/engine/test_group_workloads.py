@@ -8,6 +8,7 @@ import pytest
 import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.runner.building.replicas import plan_cluster
+from tests.support import bare
 
 ONLY_CPU_AND_MEMORY = {"network": {"enabled": False}, "storage": {"enabled": False}}
 
@@ -28,7 +29,7 @@ def replay(tmp_path):
         groups = {name: {"count": n, **(workload if is_own else {})} for name, n in counts.items()}
         settings = {} if is_own else workload
         plan = plan_cluster(
-            sim.load(duration=8, groups=groups, metrics=ONLY_CPU_AND_MEMORY, **settings)
+            bare.load(duration=8, groups=groups, metrics=ONLY_CPU_AND_MEMORY, **settings)
         )
         rows = sorted(zip(plan.names, plan.series, strict=True))
         replayed = {name: machines[int(values[0, 0])] for name, values in rows}
@@ -128,10 +129,3 @@ def test_one_group_replays_an_export_at_its_own_speed(tmp_path):
     run = sim.run(defaults="agent", duration=35, groups=groups, metrics=metrics, quiet=True)
     [(at,)] = run.db.execute("SELECT t FROM alarm JOIN node USING (run, node) WHERE name = 'db-0'")
     assert 15 <= at <= 30
-
-
-def test_note_names_the_workload_that_follows_the_sampling_interval():
-    own = {"count": 1, "workload": {"kind": "synthetic"}}
-    fixed = {"count": 1, "workload": {"kind": "synthetic", "every": 1}}
-    plan = plan_cluster(sim.load(duration=20, sample_every=5, groups={"a": fixed, "b": own}))
-    assert "set `groups.b.workload.every: 1 s`" in " ".join(plan.notes)

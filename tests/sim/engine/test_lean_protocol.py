@@ -11,6 +11,7 @@ from priomon import PriomonError
 from priomon_sim.engine.lifecycle import SOCKET_BUFFER_BYTES
 from priomon_sim.network.conditions import CABLE
 from priomon_sim.network.rng import link_id
+from tests.support import bare
 
 SECOND = 10**9
 
@@ -42,7 +43,7 @@ class Logger(sim.Protocol):
 def run(protocol=Logger, gossip=(), **settings):
     Logger.log.clear()
     gossip = {"strategy": protocol, **dict(gossip)}
-    return sim.run(**{"nodes": 10, "duration": "10 s", "quiet": True} | settings, gossip=gossip)
+    return bare.run(**{"nodes": 10, "duration": "10 s", "quiet": True} | settings, gossip=gossip)
 
 
 def logged(kind, node=None):
@@ -220,7 +221,7 @@ def test_protocol_that_only_sends_keeps_its_saving_over_a_sweeps_baseline():
     settings["workload"] = {"kind": "synthetic", "every": "1 s"}
     sweep = {"grid": {"gossip.period": ["1 s"]}, "baseline": {"gossip.period": "0.5 s"}, "seeds": 1}
     query = "SELECT value FROM point_measure WHERE measure = 'saving'"
-    [(saving,)] = sim.sweep(sweep=sweep, **settings).db.execute(query)
+    [(saving,)] = bare.sweep(sweep=sweep, **settings).db.execute(query)
     assert saving == pytest.approx(2, rel=0.2)
 
 

@@ -6,6 +6,7 @@ from pydantic import TypeAdapter
 import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.scenario.faults import Faults
+from tests.support import bare
 
 
 class Diary(sim.Protocol):
@@ -46,9 +47,9 @@ class LeanDiary(Diary):
 def run(protocol, *faults, **settings):
     """Run a protocol with faults of the node number 1, whose name depends on the level."""
     settings |= {"nodes": 3, "duration": "5 s", "gossip": {"strategy": protocol}}
-    victim = sim.load(**settings).node_names()[1]
+    victim = bare.load(**settings).node_names()[1]
     faults = [{"at": "1.1 s", "nodes": victim, **fault} for fault in faults]
-    return sim.run(faults=faults, keep_state=True, quiet=True, **settings)
+    return bare.run(faults=faults, keep_state=True, quiet=True, **settings)
 
 
 def outcome(result):

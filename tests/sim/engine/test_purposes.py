@@ -12,6 +12,7 @@ from priomon_core.traffic_ledger import MAX_OWN_PURPOSES
 from priomon_core.wire.codec import Codec
 from priomon_sim.invariants.fuzz import random_scenario
 from priomon_sim.runner.building.replicas import build_simulation
+from tests.support import bare
 from tests.support.wire_recount import MERGED, WireRecount
 
 SLOW = {"bandwidth": "8 kbit/s", "queue": "2 kB"}
@@ -39,7 +40,7 @@ CASES = {
 
 
 def run(**settings):
-    return sim.run(quiet=True, **settings)
+    return bare.run(quiet=True, **settings)
 
 
 def check_sums(result):

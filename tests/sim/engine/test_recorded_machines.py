@@ -6,8 +6,8 @@ import networkx as nx
 import numpy as np
 import pytest
 
-import priomon_sim as sim
 from priomon_sim.runner.building.replicas import plan_cluster
+from tests.support import bare
 
 NUMBERED = [f"node{number}" for number in range(12)]
 MACHINES = [*NUMBERED, "db", "web-1", "web-2", "cache", "mail", "New York"]
@@ -31,7 +31,7 @@ def record(tmp_path):
 def plan(workload, nodes):
     """Return each node's machine and its rows, and the notes. `nodes` is a count or the names."""
     cluster = {"nodes": nodes} if isinstance(nodes, int) else {"topology": nx.path_graph(nodes)}
-    made = plan_cluster(sim.load(duration=8, workload=workload, **cluster))
+    made = plan_cluster(bare.load(duration=8, workload=workload, **cluster))
     rows = dict(zip(made.names, made.series, strict=True))
     machines = {name: MACHINES[int(rows[name][0, 0])] for name in rows}
     assert made.workload_summary == {"replayed_machines": machines}
@@ -47,7 +47,7 @@ def test_nodes_measure_their_own_machines_and_the_run_stores_them(record, strate
         seen.extend(MACHINES[int(cluster.measured(name)["cpu"])] for name in names)
 
     gossip = {"strategy": strategy}
-    run = sim.run(nodes=10, duration=3, gossip=gossip, workload=record(names), processes=[look])
+    run = bare.run(nodes=10, duration=3, gossip=gossip, workload=record(names), processes=[look])
     stored = run.db.execute("SELECT key, value FROM run, json_each(summary, '$.replayed_machines')")
     assert seen == names and dict(stored.fetchall()) == {name: name for name in names}
 

@@ -15,7 +15,7 @@ from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.runner.building.lean import Samples
 from priomon_sim.runner.building.replicas import build_simulation, plan_cluster
 from priomon_sim.scenario.errors import ScenarioError
-from tests.support import bursts
+from tests.support import bare, bursts
 
 AVERAGED = {"cpu": {"average": True}, "network": {"average": True}}
 
@@ -36,7 +36,7 @@ def load(metric="memory", period=10, **settings):
         "metrics": {metric: {"alarm": 80}},
         "workload": wander(metric),
     }
-    return sim.load(**defaults | settings)
+    return bare.load(**defaults | settings)
 
 
 def run(scenario):
@@ -186,16 +186,13 @@ def test_node_without_a_replica_reads_means_too():
 @pytest.mark.parametrize(
     ("settings", "note"),
     [
-        ({"metrics": {}}, "reads one of 10 rows, but a real agent reports their mean"),
-        ({"metrics": {}, "period": 1}, None),
-        ({"metrics": {name: {"average": False} for name in AVERAGED}}, None),
         ({"metrics": AVERAGED, "alarm_every": "1 s"}, "you have set no metric's alarm"),
         ({"period": 1, "alarm_every": "1 s"}, "not shorter than the sampling interval"),
         ({"period": 1, "alarm_every": "0.1 s", "metric": "storage"}, "no effect on storage"),
         ({"period": 1, "alarm_every": "0.1 s"}, None),
     ],
 )
-def test_note_names_a_setting_that_is_missing_or_idle(settings, note):
+def test_note_names_a_setting_that_is_idle(settings, note):
     notes = plan_cluster(load(**settings)).notes
     assert [note in each for each in notes] == [True] if note else not notes
 

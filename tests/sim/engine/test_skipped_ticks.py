@@ -7,6 +7,7 @@ import pytest
 import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.runner.building.replicas import build_simulation
+from tests.support import bare
 
 # With a random latency and odd times for faults, no two events are simultaneous.
 LATENCY = {"kind": "uniform", "low": "5 ms", "high": "80 ms"}
@@ -56,7 +57,7 @@ def draw_scenario(seed):
         **random.choice(FEATURES),
         **FEATURES[seed % len(FEATURES)],
     }
-    return sim.load(nodes=8, seed=seed, duration=45 * period, faults=faults, **settings)
+    return bare.load(nodes=8, seed=seed, duration=45 * period, faults=faults, **settings)
 
 
 def simulate(scenario, skips_ticks):

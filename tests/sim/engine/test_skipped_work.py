@@ -5,11 +5,11 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 
-import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_core.tree.strategy import Tree
 from priomon_sim.engine.traffic import DeliveryLog
 from priomon_sim.runner.building.replicas import build_simulation
+from tests.support import bare
 
 NODES = 8
 MEMORY = 1
@@ -19,7 +19,7 @@ SPIKE = {"kind": "spike", "at": 30.2, "nodes": 4, "metric": "memory", "value": 9
 
 def build_driver(period=1, average=False, strategy="tree", **settings):
     """Return a driver whose nodes have bursts of memory, and gaps in their readings."""
-    scenario = sim.load(
+    scenario = bare.load(
         nodes=NODES,
         duration=130,
         gossip={"period": period, "strategy": strategy},

@@ -4,10 +4,10 @@ import math
 
 import pytest
 
-import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.engine.connections.tcp import CongestionWindow
 from priomon_sim.protocols import Flood
+from tests.support import bare
 from tests.support.probing import Probe, ReplicaProbe, Send, measure_delays, time_messages_in_turn
 
 PATH = {"latency": "50 ms", "tcp": True}
@@ -69,5 +69,5 @@ def test_large_window_returns_to_its_size_along_the_cubic_curve():
     ],
 )
 def test_summary_notes_that_the_setting_needs_reliable_messages(gossip, is_noted):
-    run = sim.run(nodes=2, duration=1, gossip=gossip, network=PATH, quiet=True)
+    run = bare.run(nodes=2, duration=1, gossip=gossip, network=PATH, quiet=True)
     assert ("network.tcp has no effect" in str(run)) == is_noted

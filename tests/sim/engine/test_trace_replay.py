@@ -8,6 +8,7 @@ import pytest
 import priomon_sim as sim
 from priomon_sim.engine import workload
 from priomon_sim.runner.building.replicas import plan_cluster
+from tests.support import bare
 
 
 @pytest.fixture
@@ -20,7 +21,7 @@ def path(tmp_path):
 
 def load(path, seed=1, **settings):
     trace = {"kind": "trace", "path": path, **settings}
-    return sim.load(nodes=3, duration="8 s", seed=seed, workload=trace)
+    return bare.load(nodes=3, duration="8 s", seed=seed, workload=trace)
 
 
 def test_sweep_names_the_part_that_it_replays_and_suggests_a_random_window(path):
@@ -57,7 +58,7 @@ def replay(tmp_path, machines, nodes=None, seed=1, seconds=100, **settings):
     rows = [f"{name},{t},{t},0,0,0" for name, times in machines.items() for t in times]
     (tmp_path / "t.csv").write_text("\n".join(["node,time,network,cpu,memory,storage", *rows]))
     trace = {"kind": "trace", "path": tmp_path / "t.csv", "every": "recorded", **settings}
-    scenario = sim.load(nodes=nodes or len(machines), duration=seconds, seed=seed, workload=trace)
+    scenario = bare.load(nodes=nodes or len(machines), duration=seconds, seed=seed, workload=trace)
     plan = plan_cluster(scenario)
     return np.array(plan.series)[:, :, 2], " ".join(plan.notes)
 

@@ -10,8 +10,8 @@ from priomon_core.congestion.echoes import Echo
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.messages import Call
 from priomon_sim.invariants.check import check_scenario
-from priomon_sim.invariants.fuzz import parse_scenario
 from priomon_sim.runner.building.replicas import build_simulation
+from tests.support.bare import parse_scenario
 
 IDLE = {metric.name: {"model": "constant", "value": 10} for metric in BUILT_IN}
 GRAPHS = [

@@ -20,6 +20,7 @@ from priomon_sim.cli.main import main
 from priomon_sim.faults.actions import CutLinks, DegradeEdges, StopNode
 from priomon_sim.faults.intervals import FaultInterval
 from priomon_sim.faults.splits import summarise_splits
+from tests.support import bare
 
 SMALL = {"nodes": 6, "duration": 30, "detection": {"detector": "swim"}, "quiet": True}
 PARTITION = {"kind": "partition", "at": 4, "lasts": 10, "nodes": 2}
@@ -27,7 +28,7 @@ LATE_CRASHES = [{"kind": "crash", "at": 4, "nodes": 2}, {"kind": "crash", "at": 
 
 
 def run(*faults, **settings):
-    return sim.run(**SMALL | settings, faults=[*faults])
+    return bare.run(**SMALL | settings, faults=[*faults])
 
 
 def test_summary_and_report_lead_with_the_faults(tmp_path, monkeypatch):
@@ -171,7 +172,7 @@ def test_agreement_that_false_deaths_delayed_is_not_blamed_on_the_fault(detector
 
 
 def test_sweep_and_comparison_know_that_a_run_ended_too_soon():
-    sweep = sim.sweep(**SMALL, faults=LATE_CRASHES, grid={"nodes": [6, 7]}, seeds=1)
+    sweep = bare.sweep(**SMALL, faults=LATE_CRASHES, grid={"nodes": [6, 7]}, seeds=1)
     table = sweep._repr_html_()
     assert "agreement time not yet" in table
     assert "unnoticed" not in table and "not recovered" not in table
@@ -184,7 +185,7 @@ def test_unnoticed_crash_marks_every_point_and_plot():
     # The first crashes are noticed, but a paused node never learns of the third.
     events = [("crash", 2, "[45]"), ("crash", 14, 1), ("pause", 15, 2), ("pause", 29, 3)]
     faults = [{"kind": kind, "at": at, "nodes": f"node{node}"} for kind, at, node in events]
-    sweep = sim.sweep(**SMALL, faults=faults, grid={"nodes": [7, 8]}, seeds=1)
+    sweep = bare.sweep(**SMALL, faults=faults, grid={"nodes": [7, 8]}, seeds=1)
     assert sweep._repr_html_().count(">unnoticed crashes</td>") == 2
     assert "agreement time never" in sweep._repr_html_()
     for x in ("nodes", "traffic"):
@@ -192,7 +193,7 @@ def test_unnoticed_crash_marks_every_point_and_plot():
 
 
 def test_sweep_has_the_recovery_even_if_an_earlier_release_stored_it(tmp_path):
-    sweep = sim.sweep(**SMALL, faults=[PARTITION], grid={"nodes": [6]}, seeds=1)
+    sweep = bare.sweep(**SMALL, faults=[PARTITION], grid={"nodes": [6]}, seeds=1)
     with closing(sqlite3.connect(tmp_path / "old.db")) as old:
         sweep.db.conn.backup(old)
         old.executescript(
@@ -223,11 +224,11 @@ def test_comparison_shows_recovery_and_agreement_without_a_tolerance():
 def test_cut_bridge_splits_an_overlay_but_not_an_underlay():
     cut = {"kind": "partition", "at": 4, "edge": ["node2", "node3"]}
     settings = SMALL | {"topology": nx.barbell_graph(3, 0), "duration": 10, "faults": [cut]}
-    text = str(sim.run(**settings))
+    text = str(bare.run(**settings))
     assert "split the overlay into 2 parts for 6 s" in text and "`role: underlay`" in text
     assert "had not recovered" in text
     assert "cut the edge from node2 to node3 and back" in text
-    sweep = sim.sweep(**settings, grid={"topology.role": ["overlay", "underlay"]}, seeds=1)
+    sweep = bare.sweep(**settings, grid={"topology.role": ["overlay", "underlay"]}, seeds=1)
     assert 'At 1 point ("split overlay")' in str(sweep)
 
 
@@ -282,7 +283,7 @@ def test_splits_match_networkx_under_random_faults():
 )
 def test_note_names_silence_if_most_samples_are_refreshes(settings, has_note):
     settings = settings | {"start": "known", "measure": {"every": 600, "after": 600}}
-    result = sim.run(nodes=2, duration=1200, gossip={"period": 60}, **settings)
+    result = bare.run(nodes=2, duration=1200, gossip={"period": 60}, **settings)
     assert ("`silence`" in str(result)) == has_note
     if has_note:
         sent, skipped = (sum(each.values()) for each in (result.published, result.filtered))

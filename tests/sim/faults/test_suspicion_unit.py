@@ -2,7 +2,6 @@
 
 import pytest
 
-import priomon_sim as sim
 from priomon_core.config import SECOND, STRATEGIES, DetectionSettings, GossipSettings
 from priomon_core.errors import PriomonError
 from priomon_core.events import Died, Stalled
@@ -12,6 +11,7 @@ from priomon_node.settings.agent import load
 from priomon_node.settings.values import SettingWarning
 from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.tune.report import write_agent_file
+from tests.support import bare
 from tests.support.core_cluster import CoreCluster
 
 QUICK = DetectionSettings(suspicion_unit=3 * SECOND)
@@ -26,7 +26,7 @@ def start_cluster(unit):
 
 
 def load_scenario(unit, period=10, strategy="tree", detector="swim"):
-    return sim.load(
+    return bare.load(
         nodes=3,
         duration=60,
         gossip={"period": period, "strategy": strategy},
@@ -58,8 +58,7 @@ def test_scenario_and_agent_agree_on_the_setting(tmp_path):
     assert agent.detection == scenario.detection.settings() == QUICK
 
 
-def test_default_is_neither_stored_nor_sent_to_agents():
-    assert "suspicion_unit" not in load_scenario("period").detection.model_dump()
+def test_default_is_not_sent_to_agents():
     assert "suspicion_unit" not in to_json(DetectionSettings())
     assert from_json("detection", to_json(QUICK), DetectionSettings) == QUICK
 

@@ -7,6 +7,7 @@ import networkx as nx
 import pytest
 
 import priomon_sim as sim
+from tests.support import bare
 
 GRAPHS = weakref.WeakSet()
 
@@ -35,7 +36,7 @@ class KeepsLatestGraph(DropsGraphs):
 
 def measures_of(protocol):
     gossip = {"strategy": protocol, "step": "1 s"}
-    run = sim.run(nodes=2, duration="100 s", gossip=gossip, measure={"every": "1 s"}, quiet=True)
+    run = bare.run(nodes=2, duration="100 s", gossip=gossip, measure={"every": "1 s"}, quiet=True)
     return run.custom_measures
 
 

@@ -5,6 +5,7 @@ import pytest
 import priomon_sim as sim
 from priomon_sim.inputs.trace import TraceError, read_trace
 from priomon_sim.runner.building.replicas import plan_cluster
+from tests.support import bare
 
 ONLY_CPU = {name: {"enabled": False} for name in ("memory", "network", "storage")}
 LOADS = {"cache": 10, "db": 90, "web": 50}
@@ -20,7 +21,7 @@ def write(path, header, row, step=1):
 def plan(path, **settings):
     workload = {"kind": "trace", "path": path, "every": "recorded"}
     return plan_cluster(
-        sim.load(duration=5, nodes=3, metrics=ONLY_CPU, workload=workload, **settings)
+        bare.load(duration=5, nodes=3, metrics=ONLY_CPU, workload=workload, **settings)
     )
 
 

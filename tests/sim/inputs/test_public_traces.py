@@ -9,6 +9,7 @@ import priomon_sim as sim
 from priomon_sim.inputs.trace import TraceError, read_trace
 from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.workload import Columns
+from tests.support import bare
 
 ONLY_CPU = {name: {"enabled": False} for name in ("memory", "network", "storage")}
 
@@ -99,7 +100,7 @@ def test_sweep_hashes_and_saves_folders(tmp_path, monkeypatch, capsys):
         trace = {"kind": "trace", "path": "calm", "every": "1 s"}
         settings = {"nodes": 2, "duration": 2, "metrics": ONLY_CPU, "workload": trace}
         grid = {"workload.path": ["calm", "busy"]}
-        return sim.sweep(grid=grid, seeds=1, folder="out", **settings).runs["bytes per node"]
+        return bare.sweep(grid=grid, seeds=1, folder="out", **settings).runs["bytes per node"]
 
     monkeypatch.chdir(tmp_path)
     for name in ("calm", "busy"):

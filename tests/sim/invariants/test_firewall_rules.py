@@ -5,7 +5,8 @@ import pytest
 import priomon_sim as sim
 from priomon_core.failure.reach import Reach
 from priomon_sim.invariants.check import check_scenario
-from priomon_sim.invariants.fuzz import firewall_scenario, parse_scenario
+from priomon_sim.invariants.fuzz import firewall_scenario
+from tests.support.bare import parse_scenario
 
 
 @pytest.mark.parametrize("seed", range(4))

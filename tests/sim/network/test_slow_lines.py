@@ -7,8 +7,8 @@ import pytest
 import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_core.congestion.timeouts import note_slow_suspect
-from priomon_sim.invariants.fuzz import parse_scenario
 from priomon_sim.runner.building.replicas import build_simulation
+from tests.support.bare import parse_scenario
 
 AGENTS = {"gossip": {"sealed": True}, "detection": {"detector": "swim"}}
 SLOW = {"bandwidth": "4 kbit/s", "queue": "4 kB"}

@@ -10,8 +10,10 @@ import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_core.events import Died
 from priomon_results.stats.quantiles import median
-from priomon_sim.invariants.fuzz import parse_scenario, wide_area_scenario
+from priomon_sim.invariants.fuzz import wide_area_scenario
 from priomon_sim.runner.building.replicas import build_simulation
+from tests.support import bare
+from tests.support.bare import parse_scenario
 
 AGENTS = {"start": "known", "gossip": {"sealed": True}, "detection": {"detector": "swim"}}
 
@@ -157,7 +159,7 @@ def test_no_node_is_declared_dead_while_the_lines_of_five_sites_fill_up(seed):
     ],
 )
 def test_summary_names_the_narrowest_line_and_mentions_false_deaths(settings, sentence):
-    text = " ".join(str(sim.run(nodes=5, duration="5 s", quiet=True, **AGENTS, **settings)).split())
+    text = " ".join(str(bare.run(nodes=5, duration=5, quiet=True, **AGENTS, **settings)).split())
     assert sentence in text
     assert "No running, reachable node was declared dead." in text
 

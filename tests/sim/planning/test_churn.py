@@ -14,6 +14,7 @@ from priomon_sim.planning.array_churn import ChurnBatch
 from priomon_sim.planning.departures import ChurnStart, Departures
 from priomon_sim.planning.fault_plan import plan_faults
 from priomon_sim.protocols import PushSum, PushSumNode
+from tests.support import bare
 
 LEVELS = pytest.mark.parametrize("protocol", ["tree", PushSumNode, PushSum])
 CHURN = {"kind": "churn", "at": 0, "down": 1}
@@ -21,7 +22,7 @@ CHURN = {"kind": "churn", "at": 0, "down": 1}
 
 def changes(protocol, *faults, nodes=1000, duration=10, **settings):
     """Return each node's times (s) of stops and starts, and check that they alternate."""
-    scenario = sim.load(
+    scenario = bare.load(
         nodes=nodes,
         duration=duration,
         gossip={"strategy": protocol},
@@ -106,7 +107,7 @@ def test_rates_are_per_running_node_also_when_a_process_interferes(protocol):
         {"step": 0.02} if protocol is PushSum else {}
     )
     faults = [CHURN | {"lifetime": 4, "down": 4}]
-    run = sim.run(
+    run = bare.run(
         nodes=200, duration=20, gossip=gossip, faults=faults, processes=[restart_all], quiet=True
     )
     assert [*run.db["sample"].rows][-1]["live"] == pytest.approx(100, abs=22)
@@ -146,7 +147,7 @@ def test_summary_has_the_departures_until_the_run_stops(protocol, steady):
 
     fault = CHURN | {"at": 1, "lifetime": 2, "steady": steady}
     gossip = {"strategy": protocol}
-    run = sim.run(
+    run = bare.run(
         nodes=12, duration=10, gossip=gossip, faults=[fault], processes=[stop], quiet=True
     )
     stops = sum(1 < at <= 4 for own in changes(protocol, fault, nodes=12) for at in own[::2])
@@ -156,7 +157,7 @@ def test_summary_has_the_departures_until_the_run_stops(protocol, steady):
 @pytest.mark.parametrize("steady", [False, True])
 def test_rate_that_has_not_settled_gets_a_note(steady):
     fault = CHURN | {"lifetime": {"kind": "pareto", "mean": 10, "shape": 2}, "steady": steady}
-    run = sim.run(nodes=500, duration=2, gossip={"strategy": PushSum}, faults=[fault], quiet=True)
+    run = bare.run(nodes=500, duration=2, gossip={"strategy": PushSum}, faults=[fault], quiet=True)
     assert ("caused fewer departures" in str(run)) != steady
 
 

@@ -15,13 +15,14 @@ from priomon_sim.faults.actions import change_links
 from priomon_sim.network.rng import delay_quantile
 from priomon_sim.runner.building.events import fault_rows
 from priomon_sim.runner.building.replicas import ClusterPlan, plan_cluster
+from tests.support import bare
 
 MS = 1_000_000
 OFFICE_AND_SHOPS = {"office": {"count": 2}, "shops": {"count": 4, "reaches": "office"}}
 
 
 def plan_fleet(groups: dict[str, Any], **settings: Any) -> ClusterPlan:
-    return plan_cluster(sim.load(groups=groups, duration="10 s", **settings))
+    return plan_cluster(bare.load(groups=groups, duration="10 s", **settings))
 
 
 def draw_group(random: Random) -> dict[str, Any]:

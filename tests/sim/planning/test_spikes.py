@@ -11,6 +11,7 @@ from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.runner.building.replicas import build_simulation, plan_cluster
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.errors import ScenarioError
+from tests.support import bare
 
 SCENARIO = """
 nodes: 3
@@ -53,7 +54,7 @@ def test_spike_is_over_when_a_node_that_missed_it_comes_back(tmp_path):
 
 @pytest.mark.parametrize(("period", "at"), [(1, 10.9), (10, 89)])
 def test_alarm_never_comes_before_its_spike(period, at):
-    run = sim.run(
+    run = bare.run(
         nodes=6,
         duration=at + 3 * period,
         gossip={"period": period},

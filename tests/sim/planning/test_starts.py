@@ -7,13 +7,14 @@ from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.events import Died
 from priomon_sim.runner.building.replicas import build_simulation, plan_cluster
+from tests.support import bare
 
 LATENCY = {"kind": "uniform", "low": "10 ms", "high": "100 ms"}
 BASE = {"start": "seed", "duration": "100 s", "detection": {"detector": "swim"}}
 
 
 def build(**settings):
-    return build_simulation(sim.load(**BASE | settings)).driver
+    return build_simulation(bare.load(**BASE | settings)).driver
 
 
 def run_to(driver, seconds):

@@ -8,6 +8,7 @@ import pytest
 import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.runner.building.replicas import build_simulation
+from tests.support import bare
 
 NODES, SECONDS, DATAGRAM_BYTES = 10, 8, 100
 FAULTS = [
@@ -43,7 +44,7 @@ class Array(sim.ArrayProtocol):
 
 def run(strategy, **settings):
     Lean.senders.clear()
-    return sim.run(
+    return bare.run(
         nodes=NODES,
         duration=f"{SECONDS} s",
         gossip={"strategy": strategy},

@@ -10,6 +10,7 @@ import priomon_sim as sim
 from priomon_core.errors import SettingError
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.scenario.graph_import import read_graph
+from tests.support import bare
 
 SHORT = {"duration": "4 s", "quiet": True}
 
@@ -25,7 +26,7 @@ class Ping(sim.Protocol):
 
 
 def arrivals(topology):
-    run = sim.run(topology=topology, gossip={"strategy": Ping}, **SHORT)
+    run = bare.run(topology=topology, gossip={"strategy": Ping}, **SHORT)
     return {name: measure["mean"] for name, measure in run.custom_measures.items()}
 
 
@@ -38,7 +39,7 @@ def arrivals(topology):
     ],
 )
 def test_fault_targets_a_vertex_by_graph_name_or_node_number(topology, hub):
-    run = sim.run(
+    run = bare.run(
         nodes=5,
         topology=topology,
         faults=[{"kind": "partition", "at": "0 s", "nodes": hub}],

@@ -2,8 +2,8 @@
 
 import pytest
 
-import priomon_sim as sim
 from priomon_core.errors import SettingError
+from tests.support import bare
 
 TOP = """
 import priomon_sim as sim
@@ -23,7 +23,7 @@ def run(user_folder):
         user_folder.write("study.py", "\n    ".join([f"{TOP}class Study({base}):", *lines]))
         name = "study:Study"
         setting = {"filter": name} if base == "Filter" else {"gossip": {"strategy": name}}
-        return sim.run(nodes=2, duration=1, quiet=True, **setting)
+        return bare.run(nodes=2, duration=1, quiet=True, **setting)
 
     return run
 

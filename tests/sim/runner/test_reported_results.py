@@ -9,12 +9,13 @@ import pytest
 import priomon_sim as sim
 from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.errors import ScenarioWarning
+from tests.support import bare
 
 RECORDING = Path(__file__).parents[3] / "scenarios/traces/workstation.csv.gz"
 
 
 def run(**settings):
-    return sim.run(**{"nodes": 4, "duration": "4 s", "quiet": True} | settings)
+    return bare.run(**{"nodes": 4, "duration": "4 s", "quiet": True} | settings)
 
 
 def test_error_of_a_rate_that_is_zero_is_zero():
@@ -51,7 +52,7 @@ def test_sweep_over_the_period_warns_if_it_changes_the_replay_speed(recwarn):
     def sweep(**workload):
         workload |= {"kind": "trace", "path": RECORDING}
         grid = {"gossip.period": ["500 ms", "1 s"]}
-        sim.sweep(nodes=2, duration="2 s", workload=workload, grid=grid, seeds=1, quiet=True)
+        bare.sweep(nodes=2, duration="2 s", workload=workload, grid=grid, seeds=1, quiet=True)
 
     sweep(every="1 s")
     assert not [warning for warning in recwarn if warning.category is ScenarioWarning]

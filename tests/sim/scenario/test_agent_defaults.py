@@ -1,4 +1,4 @@
-"""The setting `defaults: agent`. test_export_scenario.py compares it with real agents."""
+"""A scenario simulates installed agents. test_export_scenario.py compares it with real agents."""
 
 import pytest
 
@@ -10,6 +10,7 @@ from priomon_sim.scenario.errors import ScenarioError
 
 SMALL = {"nodes": 4, "duration": "2 min"}
 TRACE = ROOT / "scenarios/traces/workstation.csv.gz"
+CYCLON = {"strategy": "priomon_sim.protocols:Cyclon"}
 UNDONE = {
     "gossip": {"sealed": False},
     "detection": {"detector": "none"},
@@ -20,11 +21,11 @@ UNDONE = {
 
 
 def load(**settings):
-    return sim.load(**SMALL, defaults="agent", **settings)
+    return sim.load(**SMALL, **settings)
 
 
 def test_explicit_keys_undo_all_of_it():
-    assert load(**UNDONE).dump() == sim.load(**SMALL).dump() | {"defaults": "agent"}
+    assert load(**UNDONE).dump() == load(defaults="simulator").dump() | {"defaults": "agent"}
 
 
 @pytest.mark.parametrize("settings", [{}, UNDONE])
@@ -52,8 +53,8 @@ def test_linear_network_has_no_lasting_error():
     "workload", ["", "workload: synthetic", f"workload: {{kind: trace, path: {TRACE}}}"]
 )
 def test_machines_keep_their_speed_at_a_long_period(tmp_path, workload):
-    (tmp_path / "slow.yaml").write_text(f"defaults: agent\ngossip: {{period: 60 s}}\n{workload}")
-    plan = plan_cluster(sim.load(tmp_path / "slow.yaml", **SMALL))
+    (tmp_path / "slow.yaml").write_text(f"gossip: {{period: 60 s}}\n{workload}")
+    plan = plan_cluster(sim.load(tmp_path / "slow.yaml", **SMALL), is_simulated=True)
     assert plan.step == pytest.approx(SECOND, rel=0.01)
     assert plan.averagings[0].metrics == (0, 2)
 
@@ -62,7 +63,7 @@ def test_machines_keep_their_speed_at_a_long_period(tmp_path, workload):
     ("settings", "blamed"),
     [
         ({"metrics": 3}, "metrics: "),
-        ({"gossip": {"strategy": "priomon_sim.protocols:Cyclon"}}, "defaults: .* remove it"),
+        ({"gossip": CYCLON, "defaults": "agent"}, "defaults: .* remove it"),
     ],
 )
 def test_error_names_only_what_the_user_wrote(settings, blamed):
@@ -71,22 +72,16 @@ def test_error_names_only_what_the_user_wrote(settings, blamed):
     assert len(raised.value.problems) == 1
 
 
-@pytest.mark.parametrize(
-    ("settings", "is_noted"),
-    [
-        ({}, True),
-        ({"gossip": {"strategy": "scuttlebutt"}}, True),
-        ({"defaults": "agent"}, False),
-        ({"defaults": "simulator"}, False),
-        ({"gossip": {"sealed": False}}, False),
-        ({"detection": {"detector": "none"}}, False),
-        ({"gossip": {"strategy": "demon"}}, False),
-        ({"gossip": {"strategy": "priomon_sim.protocols:Cyclon"}}, False),
-    ],
-)
-def test_run_that_chose_neither_encryption_nor_a_detector_says_so(capsys, settings, is_noted):
-    sim.run(nodes=4, duration="1 s", **settings)
-    assert capsys.readouterr().err.count("no encryption or failure detection") == is_noted
+def test_plain_file_detects_its_crash_without_a_note(tmp_path, capsys):
+    file = tmp_path / "plain.yaml"
+    file.write_text("nodes: 6\nduration: 40 s\nfaults: [{kind: crash, at: 20 s, nodes: 1}]")
+    assert sim.run(file).detection["never"]["first"] == 0
+    assert "note" not in capsys.readouterr().err
+    assert sim.load(file).workload is None  # real agents measure their machines
+
+
+def test_protocol_without_replicas_keeps_its_own_defaults():
+    assert load(gossip=CYCLON) == load(gossip=CYCLON, defaults="simulator")
 
 
 @pytest.mark.parametrize(
@@ -103,10 +98,12 @@ def test_note_says_if_a_low_priority_does_not_delay(settings, is_noted):
     plan, name = plan_cluster(load(**settings)), next(iter(settings["metrics"]))
     (metric,) = (metric for metric in plan.metrics if metric.name == name)
     assert (f"does not delay {name}" in " ".join(plan.notes)) == is_noted == metric.keeps_bound
-    assert "does not delay" not in " ".join(plan_cluster(sim.load(**SMALL, **settings)).notes)
+    assert "does not delay" not in " ".join(
+        plan_cluster(load(defaults="simulator", **settings)).notes
+    )
 
 
 @pytest.mark.parametrize(("period", "averaged"), [(1, None), (5, ["cpu", "network"])])
 def test_summary_names_the_metrics_that_were_really_averaged(period, averaged):
-    run = sim.run(nodes=2, duration=5, defaults="agent", gossip={"period": period})
+    run = sim.run(nodes=2, duration=5, gossip={"period": period})
     assert run.summary.get("averaged_metrics") == averaged

@@ -9,6 +9,7 @@ import pytest
 import priomon_sim as sim
 from priomon_core.errors import PriomonError
 from priomon_sim.scenario.document import load
+from tests.support import bare
 
 
 class Declarations:
@@ -53,7 +54,7 @@ class BadName(Arrays):
 
 def values_in_run(protocol, **parameters):
     gossip = {"strategy": protocol, "parameters": parameters}
-    state = sim.run(nodes=2, duration=1, gossip=gossip, keep_state=True, quiet=True).state
+    state = bare.run(nodes=2, duration=1, gossip=gossip, keep_state=True, quiet=True).state
     return (state if protocol is Arrays else state[0]).at_start
 
 

@@ -11,6 +11,7 @@ from priomon_sim.inputs.latency_matrix import LatencyMatrix
 from priomon_sim.network.conditions import Loss
 from priomon_sim.planning.plan import create_plan
 from priomon_sim.scenario.document import load
+from tests.support import bare
 from tests.support.probing import Probe, ReplicaProbe, Send, measure_delays
 from tests.support.sim_cli import invoke
 
@@ -101,7 +102,7 @@ def test_array_protocol_gets_the_regions_and_a_step_that_fits_them(network):
 def describe(tmp_path, matrix, **regions):
     (tmp_path / "it.csv").write_text(matrix)
     network = {"regions": {"file": str(tmp_path / "it.csv"), **regions}}
-    return repr(sim.run(nodes=4, duration=1, network=network, quiet=True))
+    return repr(bare.run(nodes=4, duration=1, network=network, quiet=True))
 
 
 def test_region_needs_no_column(tmp_path):
@@ -128,7 +129,7 @@ def test_jitter_is_the_deviation_and_keeps_the_mean(network, protocol):
     network["regions"]["jitter"] = "50%"
     settings = {"nodes": 4, "topology": {"kind": "ring"}, "network": network}
     if protocol is Many:
-        run = sim.run(
+        run = bare.run(
             **settings, duration=2, gossip={"strategy": Many}, keep_state=True, quiet=True
         )
         delays = run.state.delays

@@ -3,8 +3,8 @@
 import networkx as nx
 import pytest
 
-import priomon_sim as sim
 from priomon import PriomonError
+from tests.support import bare
 from tests.support.probing import Probe, ReplicaProbe, Send, measure_delays
 
 SHADOW = """graph [
@@ -21,7 +21,7 @@ def topology(tmp_path):
 
 
 def describe(**settings):
-    return repr(sim.run(duration=1, quiet=True, **settings))
+    return repr(bare.run(duration=1, quiet=True, **settings))
 
 
 def delays_of(topology, protocol=Probe):

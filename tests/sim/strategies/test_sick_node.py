@@ -4,6 +4,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_sim.network.identities import node_identities
+from tests.support import bare
 
 NODES = 12
 FAULTS = {
@@ -38,7 +39,7 @@ def test_alarms_raised_7_s_after_a_fault_reach_all_healthy_nodes_within_5_s(sick
         yield env.timeout(5)
         views.extend(cluster.view(node, origin)["cpu"] for node in healthy for origin in healthy)
 
-    sim.run(
+    bare.run(
         seed=int(sick.removeprefix("node")),
         duration="28 s",
         metrics={"cpu": {"alarm": 99}},

@@ -6,11 +6,12 @@ import networkx as nx
 import pytest
 
 import priomon_sim as sim
+from tests.support import bare
 
 
 def measure_delivery(seed, loss):
     topology = {"kind": "barabasi-albert", "attach": 1}
-    run = sim.run(
+    run = bare.run(
         nodes=30, duration="60 s", seed=seed, topology=topology, network={"loss": loss}, quiet=True
     )
     return run.delivery["rate"]

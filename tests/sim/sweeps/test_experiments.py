@@ -16,6 +16,7 @@ from priomon_results.schema import APPLICATION_ID, MIGRATIONS
 from priomon_results.store import Store
 from priomon_results.sweep.table import read_table
 from priomon_sim.cli.main import main
+from tests.support import bare
 
 SEEDS = 5
 
@@ -49,7 +50,7 @@ def folder(tmp_path_factory):
 def sweep(folder):
     gossip = {"strategy": Dice, "step": "1 s"}
     for sizes in ([40], [2, 3, 4, 6, 40]):  # points that are added later count in the same way
-        found = sim.sweep(
+        found = bare.sweep(
             **SETTINGS, gossip=gossip, grid={"nodes": sizes}, seeds=SEEDS, folder=folder
         )
     return found
@@ -59,7 +60,7 @@ def sweep(folder):
 def throws(nodes):
     """Return what the protocol sees in single runs, by seed, probe and node."""
     for seed in range(1, SEEDS + 1):
-        sim.run(**SETTINGS | {"nodes": nodes}, gossip={"strategy": Dice, "step": "1 s"}, seed=seed)
+        bare.run(**SETTINGS | {"nodes": nodes}, gossip={"strategy": Dice, "step": "1 s"}, seed=seed)
     return np.array([*THROWS[nodes].values()])
 
 
@@ -160,6 +161,7 @@ topology: {kind: file, path: graph.txt}
 sweep: {seeds: 2, grid: {gossip.strategy: ["study_child:Child"], gossip.fanout: [1, 2]}}
 plots:
   level: {y: level, title: My title, labels: {gossip.fanout: peers}, width: 85 mm}
+defaults: simulator
 """
 BASE = """
 import priomon_sim as sim

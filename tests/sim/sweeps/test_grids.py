@@ -5,7 +5,6 @@ from pathlib import Path
 import pytest
 
 import priomon_sim as sim
-from priomon_results.alarm_interval import find_alarm_interval
 from priomon_results.sweep.table import format_level
 from priomon_sim.scenario.errors import ScenarioError
 
@@ -32,25 +31,9 @@ def test_grid_never_drops_a_list_that_varies_the_same_setting():
     assert sim.load(QUERIES, sweep={"grid": {"nodes": [10, 20]}}).sweep.size() == 60
 
 
-@pytest.mark.parametrize(
-    ("settings", "is_named"),
-    [
-        ({"metrics": {"memory": {"alarm": 80}}}, True),
-        ({"metrics": {"memory": {"alarm": 80}}, "alarm_every": "100 ms"}, False),
-        ({}, False),
-    ],
-)
-def test_sweep_names_alarm_every_if_sample_every_switches_it(settings, is_named):
-    grid = {"sample_every": ["1 s", "period"]}
-    assert ("alarm_every" in str(sim.sweep(grid=grid, **settings, **SMALL))) == is_named
-
-
-@pytest.mark.parametrize("alarm_every", ["auto", "none", "100 ms"])
-@pytest.mark.parametrize("sample_every", ["period", "1 s"])
-def test_stored_settings_give_the_interval_that_the_run_used(sample_every, alarm_every):
-    scenario = sim.load(nodes=2, duration="2 s", sample_every=sample_every, alarm_every=alarm_every)
-    interval, _ = find_alarm_interval(scenario.dump(), "0.10.0")
-    assert sim.load(scenario, alarm_every=interval).alarm_interval == scenario.alarm_interval
+def test_sample_every_leaves_the_checks_of_alarms_on():
+    usual = sim.load(nodes=2, duration=2)
+    assert sim.load(usual, sample_every="1 s").alarm_interval == usual.alarm_interval > 0
 
 
 def test_periods_of_the_shipped_sweep_can_be_replaced():

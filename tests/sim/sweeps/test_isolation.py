@@ -34,6 +34,7 @@ nodes: 2
 duration: 1 s
 gossip: {strategy: "study:Study"}
 sweep: {seeds: 1, grid: {nodes: [2]}}
+defaults: simulator
 """
 POINT = Point(1, 1, {}, {})
 # The code at the top of a module, and a statement that sets `n` to the number of its executions.

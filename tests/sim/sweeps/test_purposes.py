@@ -19,6 +19,7 @@ nodes: 5
 duration: 20 s
 network: {latency: 30 ms}
 sweep: {grid: {network.loss: [0%, 30%, 0.001%]}, seeds: 2}
+defaults: simulator
 """
 
 

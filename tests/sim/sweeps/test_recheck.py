@@ -7,10 +7,10 @@ from types import ModuleType
 import pytest
 from click.testing import CliRunner
 
-import priomon_sim as sim
 from priomon_results.store import Store
 from priomon_results.sweep.table import read_runs
 from priomon_sim.cli.main import main
+from tests.support import bare
 from tests.support.user_folder import PROTOCOL
 
 READ = "int(__import__('pathlib').Path('value').read_text())"
@@ -47,7 +47,7 @@ PLUGINS = {
 
 def sweep(measure="answer max", **options):
     defaults = {"grid": {"nodes": [3]}, "gossip": {"strategy": "study:Study"}, "folder": "out"}
-    result = sim.sweep(nodes=3, duration=4, quiet=True, **defaults | {"seeds": 1} | options)
+    result = bare.sweep(nodes=3, duration=4, quiet=True, **defaults | {"seeds": 1} | options)
     return list(result.runs[measure])
 
 

@@ -41,9 +41,9 @@ def test_cluster_gets_the_metrics_that_change(scenario, tmp_path, before, change
         (
             [],
             ["gossip.period=2 s", "sample_every=1 s", "alarm_every=250 ms"],
-            {"period": 2, "sample_every": 1, "alarm_every": 0.25},
+            {"period": 2, "sample_every": 1},
         ),
-        ([], ["sample_every=2 s"], {"sample_every": 2, "alarm_every": "off"}),
+        ([], ["sample_every=2 s"], {"sample_every": 2}),
         ([], ["metrics.cpu.silence=5 s"], {"metrics.cpu.silence": 5}),
         ([], ["metrics.cpu.enabled=false"], {"disable": "cpu"}),
         (HEAT, [*HEAT, "metrics.heat.bound=1"], {"metrics.heat.bound": 1}),

@@ -172,7 +172,7 @@ def test_silence_factor_scales_the_maximum_silence_interval_of_each_metric(probl
 
 def test_longer_period_does_not_reduce_sampling(small: Path) -> None:
     small.write_text(
-        f"nodes: 5\nduration: 9 s\ngossip: {{period: 3 s}}\nworkload: "
+        f"defaults: simulator\nnodes: 5\nduration: 9 s\ngossip: {{period: 3 s}}\nworkload: "
         f"{{kind: trace, path: {ROOT}/scenarios/traces/workstation.csv.gz}}\n"
     )
     loaded = load_problem(small, [], [LAG], "bytes", [], 1)

@@ -9,6 +9,7 @@ import priomon_sim as sim
 from priomon_core.config import NEVER, SECOND
 from priomon_core.errors import SettingError
 from priomon_core.repair import Scuttlebutt
+from tests.support import bare
 
 
 class Lean(sim.Protocol):
@@ -43,7 +44,7 @@ def run(monkeypatch):
         monkeypatch.setattr(sys.modules[__name__], "Mine", subclass, raising=False)
         swim = {"detection": {"detector": "swim"}} if base is Full else {}
         gossip = {"strategy": subclass}
-        return sim.run(nodes=3, duration="3 s", gossip=gossip, keep_state=True, quiet=True, **swim)
+        return bare.run(nodes=3, duration="3 s", gossip=gossip, keep_state=True, quiet=True, **swim)
 
     return run
 

@@ -13,6 +13,7 @@ from priomon_lab.experiment.json_fields import from_json, to_json
 from priomon_node.settings.metrics import read_metrics
 from priomon_node.settings.values import RawValue
 from priomon_results.sweep.trade_off import plot_trade_off
+from tests.support import bare
 
 SETTINGS = {"nodes": 3, "duration": "12 s"}
 
@@ -54,7 +55,7 @@ def read_agent_metric(**entry):
 
 
 def read_assigned_metric(**settings):
-    metric = sim.load(**SETTINGS, **settings).enabled_metrics()[0]
+    metric = bare.load(**SETTINGS, **settings).enabled_metrics()[0]
     return from_json("metric", json.loads(json.dumps(to_json(metric))), Metric)
 
 
@@ -73,16 +74,16 @@ def test_agents_get_checked_parameters(read):
 
 @pytest.mark.parametrize("edit", ["redefine", "assign"])
 def test_edited_filter_is_the_one_that_runs(edit, monkeypatch):
-    assert published_share(sim.run(**SETTINGS, filter=Nth)) == 1
+    assert published_share(bare.run(**SETTINGS, filter=Nth)) == 1
     if edit == "assign":
         monkeypatch.setattr(Nth, "n", 99)
     else:
         monkeypatch.setattr(sys.modules[__name__], "Nth", type("Nth", (Nth,), {"n": 99}))
-    assert published_share(sim.run(**SETTINGS, filter=Nth)) < 0.2
+    assert published_share(bare.run(**SETTINGS, filter=Nth)) < 0.2
 
 
 def test_sweep_of_a_parameter_plots_one_measure_against_another():
-    sweep = sim.sweep(**SETTINGS, filter=Nth, grid={"filter_parameters.n": [2, 6, 1]}, seeds=2)
+    sweep = bare.sweep(**SETTINGS, filter=Nth, grid={"filter_parameters.n": [2, 6, 1]}, seeds=2)
     table = sweep._results
     x, y = (
         [table.rows_of(name)[index] for index in (2, 0, 1)]  # in the order of n

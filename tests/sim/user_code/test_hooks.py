@@ -4,6 +4,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.errors import SettingError
+from tests.support import bare
 
 
 class Greeter(sim.Protocol):
@@ -51,7 +52,7 @@ class ArrayGreeter(sim.ArrayProtocol):
 
 def run(protocol, **settings):
     settings = {"nodes": 4, "duration": "4 s", "measure": {"every": "1 s"}} | settings
-    return sim.run(gossip={"strategy": protocol}, quiet=True, **settings)
+    return bare.run(gossip={"strategy": protocol}, quiet=True, **settings)
 
 
 def series(result):

@@ -11,6 +11,7 @@ import priomon_sim as sim
 from priomon_core.errors import PriomonError
 from priomon_results.recording import unpack
 from priomon_results.schema import TABLES
+from tests.support import bare
 
 METRICS = ("cpu", "memory", "network", "storage")
 POLL_SECONDS = 0.0201
@@ -32,7 +33,7 @@ def peers_of(run):
 
 
 def short_run(**settings):
-    return sim.run(**{"nodes": 12, "duration": "3 s", "quiet": True} | settings)
+    return bare.run(**{"nodes": 12, "duration": "3 s", "quiet": True} | settings)
 
 
 @pytest.fixture(scope="module", params=["cold", "known"])
@@ -57,7 +58,7 @@ def polled(request, tmp_path_factory):
         yield env.timeout(20.01)
         cluster.restart("node1")
 
-    run = sim.run(
+    run = bare.run(
         nodes=2,
         duration="30 s",
         start=request.param,
@@ -130,7 +131,6 @@ def test_following_other_nodes_changes_nothing_else():
     assert {**usual.summary, "wall_seconds": 0} == {**named.summary, "wall_seconds": 0}
     for table in TABLES:
         assert table.startswith("value_") or [*usual.db[table].rows] == [*named.db[table].rows]
-    assert "follow" not in sim.load(nodes=2, duration="1 s").dump()["measure"]
 
 
 @pytest.mark.parametrize(

@@ -6,6 +6,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.errors import SettingError
+from tests.support import bare
 
 
 class Lean(sim.Protocol):
@@ -17,7 +18,7 @@ class Lean(sim.Protocol):
 
 def run(process, strategy="scuttlebutt", **settings):
     workload = {"kind": "synthetic", "cpu": {"model": "constant", "value": 5}}
-    return sim.run(
+    return bare.run(
         **{"nodes": 3, "duration": "6 s", "quiet": True, "workload": workload, **settings},
         gossip={"strategy": strategy},
         processes=[process],

@@ -1,0 +1,14 @@
+"""The simulator's functions with `defaults: simulator`, for tests that study a bare protocol."""
+
+from functools import partial
+
+import priomon_sim as sim
+from priomon_sim.invariants import fuzz
+
+load = partial(sim.load, defaults="simulator")
+run = partial(sim.run, defaults="simulator")
+sweep = partial(sim.sweep, defaults="simulator")
+
+
+def parse_scenario(data):
+    return fuzz.parse_scenario({"defaults": "simulator", **data})
