@@ -20,7 +20,6 @@ from priomon_sim.runner.building.replicas import count_values, require_replicas
 from priomon_sim.runner.interfaces import Progress
 from priomon_sim.runner.observers.basic import OnProbe, OnStart, Saving
 from priomon_sim.runner.observers.replay import ReplayRecorder
-from priomon_sim.runner.shared_state import LeftoverWatch
 from priomon_sim.runner.simulate import into, simulate
 from priomon_sim.scenario.document import Scenario
 
@@ -98,14 +97,13 @@ def _execute_in_turn(
     store: Store, display: ProgressDisplay, runs: int, twin: Twin | None
 ) -> Execute:
     """Return a function that computes the next of `runs` runs here. `twin` observes the last."""
-    leftovers = LeftoverWatch()
 
     def execute_next(
         scenario: Scenario, baseline: Summary | None, begun: Callable[[], None]
     ) -> tuple[int, Summary]:
         nonlocal runs
         runs -= 1
-        with leftovers.watch(scenario) if runs else nullcontext(), display(scenario) as progress:
+        with display(scenario) as progress:
             observers = [OnStart(begun), OnProbe(progress), ReplayRecorder()]
             observers += [Saving(baseline)] if baseline else []
             observers += [twin] if twin and not runs else []

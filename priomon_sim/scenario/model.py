@@ -226,11 +226,10 @@ class Scenario(Settings):
     shared_state: SharedState = yaml_default("auto")
     """Whether runs keep their changes to your global variables and class attributes.
 
-    auto: the runs of a sweep do not; isolated: no run does, and your random number generators are
-    seeded for each, so a seed gives the same result alone as in a sweep; false: as auto, and a
-    single run seeds `random` and `np.random` as a sweep does; true: all runs do, and those in the
-    calling process leave your generators as they are, so results can depend on the order of the
-    runs. Default: auto.
+    auto or false: only `sim.run` does; isolated: no run does. In each case, your random number
+    generators are seeded, so a seed gives the same result alone as in a sweep. true: all runs do,
+    and those in the calling process leave your generators as they are, so results can depend on the
+    order of the runs. Default: auto.
     """
     plots: dict[PlotName, Plot] = yaml_default({})
     """Your own plots, by file name. Changing them does not repeat a sweep's runs. Default: none."""

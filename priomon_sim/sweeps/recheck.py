@@ -128,7 +128,7 @@ def describe_leak(first: Outcome, repeated: Outcome) -> str | None:
     return (
         f"the sweep's first run {difference} when it is repeated at the end. Unless your code "
         "reads a clock, runs have seen each other's state, and their results are wrong. Keep state "
-        "in the protocol's instances, or use worker processes and start no thread on import"
+        "in the protocol's instances, and start no thread on import"
     )
 
 
@@ -136,8 +136,8 @@ def describe_unrestored(names: set[str]) -> str:
     """Return the warning for variables that were not restored between runs."""
     return (
         f"{join_names(names)} could not be restored between runs, so a run may have seen what "
-        "another left there. Use worker processes (`jobs=2` or `--on processes`) and start no "
-        "thread on import, or set `shared_state: isolated` to check by repeating the first run"
+        "another left there. Start no thread on import, or set `shared_state: isolated` to check "
+        "by repeating the first run"
     )
 
 

@@ -70,6 +70,12 @@ def test_command_restarts_before_the_import_and_respects_a_seed(python, tmp_path
 
 
 @pytest.mark.verify
+def test_seed_repeats_if_python_ignores_the_environment(python):  # as under pipx
+    runs = [python(*flags, *COMMAND, "ids.yaml", "--json") for flags in ([], ["-E"])]
+    assert len({json.loads(each.stdout)["bytes_per_node_per_second"] for each in runs}) == 1
+
+
+@pytest.mark.verify
 def test_sweep_resumes_in_workers_and_names_the_cause_in_a_notebook(python) -> None:
     notebook = "import priomon_sim as sim; sim.sweep('ids.yaml', folder='results/ids', jobs={})"
     python(*COMMAND, "sweep", "ids.yaml", "--on", "serial")

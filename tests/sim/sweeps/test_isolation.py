@@ -99,6 +99,12 @@ def _files(user_folder):
     user_folder.write("limits.py", "N = 0")
 
 
+@pytest.fixture
+def _without_fork(monkeypatch):
+    """Make the runs of a serial sweep share this process, as on Windows."""
+    monkeypatch.setattr("priomon_sim.sweeps.isolation.HAS_FORK", False)
+
+
 def open_pool(on="serial"):
     return closing(make_pool(load_plan(Path("study.yaml")).base, on, 1))
 
@@ -129,10 +135,17 @@ def draw(seeds, on="serial"):
 
 
 @pytest.mark.parametrize("kind", VARIABLES)
+@pytest.mark.usefixtures("_without_fork")
 def test_run_sees_no_state_of_earlier_runs(user_folder, kind):
     user_folder.write_protocol("n", *VARIABLES[kind])
     with open_pool() as pool:
         assert answers(pool) == [1, 1, 1]
+
+
+@pytest.mark.parametrize("kind", HIDDEN)
+def test_python_sweep_gives_each_run_its_own_process(user_folder, kind):
+    user_folder.write_protocol("n", *HIDDEN[kind])
+    assert sweep(grid={"nodes": [2, 3]}) == [1, 1]
 
 
 @pytest.mark.parametrize("kind", HIDDEN)
@@ -170,6 +183,7 @@ def test_worker_keeps_shared_state(user_folder):
 
 
 @pytest.mark.parametrize("kind", HIDDEN)
+@pytest.mark.usefixtures("_without_fork")
 def test_sweep_in_the_callers_process_warns_of_state_that_leaked(user_folder, capsys, kind):
     user_folder.write_protocol("n", *HIDDEN[kind])
     # The first point has no code of the user's, so repeating it would show nothing.
@@ -182,6 +196,7 @@ def test_sweep_in_the_callers_process_warns_of_state_that_leaked(user_folder, ca
 
 
 @pytest.mark.parametrize("kind", HIDDEN)
+@pytest.mark.usefixtures("_without_fork")
 def test_sweep_names_what_it_cannot_restore_instead_of_repeating_a_run(user_folder, capsys, kind):
     user_folder.write_protocol("print('ran') or n", *HIDDEN[kind])
     result = sim.sweep("study.yaml", seeds=2, quiet=True)
@@ -191,6 +206,7 @@ def test_sweep_names_what_it_cannot_restore_instead_of_repeating_a_run(user_fold
     assert "could not be restored" in repr(result)
 
 
+@pytest.mark.usefixtures("_without_fork")
 def test_warning_returns_if_checking_stored_runs_has_left_the_state(user_folder, capsys):
     user_folder.write_protocol("n", HIDDEN["queue"][0], "n = int(Q.empty()); Q.put(0)")
     for _ in range(2):
@@ -200,6 +216,7 @@ def test_warning_returns_if_checking_stored_runs_has_left_the_state(user_folder,
 
 
 @pytest.mark.parametrize("setting", ["auto", "isolated"])
+@pytest.mark.usefixtures("_without_fork")
 def test_sweep_without_leaks_gets_no_warning(user_folder, capsys, setting):
     top = """
 import abc, csv, dataclasses, enum, logging, re, struct, threading, typing
@@ -230,6 +247,7 @@ def test_random_numbers_depend_only_on_the_seed(user_folder, top, expression):
     user_folder.write("dice.py", "import random; G = random.Random(1)")
     user_folder.write_protocol(expression, f"import random, numpy\n{top}")
     first, second = draw([1, 2])
+    assert sim.run("study.yaml", seed=2, quiet=True).custom_measures["answer"]["max"] == second
     user_folder.forget()
     assert first != second and draw([2, 1, 1]) == [second, first, first]
 
@@ -241,6 +259,7 @@ def test_all_back_ends_draw_the_same_numbers(user_folder):
     assert draw([1, 2]) == draw([1, 2], "processes") == draw([1, 2], "dask")
 
 
+@pytest.mark.usefixtures("_without_fork")
 def test_run_may_seed_a_generator_and_the_caller_gets_it_back_unchanged(user_folder):
     user_folder.write_protocol("G.random()", "import random; G = random.Random(1)", "G.seed(7)")
     assert draw([1, 2]) == [Random(7).random()] * 2
@@ -249,7 +268,7 @@ def test_run_may_seed_a_generator_and_the_caller_gets_it_back_unchanged(user_fol
 
 def test_single_run_draws_the_global_numbers_of_a_sweep(user_folder):
     user_folder.write_protocol("random.random()", "import random")
-    run = sim.run("study.yaml", quiet=True, shared_state=False)
+    run = sim.run("study.yaml", quiet=True)
     assert [run.custom_measures["answer"]["max"]] == sweep()
 
 
@@ -266,15 +285,15 @@ def test_isolated_run_repeats_the_run_of_a_sweep_over_classes(user_folder):
         assert run.custom_measures["answer"]["max"] == swept
 
 
-def test_single_run_keeps_the_callers_seed_by_default(user_folder):
+def test_single_run_keeps_the_callers_seed_with_shared_state(user_folder):
     user_folder.write_protocol("random.random()", "import random")
     with seeded_globally(0):  # restores the global generator afterwards
         random.seed(7)
-        run = sim.run("study.yaml", quiet=True)
+        run = sim.run("study.yaml", quiet=True, shared_state=True)
     assert run.custom_measures["answer"]["max"] == Random(7).random()
 
 
-def test_command_keeps_the_seed_of_the_users_module_by_default(user_folder):
+def test_command_keeps_the_seed_of_the_users_module_only_with_shared_state(user_folder):
     user_folder.write_protocol("random.random()", "import random; random.seed(7)")
 
     def answer(*arguments):
@@ -282,10 +301,11 @@ def test_command_keeps_the_seed_of_the_users_module_by_default(user_folder):
         return json.loads(result.stdout)["custom_measures"]["answer"]["max"]
 
     with seeded_globally(0):
-        assert answer("study.yaml") == Random(7).random()
-        assert [answer("study.yaml", "--set", "shared_state=false")] == sweep()
+        assert answer("study.yaml", "--set", "shared_state=true") == Random(7).random()
+        assert [answer("study.yaml")] == sweep()
 
 
+@pytest.mark.usefixtures("_without_fork")
 def test_library_keeps_what_it_sets_itself(user_folder, monkeypatch):
     monkeypatch.setattr(tempfile, "tempdir", None)
     user_folder.write_protocol("len(tempfile.gettempdir())", "import tempfile")
@@ -319,7 +339,7 @@ def log(size):
     user_folder.write_protocol("log(self.cluster_size)", top)
     study = import_module("study")
     with study.FILE, closing(study.DB), study.THREADS:
-        assert sweep(grid={"nodes": [2, 3]}) == [2, 3]
+        assert sweep(grid={"nodes": [2, 3]}, shared_state=True) == [2, 3]
         assert study.DB.execute("SELECT * FROM log").fetchall() == [(2,), (3,)]
     assert gzip.decompress(Path("log.gz").read_bytes()).split() == [b"size", b"2", b"3"]
 
