@@ -2,6 +2,7 @@
 
     episode:INCIDENT           an `Episode`
     sent:INCIDENT<tab>CHANNEL  a `Receipt`
+    moved:CHANNEL              the channel got a new address, and kept its receipts
     SCOPEtold INCIDENT         a record, "STATE TIMES SEVERITY SINCE NODE"; also with "told:"
 
 The ledger follows the store's changes, and keeps only the open episodes parsed, so resolved
@@ -26,7 +27,7 @@ from priomon_core.shared.entry import FOREVER, MAX_ENTRY_BYTES, MAX_LIFE_SECONDS
 from priomon_core.shared.kinds import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
 from priomon_core.shared.store import Change
 
-EPISODE, RECEIPT = "episode:", "sent:"
+EPISODE, RECEIPT, MOVED = "episode:", "sent:", "moved:"
 RESOLVED_TTL_NS = MAX_INCIDENT_DOWNTIME_SECONDS * SECOND
 OLDER_RULE_VERSION = "older"  # a record does not say which version of its rule has fired
 _SENT_STATES = ("firing", "handed-on")  # of a record
@@ -179,15 +180,22 @@ class Ledger:
         return max((stamp for receipt, stamp in receipts if receipt.phase == phase), default=None)
 
     def last_delivery(self, channel: str, now: int) -> int | None:
-        """Return when any node last sent an alert to a channel (ns), if that is still recorded."""
+        """Return when any node last sent an alert to a channel's address (ns), if that is known."""
+        moved = self.store.get(MOVED + channel, now)
         suffix = f"\t{channel}"
         keys = [key for key in self.store.all_keys() if key.endswith(suffix)]
         times = []
         for entry in filter(None, (self.store.get(key, now) for key in keys)):
+            if moved is not None and entry.counter < moved.counter:
+                continue
             receipt = Receipt.from_text(entry.text)
             if receipt is not None and receipt.severity != UNCONFIRMED:
                 times.append(_stamp(entry, now).at)
         return max(times, default=None)
+
+    def note_new_address(self, channel: str, now: int) -> None:
+        """Record that a channel's receipts so far say nothing about its address."""
+        self.store.put({MOVED + channel: "moved"}, now, MAX_LIFE_SECONDS * SECOND)
 
     def put_episodes(self, episodes: Mapping[str, Episode], now: int) -> None:
         """Write episodes, by incident. Raises `SettingError` or its subclass `StoreFullError`."""

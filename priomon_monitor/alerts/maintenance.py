@@ -58,6 +58,11 @@ class Plan:
         start = f"{self.cron} {self.timezone}" if self.cron else self.at
         return blake2b(f"{self.silence.key} {start}".encode(), digest_size=4).hexdigest()
 
+    @property
+    def is_planned(self) -> bool:
+        """Whether it has a start. One without is never stored, and stands for a plain silence."""
+        return self.at is not None or bool(self.cron)
+
     def window(self, unix_now: float) -> Window | None:
         """Return the window that is open, or else the next one, or None if all are over."""
         after = max(unix_now - self.silence.seconds, self.skip_until)

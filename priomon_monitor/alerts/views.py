@@ -132,8 +132,8 @@ def _describe_ends(rule: Rule, machines: Iterable[Machine]) -> str | None:
 def list_channels(dispatcher: Dispatcher, shared: SharedConfig, is_admin: bool) -> list[Json]:
     """Return the result of `Dispatcher.status` for all channels, with further keys.
 
-    They are `label`, `filter`, `filter_text`, `quiet_hours`, `name`, `delivered_seconds`, and `id`,
-    which is None for a channel that only this machine has.
+    They are `kind`, `label`, `filter`, `filter_text`, `quiet_hours`, `name`, `delivered_seconds`,
+    and `id`, which is None for a channel that only this machine has.
     """
     ids = {channel: key for key, channel in shared.channels.items()}
     channels = dispatcher.channels
@@ -141,6 +141,7 @@ def list_channels(dispatcher: Dispatcher, shared: SharedConfig, is_admin: bool) 
         {
             **status,
             "id": ids.get(channel),
+            "kind": channel.name,
             "label": shared.label(channel),
             "filter": channel.filter.to_json(),
             "filter_text": str(channel.filter),

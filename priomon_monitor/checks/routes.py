@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
+from starlette.responses import Response
 
+from priomon_core.cluster.votes import Outcome
 from priomon_core.errors import FieldError
 from priomon_core.state.identity import truncate_utf8
 from priomon_monitor.checks.definitions import (
@@ -19,14 +21,17 @@ from priomon_monitor.checks.definitions import (
 )
 from priomon_monitor.checks.listing import list_check_rows
 from priomon_monitor.checks.prometheus import check_families
+from priomon_monitor.checks.removal import remove_subject
+from priomon_monitor.checks.shared_rows import shared_check_row
 from priomon_monitor.checks.views import CheckView
+from priomon_monitor.configuration.edits import pop_flag, refuse_clash
 from priomon_monitor.configuration.names import MAX_NAME_BYTES
 from priomon_monitor.configuration.service import Configuration
 from priomon_node.cluster.encrypted_table import MAX_RECORD_BYTES
 from priomon_node.network.tokens import Permission
 from priomon_node.runtime.types import Json
 from priomon_node.settings.values import SettingsError, suggest_name, truncate_problems
-from priomon_node.web.endpoints import RejectedField, endpoint, is_admin, read_json_body
+from priomon_node.web.endpoints import endpoint, is_admin, read_json_body
 from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
@@ -77,74 +82,57 @@ class ChecksApi:
         }
 
     @endpoint("POST /v1/checks")
-    async def add_check(self, request: Request) -> Json:
+    async def add_check(self, request: Request) -> Json | Response:
         """Add a check, and return its first results: {"target": "https://example.org/"}.
 
         "name" and the other keys of a definition are optional. Changing an existing check needs
-        "replace": true. With ?unless_failing=1, a check that passes on no machine is taken back
-        before it can raise an alert, and "saved" is false.
+        "replace": true. With ?unless_failing=1, a check that passes on no machine is not saved.
         """
         fields = await read_json_body(request)
-        may_replace = _pop_flag(fields, "replace")
+        may_replace = pop_flag(fields, "replace")
         name = fields.pop("name", None)
         definition = parse_definition(fields, None if name is None else str(name))
         if name is None:
             definition = replace(definition, name=self._choose_name(definition))
-        catalog = self._service.catalog
-        if catalog.definitions.get(definition.name, definition) != definition and not may_replace:
-            raise RejectedField(
-                409,
-                "name",
-                f"a different check named {definition.name} exists; choose another name, "
-                "or change it with `priomon check add --replace`",
-            )
-        previous = catalog.definitions.get(definition.name)
-        warnings = self._save(definition)
-        stored = catalog.get(definition.name)
-        row = await self._service.first_results(stored.name)
-        is_rejected = (
-            request.query_params.get("unless_failing") == "1"
-            and _fails_everywhere(row)
-            and not (previous is not None and previous.probes_like(stored))
-            and catalog.get(stored.name).revision == stored.revision  # nobody has changed it since
+        name, catalog = definition.name, self._service.catalog
+
+        def clashes() -> bool:
+            return not may_replace and catalog.definitions.get(name, definition) != definition
+
+        rejection = None if clashes() else await self._try_out(request, definition)
+        if clashes():  # also if somebody has added one during the trial
+            advice = "choose another name, or change that check with Edit or --replace"
+            return refuse_clash("name", f"a different check named {name} exists; {advice}", name)
+        return {"replaced": name in catalog.definitions} | (
+            rejection or await self._save(definition)
         )
-        if is_rejected and previous is None:
-            self._configuration.change("checks", remove=[stored.name])
-        elif is_rejected and previous is not None:
-            self._save(previous)
-        return {
-            "check": row,
-            "saved": not is_rejected,
-            "replaced": previous is not None,
-            "warnings": [] if is_rejected else warnings,
-        }
 
     @endpoint("PATCH /v1/checks/{name}")
     async def edit_check(self, request: Request) -> Json:
         """Change some fields of a shared check, and return its first results: {"every": "5m"}.
 
-        null or "" resets a field to its default.
+        null or "" resets a field to its default. ?unless_failing=1 works as for a new check.
         """
         changes = await read_json_body(request)
-        name = request.path_params["name"]
+        name, catalog = request.path_params["name"], self._service.catalog
         if self._find_section(request) != "checks":
             raise HTTPException(409, f"{name} is a heartbeat; change it with `priomon heartbeat`")
         if changes.pop("name", name) != name:
             raise FieldError("name", f"to rename the check, run `priomon rename {name} NEW`")
-        warnings = self._save(self._service.catalog.with_changes(name, changes))
-        return {"check": await self._service.first_results(name), "warnings": warnings}
+        rejection = await self._try_out(request, catalog.with_changes(name, changes))
+        # Somebody may have changed the check during the trial.
+        return rejection or await self._save(catalog.with_changes(name, changes))
 
     @endpoint("DELETE /v1/checks/{name}")
     def remove_check(self, request: Request) -> Json:
-        """Remove a shared check or a heartbeat."""
-        name = request.path_params["name"]
-        self._configuration.change(self._find_section(request), remove=[name])
-        return {"removed": name}
+        """Remove a shared check or a heartbeat, and the dependencies on it and its silences."""
+        name, key = request.path_params["name"], self._find_section(request)
+        return remove_subject(self._configuration, self._agent, key, name)
 
     @endpoint("POST /v1/checks/{name}/pause")
     async def pause_check(self, request: Request) -> Json:
         """Pause a shared check or a heartbeat, or resume it with {"paused": false}."""
-        paused = _pop_flag(await read_json_body(request), "paused", default=True)
+        paused = pop_flag(await read_json_body(request), "paused", default=True)
         key = self._find_section(request)
         item = self._configuration.plan().current[key][request.path_params["name"]]
         self._configuration.change(key, [replace(item, paused=paused)])
@@ -170,7 +158,7 @@ class ChecksApi:
         "prune": true removes all other shared checks, and "dry_run": true changes nothing.
         """
         body = await read_json_body(request, MAX_DEFINITIONS_BYTES)
-        prune, dry_run = _pop_flag(body, "prune"), _pop_flag(body, "dry_run")
+        prune, dry_run = pop_flag(body, "prune"), pop_flag(body, "dry_run")
         checks = body.pop("checks", None)
         if body or not isinstance(checks, dict):
             expected = '{"checks": {NAME: DEFINITION}, "prune": false, "dry_run": false}'
@@ -195,10 +183,25 @@ class ChecksApi:
             "warnings": plan.find_warnings(),
         }
 
-    def _save(self, definition: CheckDefinition) -> list[str]:
-        """Add or replace a check, and return any warnings. Raises `SettingError`."""
+    async def _try_out(self, request: Request, definition: CheckDefinition) -> Json | None:
+        """Return the answer for a check that fails its trial, if the request asks for one."""
+        check = self._service.catalog.prepare(definition)
+        stored = self._service.catalog.definitions.get(check.name)
+        if request.query_params.get("unless_failing") != "1" or (
+            stored and stored.probes_like(check)
+        ):
+            return None
+        self._configuration.change("checks", [check], dry_run=True)  # report mistakes at once
+        verdict = await self._service.trials.try_out(check)
+        if not verdict.ballots or verdict.votes(Outcome.PASSING):
+            return None
+        return {"check": shared_check_row(check, verdict, True), "saved": False, "warnings": []}
+
+    async def _save(self, definition: CheckDefinition) -> Json:
+        """Add or replace a check, and return the answer with its first results."""
         prepared = self._service.catalog.prepare(definition)
-        return self._configuration.change("checks", [prepared]).find_warnings()
+        result = self._configuration.change("checks", [prepared]).report_result()
+        return {"check": await self._service.first_results(prepared.name), "saved": True, **result}
 
     def _find_row(self, request: Request) -> CheckView:
         """Return the check named in the request's path, or raise a 404.
@@ -234,22 +237,9 @@ class ChecksApi:
         return _unused_name(definition.name, taken)
 
 
-def _fails_everywhere(row: CheckView) -> bool:
-    """Return whether some machines were to probe a check, and none has reported a success."""
-    states = {result["state"] for result in row["results"]}
-    return bool(states) and states.isdisjoint({"up", "warning"})
-
-
 def _unused_name(stem: str, taken: Container[str]) -> str:
     """Return `stem`, or else the first of STEM-2, STEM-3 and so on that is not taken."""
     if stem not in taken:
         return stem
     short_stem = truncate_utf8(stem, MAX_NAME_BYTES - len("-999"))
     return next(name for number in count(2) if (name := f"{short_stem}-{number}") not in taken)
-
-
-def _pop_flag(body: Json, key: str, default: bool = False) -> bool:
-    value = body.pop(key, default)
-    if not isinstance(value, bool):
-        raise HTTPException(400, f"{key}: expected true or false")
-    return value

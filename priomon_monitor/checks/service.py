@@ -34,6 +34,7 @@ from priomon_monitor.checks.probing import run_probe
 from priomon_monitor.checks.recording import subject_kind
 from priomon_monitor.checks.scheduler import Scheduler
 from priomon_monitor.checks.shared_rows import StateTimes, shared_check_row
+from priomon_monitor.checks.trials import RESULT_POLL_SECONDS, RESULT_WAIT_SECONDS, Trials
 from priomon_monitor.checks.uptime import UptimeLog
 from priomon_monitor.checks.verdicts import VerdictTable
 from priomon_monitor.checks.views import CheckView
@@ -44,9 +45,6 @@ from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.probes.result import Cause, ProbeResult
 from priomon_node.settings.rules import matches
 
-# How long `first_results` waits beyond the check's timeout, for the definition and votes to travel.
-RESULT_WAIT_SECONDS = 15.0
-RESULT_POLL_SECONDS = 0.2
 # A state that is reached this soon after the agent's start probably began before it.
 STARTUP_NS = 60 * SECOND
 # A machine's last vote keeps an alert open for at least this long, so that a reboot or an upgrade
@@ -87,6 +85,12 @@ class CheckService:
         self._scheduler = Scheduler(agent, self._probe, connectivity)
         self._policy = policy
         self._run_probe = probe or partial(run_probe, fallback=self.address_of_member)
+        self.trials = Trials(
+            agent,
+            keyring,
+            lambda: evaluator.machines,
+            lambda check: self._run_probe(check, self._policy),
+        )
         self._slowest: dict[str, float] = {}  # seconds, by check
         self._saw_majority = True
         self._published: object = None  # the inputs of the last `_publish`
@@ -124,6 +128,7 @@ class CheckService:
             return  # a stopped agent receives no messages, so its view of the cluster is stale
         sees_majority = self._may_judge()
         self._publish()
+        self.trials.poll()
         self._scheduler.update(*self._read())
         if sees_majority != self._saw_majority:
             self._saw_majority = sees_majority

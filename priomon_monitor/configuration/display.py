@@ -8,11 +8,13 @@ from priomon_node.runtime.types import Json
 
 
 def print_replaced(response: Json) -> None:
-    """Name each value that the `changes` of a response have replaced, on standard error."""
+    """Name what the `changes` of a response have replaced or removed, on standard error."""
     for change in response.get("changes", ()):
         if change["action"] == "change" and change["fields"]:
             fields = (f"{key}: {format_difference(it)}" for key, it in change["fields"].items())
             click.echo(f"changed the {change['item']}: {'; '.join(fields)}", err=True)
+        elif change["action"] == "remove":
+            click.echo(f"removed the {change['item']}", err=True)
 
 
 def format_difference(field: Json) -> str:

@@ -78,6 +78,8 @@ class HeartbeatAlerts:
         name, pings = heartbeat.name, self._service.pings(heartbeat)
         is_first_hand = self._service.was_pinged_on_this_side(heartbeat)
         if failure := self._service.status(heartbeat).failure:
+            if self._service.awaits_output(heartbeat, pings):
+                return Unknown("the run's output has not arrived")
             details = self._service.describe_failure(heartbeat)
             return Holds(Statement(name, failure, details), is_first_hand=is_first_hand)
         if pings.is_new:  # an earlier heartbeat with this name failed

@@ -11,6 +11,7 @@ from starlette.middleware import Middleware
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 
+from priomon_monitor.checks.removal import remove_subject
 from priomon_monitor.configuration.edits import pop_flag, refuse_clash
 from priomon_monitor.configuration.service import Configuration
 from priomon_monitor.heartbeats import ping_requests
@@ -164,8 +165,7 @@ class HeartbeatsApi:
     def remove_heartbeat(self, request: Request) -> Json:
         """Remove a heartbeat. Its URL stops working."""
         name = request.path_params["name"]
-        self._configuration.change("heartbeats", remove=[name])
-        return {"removed": name}
+        return remove_subject(self._configuration, self._agent, "heartbeats", name)
 
     @endpoint("POST /v1/heartbeats/{name}/pause")
     async def pause_heartbeat(self, request: Request) -> Json:

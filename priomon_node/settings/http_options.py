@@ -33,11 +33,14 @@ def _parse_conditions(raw: RawValue) -> tuple[Condition, ...]:
     return tuple(parse_condition(parse_text(item)) for item in list_items(raw))
 
 
+def _expand_range(match: re.Match[str]) -> str:
+    return " ".join(map(str, range(int(match[1]), int(match[2]) + 1))) or match[0]
+
+
 def _parse_statuses(raw: RawValue) -> tuple[int, ...]:
-    """Parse HTTP status codes, given as a list or separated by commas."""
-    codes = [
-        code for item in list_items(raw) for code in parse_text(item).replace(",", " ").split()
-    ]
+    """Parse HTTP status codes, or ranges of them, as a list or separated by commas."""
+    text = " ".join(map(parse_text, list_items(raw)))
+    codes = re.sub(r"\b(\d{3}) *(?:-|to) *(\d{3})\b", _expand_range, text).replace(",", " ").split()
     if not codes or not all(re.fullmatch(r"[2-5][0-9][0-9]", code) for code in codes):
         found = ", ".join(codes) or "none"
         raise SettingError(f"expected status codes such as 401 or [200, 401], found {found}")
@@ -66,7 +69,7 @@ class HttpOptions:
 
     status: tuple[int, ...] = declare(
         _STATUSES,
-        "The HTTP statuses to accept, such as 200,401.",
+        "The HTTP statuses to accept, such as 200,401 or 200-299,401.",
         default=(),
         default_text="200 to 299",
     )

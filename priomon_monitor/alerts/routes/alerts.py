@@ -6,10 +6,15 @@ from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
+from starlette.responses import Response
 
 from priomon_core.errors import FieldError
 from priomon_monitor.alerts import views
+from priomon_monitor.alerts.shared_config import read_scope
+from priomon_monitor.alerts.shared_store import describe_scope
+from priomon_monitor.configuration.edits import pop_flag, refuse_clash
 from priomon_node.runtime.types import Json
+from priomon_node.settings.rules import Rule
 from priomon_node.settings.values import SettingsError
 from priomon_node.web.endpoints import endpoint, is_admin, read_json_body
 from priomon_node.web.registry import Registry
@@ -49,27 +54,43 @@ class AlertsApi:
         }
 
     @endpoint("POST /v1/alerts/rules")
-    async def change_rules(self, request: Request) -> Json:
+    async def change_rules(self, request: Request) -> Json | Response:
         """Change a rule: {"rule": "memory_full", "above": 90} or {"remove": "memory_full"}.
 
-        Both forms accept "nodes" and "subjects".
+        Both forms accept "nodes" and "subjects". With "replace": false, the rule must be new.
         """
         body = await read_json_body(request)
-        shared = self._shared
-        warnings: list[str] = []
+        may_replace = pop_flag(body, "replace", default=True)
         match body:
             case {"remove": str(name)}:
-                shared.remove_rule(name, body.get("nodes", ()), body.get("subjects", ()))
+                self._shared.remove_rule(name, body.get("nodes", ()), body.get("subjects", ()))
+                return {"rules": self._rules(), "warnings": []}
             case {"rule": str()}:
-                try:
-                    warnings = shared.set_rule(body)
-                except FieldError:
-                    raise  # the response names the field
-                except SettingsError as error:
-                    raise HTTPException(400, "; ".join(error.problems)) from None
-            case _:
-                raise HTTPException(400, 'expected {"rule": name, ...} or {"remove": name}')
-        return {"rules": self._rules(), "warnings": warnings}
+                return self._set_rule(body, may_replace)
+        raise HTTPException(400, 'expected {"rule": name, ...} or {"remove": name}')
+
+    def _set_rule(self, body: Json, may_replace: bool) -> Json | Response:
+        """Add or change a rule. `replaced` in the answer has the values that it no longer has."""
+        wanted = read_scope(body)
+        self._shared.apply()
+        before = self._find_rule(wanted)
+        if before and not may_replace:
+            reason = f"the rule {describe_scope(wanted)} exists; choose another name, or edit it"
+            return refuse_clash("rule", reason, before)
+        try:
+            warnings = self._shared.set_rule(body, inherits=may_replace)
+        except FieldError:
+            raise  # the response names the field
+        except SettingsError as error:
+            raise HTTPException(400, "; ".join(error.problems)) from None
+        after = self._find_rule(wanted)
+        replaced = {key: value for key, value in before.items() if after.get(key) != value}
+        return {"rules": self._rules(), "replaced": replaced, "warnings": warnings}
+
+    def _find_rule(self, wanted: Rule) -> Json:
+        """Return the row of the rule that is in effect for a scope, or {}."""
+        rows = zip(self._evaluator.rules, self._rules(), strict=True)
+        return next((row for rule, row in rows if rule.scope == wanted.scope), {})
 
     def _channels(self, request: Request) -> list[Json]:
         return views.list_channels(self._dispatcher, self._shared, is_admin(request))

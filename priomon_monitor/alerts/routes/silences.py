@@ -9,11 +9,15 @@ from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
+from starlette.responses import Response
 
 from priomon_core.errors import FieldError, SettingError
+from priomon_core.formatting import format_duration, format_exact_duration
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_monitor.alerts import maintenance, views
+from priomon_monitor.alerts.maintenance import Plan
 from priomon_monitor.alerts.sections.silences import SilenceSection
+from priomon_monitor.alerts.silence_fields import MAX_DAYS
 from priomon_monitor.alerts.silences import (
     Silence,
     active_silences,
@@ -21,6 +25,7 @@ from priomon_monitor.alerts.silences import (
     start_silence,
     validate_silence,
 )
+from priomon_monitor.configuration.edits import pop_flag, refuse_clash
 from priomon_monitor.configuration.service import Configuration
 from priomon_node.network.tokens import Permission
 from priomon_node.runtime.types import Json
@@ -59,11 +64,12 @@ class SilencesApi:
         return listed | {"may_change": request.auth is Permission.COMMAND}
 
     @endpoint("POST /v1/silences")
-    async def change_silence(self, request: Request) -> Json:
+    async def change_silence(self, request: Request) -> Json | Response:
         """Add a silence: {"nodes": "db-*", "seconds": 7200, "reason": "upgrade"}.
 
         "subject" and "rule" narrow it down, and "at" or "cron" plan it. 0 seconds ends what is in
-        effect, and "remove" removes plans.
+        effect, and "remove" removes plans. A silence with the same target and start is only ever
+        extended, unless "replace" is true. If that is false, the request is refused.
         """
         body = await read_json_body(request)
         silences = self._read_silences(body)
@@ -73,14 +79,12 @@ class SilencesApi:
         elif silences[0].seconds == 0:
             self._end(silences)
         else:
-            for silence in silences:
-                if typo := views.find_typo(self._agent, self._evaluator, silence):
-                    raise RejectedField(404, typo.field, typo.message)
-                validate_silence(silence)
-            if any(body.get(key) for key in SCHEDULE_KEYS):
-                result = self._plan(silences, {key: body.get(key) for key in SCHEDULE_KEYS})
-            else:
-                self._start(silences)
+            may_replace = pop_flag(body, "replace") if "replace" in body else None
+            plans = self._prepare(silences, {key: body.get(key) for key in SCHEDULE_KEYS})
+            existing = [self._find_existing(plan) for plan in plans]
+            if may_replace is False and (clash := next(filter(None, existing), None)):
+                return self._refuse(clash)
+            result = self._save(plans, existing, bool(may_replace))
         self._agent.flush()
         return views.list_silences(self._agent) | result
 
@@ -93,7 +97,7 @@ class SilencesApi:
             expected = '{"nodes": pattern, "seconds": number, "reason": text}'
             raise HTTPException(400, f"expected {expected}")
         if not 0 <= seconds <= MAX_LIFE_SECONDS:
-            raise FieldError("seconds", f"expected 0 to {MAX_LIFE_SECONDS}, found {seconds}")
+            raise FieldError("seconds", f"expected a length of up to {MAX_DAYS} days")
         subject = normalize_mount_point(str(body.get("subject") or ""))
         rule = str(body.get("rule") or "")
         return [Silence(target, seconds, reason, subject, rule) for target in targets]
@@ -105,13 +109,14 @@ class SilencesApi:
             return [text]
         return list(dict.fromkeys(filter(None, map(str.strip, _SEPARATOR.split(text)))))
 
-    def _start(self, silences: Sequence[Silence]) -> None:
-        agent = self._agent
-        for nodes, seconds, reason, subject, rule in silences:
-            start_silence(agent.node, nodes, seconds, reason, agent.now_ns(), subject, rule)
-
-    def _plan(self, silences: Sequence[Silence], schedule: Json) -> Json:
-        """Store a plan for each silence, and return their ids with any warnings."""
+    def _prepare(self, silences: Sequence[Silence], schedule: Json) -> list[Plan]:
+        """Validate silences, and return a plan for each. Without a schedule, it has no start."""
+        for silence in silences:
+            if typo := views.find_typo(self._agent, self._evaluator, silence):
+                raise RejectedField(404, typo.field, typo.message)
+            validate_silence(silence)
+        if not any(schedule.values()):
+            return list(map(Plan, silences))
         unix_now = self._agent.unix_time()
         plans = []
         for nodes, seconds, reason, subject, rule in silences:
@@ -119,13 +124,48 @@ class SilencesApi:
             plans.append(maintenance.parse_plan(fields | schedule | {"rule": rule}, unix_now))
         if any(map(self._section.is_over, plans)):
             raise FieldError("at", "this maintenance would be over already")
-        self._configuration.change("silences", plans)
-        warnings = dict.fromkeys(
-            text for plan in plans for text in self._section.find_warnings(plan)
-        )
-        return {"planned": [plan.id for plan in plans], "warnings": list(warnings)}
+        return plans
 
-    def _plans_of(self, silence: Silence) -> list[maintenance.Plan]:
+    def _find_existing(self, plan: Plan) -> Plan | None:
+        """Return the silence that has the same target and start."""
+        running = map(Plan, active_silences(self._agent.node, self._agent.now_ns()))
+        return next(
+            (each for each in (*running, *self._section.read()) if each.id == plan.id), None
+        )
+
+    def _refuse(self, clash: Plan) -> Response:
+        existing = clash.silence._asdict()
+        if clash.is_planned:
+            plans = views.list_silences(self._agent)["maintenance"]
+            existing = next(each for each in plans if each["id"] == clash.id)
+        return refuse_clash("nodes", f"{_describe(clash)}; edit that silence instead", existing)
+
+    def _save(
+        self, wanted: Sequence[Plan], existing: Sequence[Plan | None], may_shorten: bool
+    ) -> Json:
+        """Start or plan silences. Return the ids of the plans, and what became of existing ones."""
+        agent, plans, warnings = self._agent, [], []
+        for plan, old in zip(wanted, existing, strict=True):
+            if old is None:
+                plans.append(plan)
+            elif may_shorten:  # an edit, which leaves an ended window closed
+                plans.append(replace(old, silence=plan.silence))
+            elif old.silence.seconds > plan.silence.seconds:
+                warnings.append(f"{_describe(old)}, and stays so; to shorten that, end it first")
+            else:
+                silence = plan.silence._replace(reason=plan.silence.reason or old.silence.reason)
+                plans.append(replace(plan, silence=silence))
+                if silence != old.silence:
+                    warnings.append(f"{_describe(old)}; this replaces that silence")
+        if not wanted[0].is_planned:
+            for nodes, seconds, reason, subject, rule in (plan.silence for plan in plans):
+                start_silence(agent.node, nodes, seconds, reason, agent.now_ns(), subject, rule)
+            return {"warnings": warnings}
+        self._configuration.change("silences", plans)
+        warnings += dict.fromkeys(it for plan in plans for it in self._section.find_warnings(plan))
+        return {"planned": [plan.id for plan in wanted], "warnings": warnings}
+
+    def _plans_of(self, silence: Silence) -> list[Plan]:
         plans = maintenance.list_plans(self._agent.node.stores.config, self._agent.now_ns())
         return [plan for plan in plans if plan.silence.key == silence.key]
 
@@ -159,3 +199,11 @@ class SilencesApi:
                 raise HTTPException(404, f"{which} is planned for {str(silence)!r}")
             plans += found
         self._configuration.change("silences", remove=[*map(self._section.label, plans)])
+
+
+def _describe(plan: Plan) -> str:
+    silence = plan.silence
+    text = f"{silence} is already silenced for {format_duration(silence.seconds)}"
+    if plan.is_planned:
+        text = f"{silence} already has a silence of {format_exact_duration(silence.seconds)} then"
+    return f"{text} ({silence.reason})" if silence.reason else text

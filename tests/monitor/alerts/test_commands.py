@@ -158,12 +158,10 @@ def test_rule_with_a_metric_and_a_threshold_is_defined_anew(alerts: Callable[...
     alerts("rule", "busy", "critical", "--metric", "cpu", "--above", "90", "--for", "10m")
     changed = alerts("rule", "busy", "--above", "80")
     assert "critical  cpu is 80% or above, for 10 min" in changed.stdout
-    assert changed.stderr == ""
+    assert changed.stderr == "the rule busy no longer has --above 90\n"
     anew = alerts("rule", "busy", "--metric", "cpu", "--below", "1")
     assert anew.stdout == "busy  warning   cpu is 1% or below, set for the cluster\n"
-    assert (
-        anew.stderr == "the rule busy is defined anew, without critical, --above 80, --for 10 min\n"
-    )
+    assert anew.stderr == "the rule busy no longer has critical, --above 80, --for 10 min\n"
     assert alerts("rule", "busy", "--metric", "cpu", "--below", "2").stderr == ""
 
 

@@ -190,7 +190,7 @@ def test_admin_sets_up_a_check_a_heartbeat_a_channel_and_maintenance(admin, clus
         admin.until("dialog h2", "Let backup report its runs")
         inspect(admin, "ping")
         line = admin.read("dialog .command ~ .command code")
-        for command, state in (("false", "down"), ("true", "up")):
+        for command, state in (("false | cat", "down"), ("cd / && true", "up")):
             job = line.removeprefix("0 3 * * * ").replace("COMMAND", command)
             subprocess.run(["sh", "-c", job], check=True, env={"PATH": os.defpath})
             assert cluster.get("/v1/heartbeats", "heartbeats")[0]["state"] == state
@@ -282,12 +282,16 @@ def test_heartbeat_is_edited_but_never_replaced_by_a_new_one(admin, cluster):
     until_listed(admin, "main", "sync")
     admin.press("Add heartbeat")
     fill(admin, name="sync", every="2h\n")
-    until_error_at(admin, "name", "a check or heartbeat is named sync")
+    until_error_at(admin, "name", "a heartbeat named sync exists")
+    admin.press("Edit the existing one")
+    admin.until("dialog h2", "Edit sync")
+    fill(admin, every="1d\n")
+    until(lambda: find_sync()["grace_seconds"] == 3600)
     admin.open("/#check=sync")
     admin.press("Edit")
     fill(admin, grace="20m\n")
     until(lambda: find_sync()["grace_seconds"] == 1200)
-    assert (find_sync()["every_seconds"], find_sync()["ping_path"]) == (3600, before["ping_path"])
+    assert (find_sync()["every_seconds"], find_sync()["ping_path"]) == (86400, before["ping_path"])
 
 
 def test_warning_about_a_new_heartbeat_comes_before_its_url(admin):
@@ -391,7 +395,7 @@ def test_silence_is_ended_and_a_plan_is_moved(admin, cluster):
     go_to(admin, "settings")
     admin.press("Add silence")
     fill(admin, nodes="pi\n")
-    until_listed(admin, "#silences", "Silenced for another 60 min")
+    until_listed(admin, "#silences", "Silenced until")
     press_labelled(admin, "End pi")
     admin.press("End silence")
     until(lambda: "Silenced" not in admin.read("#silences"))
@@ -444,3 +448,70 @@ def test_check_shows_its_dependencies_and_the_number_that_fails(admin, cluster):
         until_listed(admin, "main", "queue was 250")
         assert "Depends on nas" in admin.read("main")
         inspect(admin, "failing-check")
+
+
+def send(cluster, method, path, body=None):
+    """Make a change as another admin."""
+    with closing(Client(cluster.url, cluster.password)) as client:
+        key = {"checks": "removed" if method == "DELETE" else "check", "alerts": "warnings"}
+        return client.request(method, f"/v1/{path}", key[path.split("/")[0]], body, WAIT_SECONDS)
+
+
+def test_addition_that_clashes_offers_to_edit_the_other(admin, cluster):
+    hook = f"http://127.0.0.1:{free_port()}/secret"
+    send(cluster, "POST", "alerts/channels", {"add": hook, "name": "pager"})
+    go_to(admin, "settings")
+    admin.press("Add channel")
+    admin.press("Webhook")
+    fill(admin, address=hook, name="shop-only\n")
+    until_error_at(admin, "address", "the channel pager has this address")
+    inspect(admin, "clash")
+    admin.press("Edit the existing one")
+    admin.until("dialog h2", "Edit pager")
+    control(admin, "hasAddress").click()
+    fill(admin, address=f"{hook}2\n")
+    until_closed(admin)
+    until_listed(admin, "#channels", "Gets all alerts through http 127.0.0.1\nNot used")
+
+    admin.press("Add rule")
+    fill(admin, rule="disk_full", metric="storage", nodes="nas", above="80\n")
+    until_error_at(admin, "rule", "the rule disk_full exists")
+    admin.press("Edit the existing one")
+    admin.until("dialog h2", "Edit disk_full")
+    admin.press("Cancel")
+
+    for length in ("168", "1"):
+        until_closed(admin)
+        admin.press("Add silence")
+        fill(admin, nodes="later-*", reason=f"{length} hours", length=f"{length}\n")
+    until_error_at(admin, "nodes", "later-* is already silenced for 7 days (168 hours)")
+    admin.press("Edit the existing one")
+    admin.until("dialog h2", "Edit silence")
+    fill(admin, reason="new disks\n")
+    until_listed(admin, "#silences", "new disks")
+    silences = admin.driver.execute_script("return (await (await fetch('v1/silences')).json())")
+    assert [round(each["seconds"] / 3600) for each in silences["silences"]] == [168]
+
+
+def test_stale_form_undoes_no_change_of_another_admin(admin, cluster):
+    def open_form():
+        until_closed(admin)
+        admin.press("Edit")
+        control(admin, "every")
+
+    with serving_site() as site:
+        send(cluster, "POST", "checks", {"name": "wiki", "target": site})
+        admin.open("/#check=wiki")
+        open_form()
+        send(cluster, "POST", "checks/wiki/pause", {})
+        send(cluster, "PATCH", "checks/wiki", {"slow": "3s"})
+        fill(admin, every="5m\n")
+        until_listed(admin, "dialog [role=alert]", "somebody has just changed slow")
+        inspect(admin, "stale")
+        admin.press("Save")
+        expected = {"target": site, "every": "5m", "slow": "3s", "paused": True}
+        until(lambda: cluster.get("/v1/check-definitions", "checks")["wiki"] == expected)
+        open_form()
+        send(cluster, "DELETE", "checks/wiki")
+        fill(admin, every="9m\n")
+        until_listed(admin, "dialog [role=alert]", "somebody has removed this")

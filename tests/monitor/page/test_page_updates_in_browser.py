@@ -220,7 +220,7 @@ def test_tab_title_and_icon_show_a_lost_connection(visitor, demo):
     visitor.until_gone("#notices")
     fine_icon = find(visitor, "#icon").get_attribute("href")
     demo.kill()
-    visitor.until("#connection", "No machine is responding")
+    visitor.until("#connection", "This machine is not responding")
     assert visitor.driver.title == "No connection · PrioMon"
     assert find(visitor, "#icon").get_attribute("href") != fine_icon
 

@@ -1,8 +1,9 @@
 // The dialog that adds or edits a notification channel and its filter.
 
 import { Choice } from "../components/button.js";
+import { showDialog } from "../components/dialog.js";
 import { Field } from "../components/field.js";
-import { send } from "../lib/api.js";
+import { get, send } from "../lib/api.js";
 import { html } from "../lib/preact.js";
 import { useApi } from "../lib/use_api.js";
 import { FormDialog, SuggestingField, useNames } from "./form.js";
@@ -51,6 +52,14 @@ const KINDS = {
     },
     toAddress: (text) => text,
   },
+};
+/** @type {Record<string, string>} */
+const KIND_BY_TYPE = {
+  ntfy: "ntfy",
+  http: "webhook",
+  https: "webhook",
+  smtp: "mail",
+  smtps: "mail",
 };
 const SEVERITIES = [
   ["", "Critical alerts and warnings"],
@@ -121,17 +130,14 @@ function FilterFields({ form }) {
     />`;
 }
 
-/**
- * Without `channel`, a row of /v1/alerts, the dialog adds one.
- * @param {{ channel?: Json }} props
- */
-export function ChannelDialog({ channel }) {
+/** @param {Json} [channel] A row of /v1/alerts. */
+function toValues(channel) {
   const filter = channel?.filter ?? {};
-  const form = useForm({
+  return {
     hasAddress: !channel,
     name: channel?.name ?? "",
     quiet_hours: channel?.quiet_hours ?? "",
-    kind: "ntfy",
+    kind: channel ? (KIND_BY_TYPE[channel.kind] ?? "other") : "ntfy",
     address: "",
     user: "",
     password: "",
@@ -139,16 +145,44 @@ export function ChannelDialog({ channel }) {
     severity: filter.severity?.length === 1 ? filter.severity[0] : "",
     rules: filter.rules?.join(", ") ?? "",
     subjects: filter.subjects?.join(", ") ?? "",
-  });
+  };
+}
+
+/**
+ * @param {Json | undefined} alerts The response of /v1/alerts.
+ * @param {string} id
+ */
+const findChannel = (alerts, id) =>
+  alerts?.channels.find((/** @type {Json} */ each) => each.id === id);
+
+/** @param {string} id */
+async function editChannel(id) {
+  const channel = findChannel((await get("v1/alerts")).result, id);
+  if (channel) showDialog(ChannelDialog, { channel });
+}
+
+/**
+ * Without `channel`, a row of /v1/alerts, the dialog adds one.
+ * @param {{ channel?: Json }} props
+ */
+export function ChannelDialog({ channel }) {
+  function read(/** @type {Json} */ alerts) {
+    const current = findChannel(alerts, channel?.id);
+    return current && toValues(current);
+  }
+  const form = useForm(toValues(channel), { source: channel && { path: "v1/alerts", read } });
 
   function save() {
     const { hasAddress, kind } = form.values;
     const address = hasAddress ? KINDS[kind].toAddress(form.text("address") ?? "", form) : null;
     const filter = Object.fromEntries(FILTER_KEYS.map((key) => [key, form.text(key)]));
-    const target = channel ? { set: channel.id, address } : { add: address };
     const hours = (form.text("quiet_hours") ?? "").replace(HOURS_WITHOUT_ZONE, `$& ${TIME_ZONE}`);
-    const name = form.text("name");
-    return send("v1/alerts/channels", { ...target, filter, name, quiet_hours: hours });
+    return send("v1/alerts/channels", {
+      ...(channel ? { set: channel.id, address } : { add: address }),
+      name: form.text("name"),
+      filter: FILTER_KEYS.some(form.isChanged) ? filter : null,
+      quiet_hours: form.isChanged("quiet_hours") ? hours : null,
+    });
   }
 
   const addressSwitch = html`
@@ -164,6 +198,7 @@ export function ChannelDialog({ channel }) {
       command="priomon alerts notify ntfy:my-secret-topic"
       form=${form}
       save=${save}
+      onEdit=${editChannel}
     >
       ${channel && addressSwitch}
       ${form.values.hasAddress && html`<${AddressFields} form=${form} />`}

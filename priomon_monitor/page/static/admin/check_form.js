@@ -1,9 +1,9 @@
 // The dialog that adds or edits a shared check.
 
-import { closeDialog } from "../components/dialog.js";
+import { closeDialog, showDialog } from "../components/dialog.js";
 import { Field } from "../components/field.js";
 import { shellQuote } from "../components/text.js";
-import { send } from "../lib/api.js";
+import { pathSegment, send } from "../lib/api.js";
 import { storeCheck, useIsAdmin } from "../lib/cluster.js";
 import { html, useLayoutEffect, useRef, useState } from "../lib/preact.js";
 import { checkHash, navigate } from "../lib/router.js";
@@ -89,8 +89,8 @@ function RequestFields({ form }) {
   const controls = [
     field("status", {
       label: "Accepted status codes",
-      placeholder: "200 to 299",
-      help: "Such as `401` or `200, 302`.",
+      placeholder: "200-299",
+      help: "Such as `401` or `200-299, 302`.",
     }),
     field("contains", { label: "Response must contain" }),
     field("expect", {
@@ -166,11 +166,21 @@ function FailedResults({ results }) {
 /** @param {{ title: string, definition: Json }} props */
 function CheckForm({ title, definition }) {
   const isNew = definition.name === undefined;
-  const form = useForm(toValues(definition));
+  const { name } = definition;
+  const read = (/** @type {Json} */ { checks }) =>
+    Object.hasOwn(checks, name) ? toValues({ ...checks[name], name }) : undefined;
+  const source = isNew ? undefined : { path: "v1/check-definitions", read };
+  const form = useForm(toValues(definition), { source });
   const [rejection, setRejection] = useState(/** @type {Json} */ ({}));
-  // The definition also has keys that the form lacks, such as `paused`.
-  const body = { ...definition, ...toFields(form), replace: !isNew };
+  const fields = Object.entries(toFields(form));
+  const body = Object.fromEntries(fields.filter(([key]) => form.isChanged(key)));
   const isRejected = rejection.body === JSON.stringify(body);
+
+  function save() {
+    const query = isRejected ? "" : "?unless_failing=1";
+    if (isNew) return send(`v1/checks${query}`, body);
+    return send(`v1/checks/${pathSegment(name)}${query}`, body, "PATCH");
+  }
 
   function onSaved(/** @type {Json} */ { check, saved }) {
     if (!saved) return setRejection({ body: JSON.stringify(body), results: check.results });
@@ -188,7 +198,8 @@ function CheckForm({ title, definition }) {
       action=${action}
       command=${isNew ? "priomon check add https://example.com" : `priomon check set ${shellQuote(definition.name)} --every 5m`}
       form=${form}
-      save=${() => send(isRejected ? "v1/checks" : "v1/checks?unless_failing=1", body)}
+      save=${save}
+      onEdit=${(/** @type {string} */ name) => showDialog(CheckDialog, { check: { name } })}
       onSaved=${onSaved}
     >
       <${Field}
@@ -212,13 +223,16 @@ function CheckForm({ title, definition }) {
 
 /**
  * Without `check`, the dialog adds one.
- * @param {{ check?: Check }} props
+ * @param {{ check?: { name: string } }} props
  */
 export function CheckDialog({ check }) {
   const needsDefinition = useIsAdmin() && check !== undefined;
   const { data, error } = useApi(needsDefinition ? "v1/check-definitions" : null, Infinity);
   const title = check ? `Edit ${check.name}` : "Add a check";
-  const stored = check && data?.checks[check.name];
+  // The form stays open if the check is removed meanwhile, and says so when it is saved.
+  const first = useRef(/** @type {Json | undefined} */ (undefined));
+  first.current ??= check && data?.checks[check.name];
+  const stored = first.current;
   if (needsDefinition && !stored) {
     return html`<${PendingDialog} title=${title} error=${data ? "this check has been removed" : error} />`;
   }

@@ -14,7 +14,7 @@ import { html, useId, useState } from "../lib/preact.js";
  * A dialog with a form. Read-only users get `command` instead.
  *
  * `onSaved` gets the result of `save`, and closes the dialog by default. If the result has
- * warnings, they are shown first.
+ * warnings, they are shown first. `onEdit` opens the item that an addition has clashed with.
  * @param {{
  *   title: string,
  *   action: string,
@@ -22,10 +22,11 @@ import { html, useId, useState } from "../lib/preact.js";
  *   form: Form,
  *   save: () => Promise<import("../lib/api.js").Outcome>,
  *   onSaved?: (result: any) => void,
+ *   onEdit?: (existing: any) => void,
  *   children: Children,
  * }} props
  */
-export function FormDialog({ title, action, command, form, save, onSaved, children }) {
+export function FormDialog({ title, action, command, form, save, onSaved, onEdit, children }) {
   if (!useIsAdmin()) {
     return html`<${Dialog} title=${title}><${ReadOnlyAlternative} command=${command} /><//>`;
   }
@@ -45,6 +46,7 @@ export function FormDialog({ title, action, command, form, save, onSaved, childr
         <${ErrorLine} error=${form.error} />
         <div class="actions">
           <${Button} onClick=${closeDialog} disabled=${form.isBusy}>Cancel<//>
+          ${onEdit && form.existing && html`<${Button} onClick=${() => onEdit(form.existing)}>Edit the existing one<//>`}
           <${Button} kind="primary" type="submit" aria-disabled=${form.isBusy}>${action}<//>
         </div>
       </form>

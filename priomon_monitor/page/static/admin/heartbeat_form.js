@@ -4,8 +4,7 @@ import { Choice } from "../components/button.js";
 import { closeDialog, showDialog } from "../components/dialog.js";
 import { Field } from "../components/field.js";
 import { shellQuote } from "../components/text.js";
-import { send } from "../lib/api.js";
-import { checkKey, useCluster } from "../lib/cluster.js";
+import { pathSegment, send } from "../lib/api.js";
 import { formatExactDuration } from "../lib/format.js";
 import { html } from "../lib/preact.js";
 import { useApi } from "../lib/use_api.js";
@@ -42,27 +41,41 @@ function toValues(heartbeat) {
   };
 }
 
-/** @param {import("./use_form.js").Form} form */
-function toFields(form) {
+/**
+ * Return the fields that differ from the form's first values. A schedule counts as a whole.
+ * @param {import("./use_form.js").Form} form
+ */
+function toChanges(form) {
   const schedule = form.values.schedule === "cron" ? ["cron", "timezone"] : ["every"];
-  const keys = ["name", ...schedule, "grace", "depends", "token"];
-  const texts = Object.fromEntries(keys.map((key) => [key, form.text(key)]));
-  return { ...texts, notify_output: form.values.notify_output };
+  const keys = ["name", "grace", "depends", "token"].filter(form.isChanged);
+  if (["schedule", ...schedule].some(form.isChanged)) keys.push(...schedule);
+  const changes = /** @type {Json} */ (
+    Object.fromEntries(keys.map((key) => [key, form.text(key)]))
+  );
+  if (form.isChanged("notify_output")) changes.notify_output = form.values.notify_output;
+  return changes;
 }
+
+/**
+ * @param {Json | undefined} response That of /v1/heartbeats.
+ * @param {string} name
+ */
+const findHeartbeat = (response, name) =>
+  response?.heartbeats.find((/** @type {Json} */ each) => each.name === name);
 
 /** @param {{ title: string, heartbeat: Json }} props */
 function HeartbeatForm({ title, heartbeat }) {
   const isNew = heartbeat.name === undefined;
-  const form = useForm(toValues(heartbeat));
-  const { checks } = useCluster();
+  function read(/** @type {Json} */ response) {
+    const current = findHeartbeat(response, heartbeat.name);
+    return current && toValues(current);
+  }
+  const source = isNew ? undefined : { path: "v1/heartbeats", read };
+  const form = useForm(toValues(heartbeat), { source });
 
-  async function save() {
-    const name = form.text("name") ?? "";
-    // The agent would take this for an edit of the existing heartbeat.
-    if (isNew && checks.has(checkKey({ name }))) {
-      return { field: "name", error: `a check or heartbeat is named ${name}; choose another name` };
-    }
-    return send("v1/heartbeats", toFields(form));
+  function save() {
+    if (isNew) return send("v1/heartbeats", { ...toChanges(form), replace: false });
+    return send(`v1/heartbeats/${pathSegment(heartbeat.name)}`, toChanges(form), "PATCH");
   }
 
   const cronFields = html`
@@ -77,6 +90,7 @@ function HeartbeatForm({ title, heartbeat }) {
       command="priomon heartbeat add ${shellQuote(heartbeat.name ?? "backup")} --every 1d"
       form=${form}
       save=${save}
+      onEdit=${(/** @type {string} */ name) => showDialog(HeartbeatDialog, { job: { name } })}
       onSaved=${(/** @type {any} */ result) => (isNew || form.text("token") ? showDialog(PingDialog, result) : closeDialog())}
     >
       ${isNew && html`<${Field} label="Name" placeholder="backup" required ...${form.field("name")} />`}
@@ -107,13 +121,13 @@ function HeartbeatForm({ title, heartbeat }) {
 
 /**
  * Without `job`, the dialog adds a heartbeat.
- * @param {{ job?: Check }} props
+ * @param {{ job?: { name: string } }} props
  */
 export function HeartbeatDialog({ job }) {
   const { data, error } = useApi(job ? "v1/heartbeats" : null, Infinity);
   if (!job) return html`<${HeartbeatForm} title="Add a heartbeat" heartbeat=${{}} />`;
   const title = `Edit ${job.name}`;
-  const heartbeat = data?.heartbeats.find((/** @type {Json} */ each) => each.name === job.name);
+  const heartbeat = findHeartbeat(data, job.name);
   return heartbeat
     ? html`<${HeartbeatForm} title=${title} heartbeat=${heartbeat} />`
     : html`<${PendingDialog} title=${title} error=${data ? "this heartbeat has been removed" : error} />`;

@@ -6,7 +6,7 @@ import { Card } from "../components/layout.js";
 import { Message, shellQuote } from "../components/text.js";
 import { send } from "../lib/api.js";
 import { agentTime } from "../lib/cluster.js";
-import { formatDuration, formatExactDuration, formatTime } from "../lib/format.js";
+import { formatExactDuration, formatTime } from "../lib/format.js";
 import { html } from "../lib/preact.js";
 import { Item, ItemList } from "./item.js";
 import { describeRepetition, MaintenanceDialog, removePlan } from "./maintenance_form.js";
@@ -45,10 +45,10 @@ function RemovePlanDialog({ plan }) {
 /** @param {{ silence: Json }} props */
 function SilenceItem({ silence }) {
   const actions = { End: () => showDialog(EndSilenceDialog, { silence }) };
-  const remaining = formatDuration(Math.ceil(silence.seconds / 60) * 60); // in whole minutes
+  const end = formatTime(Math.round((agentTime() + silence.seconds) / 60) * 60, agentTime());
   return html`
     <${Item} name=${targetOf(silence)} tone="paused" actions=${actions}>
-      <small>Silenced for another ${remaining}</small>
+      <small>Silenced until ${end}</small>
       ${silence.reason && html`<small>${silence.reason}</small>`}
     <//>`;
 }

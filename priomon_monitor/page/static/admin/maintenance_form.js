@@ -1,6 +1,7 @@
-// The dialog that adds a silence, which starts now, later or repeatedly, or edits a planned one.
+// The dialog that adds a silence, which starts now, later or repeatedly, or edits one.
 
 import { Choice } from "../components/button.js";
+import { showDialog } from "../components/dialog.js";
 import { Field } from "../components/field.js";
 import { shellQuote } from "../components/text.js";
 import { send } from "../lib/api.js";
@@ -26,6 +27,8 @@ const STARTS = [
 const UNIT_SECONDS = { days: DAY_SECONDS, hours: 3600, minutes: 60 };
 const UNITS = Object.entries(UNIT_SECONDS).map(([name, seconds]) => [String(seconds), name]);
 const WEEKDAYS = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
+const TARGET_KEYS = ["nodes", "subject", "rule"];
+const START_KEYS = ["start", "at", "repeat", "time", "cron", "timezone"];
 const CUSTOM_CRON = "cron";
 /** Each value but the last is the day of the week in a cron expression. */
 const REPEATS = [
@@ -78,7 +81,7 @@ function toValues({
     at: localTime.replace(" ", "T").replace(/:00$/, ""),
     ...readCron(cron ?? "0 2 * * sun"),
     timezone: timezone ?? browserTimezone(),
-    length: String(seconds / unit),
+    length: String(Math.ceil((100 * seconds) / unit) / 100),
     unit: String(unit),
   };
 }
@@ -91,9 +94,25 @@ function toSchedule({ values: { start, at, repeat, time, cron, timezone } }) {
   return { cron: repeat === CUSTOM_CRON ? cron : `${minute} ${hour} * * ${repeat}`, timezone };
 }
 
-/** @param {Json} plan */
+/** @param {Json} plan A plan, or a running silence, which has no `id`. */
 export const removePlan = ({ id, nodes, subject, rule }) =>
-  send("v1/silences", { remove: true, id, nodes, subject, rule });
+  send("v1/silences", { nodes, subject, rule, ...(id ? { remove: true, id } : { seconds: 0 }) });
+
+/**
+ * Return the values that a silence has now, or nothing if it is gone.
+ * @param {Json} plan
+ * @param {Json} response That of /v1/silences.
+ */
+function readSilence(plan, { silences, maintenance }) {
+  const current = (plan.id ? maintenance : silences).find((/** @type {Json} */ each) =>
+    ["id", ...TARGET_KEYS].every((key) => each[key] === plan[key]),
+  );
+  // A running silence gets shorter by itself.
+  return (
+    current &&
+    toValues(plan.id ? current : { ...current, seconds: Math.max(current.seconds, plan.seconds) })
+  );
+}
 
 /** @param {{ form: Form }} props */
 function ScheduleFields({ form }) {
@@ -117,22 +136,24 @@ function ScheduleFields({ form }) {
  * @param {{ nodes?: string, plan?: Json }} props
  */
 export function MaintenanceDialog({ nodes, plan }) {
-  const form = useForm(toValues(plan ?? { nodes }), { seconds: "length", for: "length" });
+  const form = useForm(toValues(plan ?? { nodes }), {
+    aliases: { seconds: "length", for: "length" },
+    source: plan && { path: "v1/silences", read: (response) => readSilence(plan, response) },
+  });
   const { machines, tags, checks } = useNames();
 
   async function save() {
-    const { length, unit, start } = form.values;
-    const texts = ["nodes", "subject", "rule", "reason"].map((key) => [key, form.text(key) ?? ""]);
-    const seconds = Math.round(length * unit);
+    const { length, unit } = form.values;
+    const texts = [...TARGET_KEYS, "reason"].map((key) => [key, form.text(key) ?? ""]);
+    // With another target or start, it is another silence.
+    const isMoved = [...TARGET_KEYS, ...START_KEYS].some(form.isChanged);
     const saved = await send("v1/silences", {
       ...Object.fromEntries(texts),
-      seconds,
+      seconds: Math.round(length * unit),
       ...toSchedule(form),
+      replace: plan !== undefined && !isMoved,
     });
-    // A plan with another target or start has a new id.
-    const isReplaced =
-      plan && saved.result && (start === "now" || !saved.result.planned.includes(plan.id));
-    const error = isReplaced && (await removePlan(plan)).error;
+    const error = plan && isMoved && saved.result && (await removePlan(plan)).error;
     return error ? { error: `the new silence is saved, but the old one remains: ${error}` } : saved;
   }
 
@@ -145,6 +166,7 @@ export function MaintenanceDialog({ nodes, plan }) {
       command="priomon alerts silence ${shellQuote(nodes ?? "web-1")} --at 'sat 02:00' --for 2h"
       form=${form}
       save=${save}
+      onEdit=${(/** @type {Json} */ existing) => showDialog(MaintenanceDialog, { plan: existing })}
     >
       <${SuggestingField}
         label="Machines, checks or heartbeats"

@@ -1,8 +1,9 @@
 // The dialog that adds or edits an alert rule.
 
+import { showDialog } from "../components/dialog.js";
 import { Field } from "../components/field.js";
 import { Message, shellQuote } from "../components/text.js";
-import { send } from "../lib/api.js";
+import { get, send } from "../lib/api.js";
 import { useCluster } from "../lib/cluster.js";
 import { formatExactDuration, metricTitle } from "../lib/format.js";
 import { html } from "../lib/preact.js";
@@ -25,6 +26,10 @@ const NEW_RULE = {
   keys: ["metric", "above", "below", "within", "for", "average", "severity", "nodes", "advice"],
 };
 
+/** @param {Json} rule */
+export const identityOf = ({ rule, nodes, subjects }) =>
+  JSON.stringify([rule, nodes.toSorted(), subjects.toSorted()]);
+
 /** @param {Json} rule A row of /v1/alerts. */
 function toValues(rule) {
   const duration = (/** @type {number?} */ seconds) =>
@@ -37,7 +42,7 @@ function toValues(rule) {
     below: String(rule.below ?? ""),
     resolve_at: String(rule.resolve_at ?? ""),
     within: duration(rule.within_seconds),
-    for: duration(rule.for_seconds),
+    for: rule.for_seconds === 0 ? "0s" : duration(rule.for_seconds),
     average: Boolean(rule.average),
     nodes: rule.nodes.join(", "),
     subjects: rule.subjects.join(", "),
@@ -121,10 +126,28 @@ function ScopeFields({ form, keys }) {
  */
 export function RuleDialog({ rule }) {
   const { keys } = rule ?? NEW_RULE;
-  const form = useForm(toValues(rule ?? NEW_RULE));
+  function read(/** @type {Json} */ { rules }) {
+    const identity = rule && identityOf(rule);
+    const current = rules.find((/** @type {Json} */ each) => identityOf(each) === identity);
+    return current && toValues(current);
+  }
+  const form = useForm(toValues(rule ?? NEW_RULE), { source: rule && { path: "v1/alerts", read } });
   const isSameRule = rule !== undefined && !IDENTITY_KEYS.some(form.isChanged);
   const hasThreshold = keys.includes("metric");
   const isReminder = rule?.rule === "reminder" && !hasThreshold;
+
+  async function save() {
+    const body = toBody(form, isSameRule);
+    // Even for some machines only, it would override the rule that has this name.
+    const rules = body.rule === rule?.rule ? [] : ((await get("v1/alerts")).result?.rules ?? []);
+    const existing = rules.findLast((/** @type {Json} */ each) => each.rule === body.rule);
+    if (!existing) return send("v1/alerts/rules", isSameRule ? body : { ...body, replace: false });
+    const error = `the rule ${body.rule} exists; choose another name, or edit it`;
+    const twin = rules.find(
+      (/** @type {Json} */ each) => identityOf(each) === identityOf(existing),
+    );
+    return { field: "rule", error, existing: twin };
+  }
 
   let action = "Add rule";
   if (rule) action = isSameRule ? "Save" : "Save as new rule";
@@ -137,7 +160,8 @@ export function RuleDialog({ rule }) {
       action=${action}
       command="priomon alerts rule ${shellQuote(rule?.rule ?? "memory_full")} --for 10m"
       form=${form}
-      save=${() => send("v1/alerts/rules", toBody(form, isSameRule))}
+      save=${save}
+      onEdit=${(/** @type {Json} */ existing) => showDialog(RuleDialog, { rule: existing })}
     >
       ${heading}
       ${hasThreshold && html`<${ThresholdFields} form=${form} />`}

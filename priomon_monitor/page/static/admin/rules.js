@@ -10,7 +10,7 @@ import { send } from "../lib/api.js";
 import { formatExactDuration } from "../lib/format.js";
 import { html } from "../lib/preact.js";
 import { Item, ItemList } from "./item.js";
-import { RuleDialog } from "./rule_form.js";
+import { identityOf, RuleDialog } from "./rule_form.js";
 
 /** @type {Record<string, Tone>} */
 const SEVERITY_TONES = { critical: "bad", warning: "warn", off: "gone" };
@@ -21,10 +21,6 @@ const COMMON_RULES = ["down", "away", "disk_full", "disk_filling", "memory_full"
  * @param {Json} rule
  */
 const isProminent = (rule) => rule.shared || !rule.default || COMMON_RULES.includes(rule.rule);
-
-/** @param {Json} rule */
-const identityOf = ({ rule, nodes, subjects }) =>
-  JSON.stringify([rule, nodes.toSorted(), subjects.toSorted()]);
 
 /** @param {Json} rule */
 function titleOf({ rule, nodes, subjects }) {

@@ -3,20 +3,31 @@
 // The agent validates everything. Controls are named after the keys of the request, so an error
 // that names a key is shown at that control.
 
+import { get } from "../lib/api.js";
 import { useLayoutEffect, useRef, useState } from "../lib/preact.js";
 
 /** @typedef {import("../lib/api.js").Outcome} Outcome */
 /** @typedef {ReturnType<typeof useForm>} Form */
 
 /**
- * `initial` has a text or a boolean for each control. `aliases` maps other keys that an error may
- * name to their controls.
- * @param {Json} initial
- * @param {Record<string, string>} [aliases]
+ * The place of the item that a form edits. `read` gets the response from `path`, and returns the
+ * form's values, or nothing if the item is gone.
+ * @typedef {{ path: string, read: (response: Json) => Json | undefined }} Source
  */
-export function useForm(initial, aliases = {}) {
+
+/**
+ * `given` has a text or a boolean for each control. `aliases` maps other keys that an error may
+ * name to their controls. With a `source`, the form never saves over a change that it has not shown.
+ * @param {Json} given
+ * @param {{ aliases?: Record<string, string>, source?: Source }} [options]
+ */
+export function useForm(given, { aliases = {}, source } = {}) {
+  const [shown, setShown] = useState(given);
+  const initial = source ? shown : given;
   const [edits, setEdits] = useState(/** @type {Json} */ ({}));
-  const [failure, setFailure] = useState(/** @type {{ name?: string, text?: string }} */ ({}));
+  const [failure, setFailure] = useState(
+    /** @type {{ name?: string, text?: string, existing?: any }} */ ({}),
+  );
   const [isBusy, setBusy] = useState(false);
   const element = useRef(/** @type {HTMLFormElement | null} */ (null));
   const values = { ...initial, ...edits };
@@ -42,13 +53,34 @@ export function useForm(initial, aliases = {}) {
   }
 
   /** @param {Outcome} outcome */
-  function showFailure({ error, field = "" }) {
+  function showFailure({ error, field = "", existing }) {
     const name = aliases[field] ?? field;
-    if (!error || !findControl(name)) return setFailure({ text: error });
+    if (!error || !findControl(name)) return setFailure({ text: error, existing });
     setFailure({
       name,
+      existing,
       text: error.startsWith(`${field}: `) ? error.slice(field.length + 2) : error,
     });
+  }
+
+  /**
+   * Return an error if somebody has changed or removed the item, and take over its new values.
+   * @param {Source} source
+   * @returns {Promise<Outcome | undefined>}
+   */
+  async function findConflict({ path, read }) {
+    const { result, error } = await get(path);
+    const current = result && read(result);
+    if (!current) return { error: error ?? "somebody has removed this since you opened it" };
+    const changed = Object.keys(current).filter((key) => current[key] !== initial[key]);
+    if (!changed.length) return undefined;
+    setShown(current);
+    setEdits((old) =>
+      Object.fromEntries(Object.entries(old).filter(([key]) => !changed.includes(key))),
+    );
+    return {
+      error: `somebody has just changed ${changed.join(", ")}; check the new values, and save again`,
+    };
   }
 
   return {
@@ -58,6 +90,8 @@ export function useForm(initial, aliases = {}) {
     set,
     /** The error that belongs to no control. */
     error: failure.name ? undefined : failure.text,
+    /** The item that the last request has clashed with. */
+    existing: failure.existing,
     reset: () => setEdits({}),
     isChanged: (/** @type {string} */ name) => values[name] !== initial[name],
 
@@ -88,7 +122,7 @@ export function useForm(initial, aliases = {}) {
     async submit(save) {
       if (isBusy) return undefined;
       setBusy(true);
-      const outcome = await save();
+      const outcome = (source && (await findConflict(source))) ?? (await save());
       setBusy(false);
       showFailure(outcome);
       return element.current?.isConnected ? outcome.result : undefined;

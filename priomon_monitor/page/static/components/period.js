@@ -16,6 +16,7 @@ const SPANS = [
 const MIN_SECONDS = 60;
 const MAX_SECONDS = 365 * DAY_SECONDS;
 const MIN_CONTEXT_SECONDS = 600; // before and after an incident
+const MIN_FILLED_SHARE = 0.95; // of a period; the heading says so if the charts show less
 const CLOCK_MARGIN_SECONDS = 5; // the agent refuses a period that ends in its future
 
 /** @typedef {import("../lib/use_history.js").Period} Period */
@@ -66,10 +67,11 @@ export function usePeriod(initialSeconds = 3600) {
 }
 
 /**
- * The heading of a view's charts, with the controls of their period.
- * @param {{ title: string, period: Period }} props
+ * The heading of a view's charts, with the controls of their period. `start` is the time at which
+ * the charts begin.
+ * @param {{ title: string, period: Period, start?: number }} props
  */
-export function PeriodToolbar({ title, period }) {
+export function PeriodToolbar({ title, period, start = 0 }) {
   const { seconds, until } = period;
   const now = agentTime();
   const end = until ?? now;
@@ -80,9 +82,10 @@ export function PeriodToolbar({ title, period }) {
     showPeriod(newEnd - length, newEnd);
   };
   const choose = (/** @type {string} */ length) => showPeriod(now - Number(length), now);
-  const label = until
-    ? `${formatTime(until - seconds, now)} to ${formatTime(until, now)}`
-    : `last ${formatLength(seconds)}`;
+  let label = `last ${formatLength(seconds)}`;
+  if (until) label = `${formatTime(until - seconds, now)} to ${formatTime(until, now)}`;
+  else if (now - start < MIN_FILLED_SHARE * seconds)
+    label += `, recorded since ${formatTime(start, now)}`;
   return html`
     <div class="toolbar period">
       <h2>${title} <small>${label}</small></h2>

@@ -33,7 +33,9 @@ export function SilenceDialog({ name, part: initialPart = "" }) {
   const { notices, may_change: isAdmin } = useCluster();
   const [part, setPart] = useState(initialPart);
   const [reason, setReason] = useState("");
-  const [error, setError] = useState("");
+  const [{ error, existing }, setFailure] = useState(
+    /** @type {import("../lib/api.js").Outcome} */ ({}),
+  );
 
   // The selected part stays on offer, or a click meant for one disk could silence the machine.
   const parts = new Set([part, ...notices.filter(({ node }) => node === name).map(partOf)]);
@@ -45,8 +47,8 @@ export function SilenceDialog({ name, part: initialPart = "" }) {
   const [nodes, subject] = [escapeGlob(name), escapeGlob(part)];
 
   async function silence(/** @type {number} */ seconds) {
-    const outcome = await send("v1/silences", { nodes, subject, seconds, reason });
-    if (outcome.error) setError(outcome.error);
+    const outcome = await send("v1/silences", { nodes, subject, seconds, reason, replace: false });
+    if (outcome.error) setFailure(outcome);
     else closeDialog();
   }
 
@@ -54,6 +56,7 @@ export function SilenceDialog({ name, part: initialPart = "" }) {
     <${Field} label="Reason (optional)" name="reason" value=${reason}
       onInput=${(/** @type {Json} */ { target }) => setReason(target.value)} />
     <${ErrorLine} error=${error} />
+    ${existing && html`<${Button} onClick=${() => showDialog(MaintenanceDialog, { plan: existing })}>Edit the existing one<//>`}
     <fieldset class="options">
       <legend>Silence for</legend>
       ${Object.entries(DURATION_SECONDS).map(

@@ -9,8 +9,8 @@ export const changeCount = new Store(0);
 
 /**
  * The outcome of a request. It has `result` or `error`. `field` is the key of the request's body
- * that caused the error, if the agent names one.
- * @typedef {{ result?: any, error?: string, status?: number, field?: string }} Outcome
+ * that caused the error, if the agent names one. `existing` is the item that an addition clashes with.
+ * @typedef {{ result?: any, error?: string, status?: number, field?: string, existing?: any }} Outcome
  */
 
 /**
@@ -42,7 +42,7 @@ async function request(path, options) {
   const body = await response.json().catch(() => null); // a proxy may respond with HTML
   if (ok && body) return { result: body };
   const error = body?.error ?? (ok ? "the response is not JSON" : `HTTP ${status}`);
-  return { error, status, field: body?.field };
+  return { error, status, field: body?.field, existing: body?.existing };
 }
 
 /** @param {string} path */

@@ -134,7 +134,7 @@ export class Connection {
     }
     const fallback = await firstHealthy;
     if (fallback === null) {
-      this.#reportLoss("No machine is responding");
+      this.#reportLoss("This machine is not responding, and your browser reaches no other");
     } else if (performance.now() - this.#lastUpdate > FAILOVER_DELAY_MS) {
       const path = this.#ticket ? `login?ticket=${this.#ticket}` : "";
       location.replace(`${fallback}/${path}${location.hash}`);

@@ -7,6 +7,7 @@ import { formatAxisTime } from "./format.js";
 const MIN_TRAFFIC_SCALE = 1e5; // B/s; on a smaller scale an idle machine would look busy
 const MIN_OUTAGE_PIXELS = 3;
 const MIN_DRAG_PIXELS = 5;
+const MIN_SWIPE_PIXELS = 20; // a tap moves the finger a little
 const SHORT_SPAN_SECONDS = 900; // its labels may have seconds, which makes them wider
 const HATCH_PIXELS = 8; // between two lines
 
@@ -178,5 +179,35 @@ export function createPlot(element, content, onSelect) {
       setCursor: [({ cursor }) => content().onHover?.(cursor.idx ?? null)],
     },
   };
-  return new uPlot(options, plotData(content()), element);
+  const plot = new uPlot(options, plotData(content()), element);
+  selectByTouch(plot, onSelect);
+  return plot;
+}
+
+/**
+ * Let a finger drag across a plot. uPlot follows only the mouse.
+ * @param {import("uplot")} plot
+ * @param {(since: number, until: number) => void} onSelect
+ */
+function selectByTouch(plot, onSelect) {
+  const { over } = plot;
+  let [start, left, width] = [0, 0, 0];
+  over.style.touchAction = "pan-y pinch-zoom"; // scrolling cancels the pointer
+  for (const type of /** @type {const} */ ([
+    "pointerdown",
+    "pointermove",
+    "pointerup",
+    "pointercancel",
+  ])) {
+    over.addEventListener(type, ({ pointerType, offsetX }) => {
+      if (pointerType === "mouse") return;
+      const x = Math.min(Math.max(offsetX, 0), over.clientWidth);
+      if (type === "pointerdown") start = x;
+      if (type === "pointerup" && width >= MIN_SWIPE_PIXELS) {
+        onSelect(plot.posToVal(left, "x"), plot.posToVal(left + width, "x"));
+      }
+      [left, width] = [Math.min(start, x), type === "pointermove" ? Math.abs(x - start) : 0];
+      plot.setSelect({ left, top: 0, width, height: over.clientHeight }, false);
+    });
+  }
 }

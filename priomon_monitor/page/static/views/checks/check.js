@@ -52,7 +52,7 @@ function ResponseChart({ check }) {
   const { history, error } = useHistory(`v1/checks/${pathSegment(check.name)}/history`, period);
   const outages = useOutages(check.name, period, ["check_down"]);
   return html`
-    <${PeriodToolbar} title="History" period=${period} />
+    <${PeriodToolbar} title="History" period=${period} start=${history?.times[0]} />
     <${ErrorLine} prefix="Cannot load the history" error=${error} />
     <${ChartCard} title="Response time" metric=${RESPONSE_TIME} colour=${1} outages=${outages}
       value=${formatResponseTime(check.response_seconds)} times=${history?.times}

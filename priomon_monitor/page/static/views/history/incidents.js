@@ -7,7 +7,7 @@ import { Named } from "../../components/named.js";
 import { hashAround } from "../../components/period.js";
 import { Table } from "../../components/table.js";
 import { ErrorLine } from "../../components/text.js";
-import { agentTime, useCluster } from "../../lib/cluster.js";
+import { agentTime, checkKey, useCluster } from "../../lib/cluster.js";
 import { DAY_SECONDS, formatDuration, formatLength, formatTime } from "../../lib/format.js";
 import { html } from "../../lib/preact.js";
 import { checkHash, machineHash } from "../../lib/router.js";
@@ -119,10 +119,13 @@ export function useOutages(about, period, rules) {
 
 /**
  * Return the fragment of an incident's subject, at the time of the incident if it has charts.
+ * Return nothing if the subject has been removed.
  * @param {Incident} incident
+ * @param {Cluster} cluster
  */
-function incidentHash(incident) {
+function incidentHash(incident, { machines, checks }) {
   const { node, subject } = incident;
+  if (!(node ? machines.has(node) : checks.has(checkKey(subject)))) return undefined;
   const hash = node ? machineHash(node) : subjectHash(subject);
   return hash && (node || subject.kind === "check") ? hashAround(hash, incident) : hash;
 }
@@ -132,13 +135,14 @@ function incidentHash(incident) {
  * @param {{ incidents: Incident[], period?: [number, number], empty: string }} props
  */
 export function IncidentTable({ incidents, period, empty }) {
+  const cluster = useCluster();
   /** @type {import("../../components/table.js").Column<Incident>[]} */
   const columns = [
     {
       title: "Incident",
       cell(incident) {
         const { title, severity } = incident;
-        const href = incidentHash(incident);
+        const href = incidentHash(incident, cluster);
         return html`
           <div class=${incident.ended === null ? "" : "ended"}>
             <${Named} tone=${toneOf(incident)} state=${severity} name=${title} href=${href}>${describeContext(incident)}<//>

@@ -17,6 +17,7 @@ const BUILT_IN_METRICS = 4;
 const MAX_COLUMNS = 6; // of metrics; the view of one machine shows all
 const MAX_MACHINES_WITHOUT_TOOLBAR = 5;
 const MAX_LARGE_TILES = 24;
+const canHover = matchMedia("(hover: hover)");
 const SEVERITIES = ["bad", "warn", "fine", "gone"];
 /** @type {[string, string][]} */
 const ORDERS = [
@@ -28,6 +29,11 @@ const LAYOUTS = [
   ["rows", "Rows"],
   ["tiles", "Tiles"],
 ];
+
+let tabbedAt = -Infinity;
+addEventListener("keydown", ({ key }) => {
+  if (key === "Tab") tabbedAt = performance.now();
+});
 
 /**
  * A metric that has a column. `index` is its place in a machine's values. On narrow screens the
@@ -76,7 +82,7 @@ function sortKey(order, { summaries }) {
 
 /**
  * Return the machines in an order. Rows that are sorted by a value stay in place for a few seconds,
- * and while the user points at them.
+ * and while the user points at them or tabs through them.
  * @param {Cluster} cluster
  * @param {string} order
  * @param {HTMLElement | null} body
@@ -89,11 +95,10 @@ function useSortedMachines(cluster, order, body) {
     last.current.machines.every(({ name, severity }) => machines.get(name)?.severity === severity);
   const isByValue = order !== "worst" && order !== "name";
   const isDue = isByValue && performance.now() - last.current.at > RESORT_MS;
-  if (
-    order !== last.current.order ||
-    !isSameSet ||
-    (isDue && !body?.matches(":hover, :focus-within"))
-  ) {
+  // A touch screen leaves :hover on whatever was tapped last.
+  const isPointedAt = canHover.matches && body?.matches(":hover");
+  const isInUse = isPointedAt || performance.now() - tabbedAt < RESORT_MS;
+  if (order !== last.current.order || !isSameSet || (isDue && !isInUse)) {
     const key = sortKey(order, cluster);
     const sorted = [...machines.values()].sort(
       (a, b) => key(a) - key(b) || compareNames(a.name, b.name),
@@ -142,6 +147,17 @@ export function MachineList() {
   }
 
   const hasOptions = search || order !== "worst" || layout !== "rows";
+  const orders = [
+    ...ORDERS,
+    ...columns.map(({ metric, index }) => [`${index}`, metricTitle(metric.name)]),
+    ...(hasContainers ? [["containers", "Containers"]] : []),
+    ["uptime", "Uptime"],
+  ];
+  // It replaces the headings, which a phone has no room for.
+  const orderMenu = html`
+    <select id="order" aria-label="Order" value=${order} onChange=${(/** @type {Json} */ { target }) => setOrder(target.value)}>
+      ${orders.map(([key, title]) => html`<option value=${key}>${title}</option>`)}
+    </select>`;
   const toolbar = html`
     <${Search} label="Find a machine" value=${search} onChange=${setSearch} />
     <${Choice} label="Order" options=${ORDERS} value=${order} onChange=${setOrder} />
@@ -158,6 +174,7 @@ export function MachineList() {
         <h2>Machines</h2>
         <p id="found" class="note" role="status">${search && found}</p>
         ${(hasOptions || cluster.machines.size > MAX_MACHINES_WITHOUT_TOOLBAR) && toolbar}
+        ${cluster.machines.size > 1 && orderMenu}
         <${Button} icon="add" aria-label="Add a machine" onClick=${() => showDialog(InviteDialog, {})}><span>Add</span><//>
       </div>
       ${layout === "tiles" && !hasFew && html`<p class="note legend">${legend}</p>`}
