@@ -51,6 +51,9 @@ def convert_as_written(settings: Settings) -> None:
     if settings.get("sample_every", "period") != "period":
         _replace_auto(settings, "alarm_every", "none")
     _add_by_kind(settings, FORMER_DEFAULTS)
+    for section in _walk_sections(settings):
+        if section.get("kind") == "trace":
+            _add_missing(section.get("columns"), {"node": "none"})
     _count_joins(settings)
 
 

@@ -51,7 +51,7 @@ from priomon_node.web.streams import EventSource, event_stream
 from priomon_results.files import OutputError
 from priomon_results.plots.colours import PRIORITY_COLOURS
 from priomon_results.recording import drawing_module
-from priomon_sim.inputs.csv_table import TraceError
+from priomon_sim.inputs.csv_file import TraceError
 from priomon_sim.network.topology import TopologyError
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.errors import ScenarioError

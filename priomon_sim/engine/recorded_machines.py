@@ -14,6 +14,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from priomon_sim.faults.targets import numbered_names
+from priomon_sim.inputs.cells import normalise_name
 from priomon_sim.inputs.trace import Trace
 from priomon_sim.inputs.trace_reading import list_names
 from priomon_sim.scenario.graph_import import vertex_name
@@ -21,11 +22,19 @@ from priomon_sim.scenario.graph_import import vertex_name
 PADDING = re.compile(r"(?<=^node)0+(?=\d+$)")  # node07 is node7 in a larger cluster
 
 
-def assign_replays(trace: Trace, names: Sequence[str]) -> tuple[Trace, list[int]]:
-    """Return the trace with the replayed machines first, and the number of each node's replay."""
+def assign_replays(
+    trace: Trace, names: Sequence[str], by_index: bool = False
+) -> tuple[Trace, list[int]]:
+    """Return the trace with the replayed machines first, and the number of each node's replay.
+
+    Numbered nodes take their turn by number, or `by_index`, as in runs stored up to 0.13.0.
+    """
+    turns = [*range(len(names))]
     if sorted(names) == numbered_names(len(names)):
         # The user did not choose these names, so they do not choose the machines.
         matches = _match_machines(names, trace.nodes, _list_hosts(trace))
+        if len(trace.nodes) > 1 and not by_index:
+            turns.sort(key=names.__getitem__)
     else:
         matches = match_chosen_names(trace, names)
         if not matches and len(trace.nodes) > 1:
@@ -38,8 +47,9 @@ def assign_replays(trace: Trace, names: Sequence[str]) -> tuple[Trace, list[int]
         trace = reorder_machines(trace, [*order])
         matches = {node: machine for machine, node in enumerate(matches)}
     own = {node: machine for node, machine in matches.items() if machine < len(names)}
-    unused = iter(sorted({*range(len(names))} - {*own.values()}))
-    replays = [own[node] if node in own else next(unused) for node in range(len(names))]
+    unused = sorted({*turns} - {*own.values()})
+    by_node = own | dict(zip((node for node in turns if node not in own), unused, strict=True))
+    replays = [by_node[node] for node in range(len(names))]
     if matches:
         trace = replace(trace, notes=[*trace.notes, *_note_matches(names, matches, own)])
     return trace, replays
@@ -79,7 +89,7 @@ def _match_machines(
 
 def _match_names(names: Sequence[str], machines: Sequence[str]) -> dict[int, int]:
     """Return the index of the machine that has a node's name, by node. An exact match wins."""
-    nodes = {name: node for node, name in enumerate(names)}
+    nodes = {name: node for node, name in enumerate(map(normalise_name, names))}
     unpadded = {PADDING.sub("", name): node for name, node in nodes.items()}
     matches = {nodes[name]: machine for machine, name in enumerate(machines) if name in nodes}
     for machine, name in enumerate(machines):

@@ -7,9 +7,9 @@ it, and a longer run starts with the same values as a shorter one.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from functools import lru_cache
+from functools import cache, lru_cache
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
@@ -25,12 +25,12 @@ from priomon_sim.inputs.copies import hash_file
 from priomon_sim.inputs.folders import list_data_files
 from priomon_sim.inputs.trace import Trace, read_trace
 from priomon_sim.inputs.trace_clock import align_machines
+from priomon_sim.inputs.trace_columns import Columns
 from priomon_sim.inputs.trace_pauses import close_pauses, mark_filled, remove_marks
 from priomon_sim.inputs.trace_reading import list_names
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.workload import (
     AS_RECORDED,
-    Columns,
     MetricModel,
     Series,
     Streams,
@@ -43,9 +43,11 @@ SPARE_ROWS = 2  # a run starts and ends in the middle of a row
 CACHED_TRACES = 8
 SMALL_SHARE = 0.5  # of a recording; if all seeds replay less, a note says so
 COARSE_SAMPLES_PER_ROW = 3  # from which a note says that a recording flatters the filter
-LARGE_FILE_BYTES = 50_000_000
-GZIP_RATIO = 5  # of a typical recording
-LARGE_FILE_MAX_LINES = 100_000
+# With `whole_file: false`, releases up to 0.13.0 read only these lines of a larger recording.
+LARGE_FILE_BYTES, LARGE_FILE_MAX_LINES = 50_000_000, 100_000
+GZIP_RATIO = 5  # which they assumed
+# The peak memory for a recording: for each row of its longest machine, and for each machine.
+ROW_BYTES, MACHINE_BYTES = 55, 2000
 
 
 class WorkloadRows(NamedTuple):
@@ -103,24 +105,24 @@ def create_rows(
     elif named:
         trace, replays = assign_group_replays(trace, names, named)
     else:
-        trace, replays = assign_replays(trace, names)
+        trace, replays = assign_replays(trace, names, scenario.is_earlier_copy)
     trace = close_pauses(trace, nodes)
     if workload.align == "time":
         trace = align_machines(trace, nodes)
+    if not trace.has_times:  # so far, the interval was one row
+        trace = replace(trace, interval=step / SECOND)
 
     reading = [speed_note(trace, step / SECOND), *trace.notes]
-    if scenario.measured is None:  # agents use percent
-        reading += fraction_notes(trace, metrics)
-    start = 0
+    starts = [0] * len(trace.series)
     if workload.random_window:
-        trace, start = move_window(trace, position, steps)
+        starts = place_window(trace, position, steps)
     elif not named:  # a random window would ignore the names
         reading.append(coverage_note(trace, nodes, steps))
-    notes = [replay_note(trace, nodes, steps, start)]
+    notes = [replay_note(trace, nodes, steps, starts[0])]
     if any(reading):
         notes.append("; ".join(filter(None, reading)))
     notes += [f"the trace may be misread: {warning}" for warning in trace.warnings]
-    series = replay_series(trace, replays, seed, steps)
+    series = replay_series(trace, replays, seed, steps, starts)
     notes += remove_marks(series)
     notes += note_coarse_rows(step, every)
     summary = {}
@@ -133,26 +135,35 @@ def create_rows(
 def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:
     """Return a scenario's recording. A process parses it only once. Raises `PriomonError`."""
     columns, path = workload.columns, scenario.locate(workload.path)
-    metrics = tuple(
-        (metric.name, metric.unit, None if columns is None else columns.metrics[metric.name])
-        for metric in scenario.enabled_metrics()
-    )
-    trace = _parse_trace(
+    given = columns.metrics if columns else {}
+    scale = 1.0 if scenario.measured else None  # agents have recorded in the metrics' units
+    sources = {
+        name: Columns(each.columns or (), each.scale or scale, each.counter)
+        for name, each in given.items()
+    }
+    metrics = scenario.enabled_metrics()
+    is_cut = scenario.is_earlier_copy and not workload.whole_file and _is_large(path)
+    return _parse_trace(
         path,
         hash_file(path),
-        metrics,
-        LARGE_FILE_MAX_LINES if _is_large(path) and not workload.whole_file else None,
+        tuple((metric.name, metric.unit, sources.get(metric.name)) for metric in metrics),
+        LARGE_FILE_MAX_LINES if is_cut else None,
         time="time_s" if columns is None else columns.time,
         node=None if columns is None else columns.node,
         gaps=workload.gaps,
         separator=workload.separator,
         join_files=workload.join_files,
         needs_times=workload.every in (None, AS_RECORDED),
+        may_guess=scenario.is_earlier_copy,
     )
-    if trace.has_times:
-        return trace
-    interval = (workload.every or 0) / SECOND
-    return replace(trace, interval=interval, times=[rows * interval for rows in trace.times])
+
+
+def estimate_recording_memory(scenario: Scenario) -> int:
+    """Estimate the bytes that reading and aligning a scenario's recordings take at their peak."""
+    workloads = scenario.list_workloads().values()
+    traces = [load_trace(scenario, each) for each in workloads if isinstance(each, TraceSettings)]
+    lengths = [len(rows) for trace in traces for rows in trace.series]
+    return ROW_BYTES * max(lengths, default=0) + MACHINE_BYTES * len(lengths)
 
 
 @lru_cache(maxsize=CACHED_TRACES)
@@ -169,7 +180,7 @@ def _parse_trace(
     if max_lines is None:
         return trace
     part = "the start of each file was" if path.is_dir() else f"its first {max_lines:,} lines were"
-    note = f"the recording is large, so at most {part} read (see workload.whole_file)"
+    note = f"as in the stored run, at most {part} read"
     return replace(trace, notes=[*trace.notes, note])
 
 
@@ -200,42 +211,43 @@ def shuffle_machines(trace: Trace, random: Random) -> Trace:
     return reorder_machines(trace, random.sample(range(len(trace.nodes)), len(trace.nodes)))
 
 
-def move_window(trace: Trace, position: float, steps: int) -> tuple[Trace, int]:
-    """Rotate the machines' rows, so that the window of `steps` at `position` (0 to 1) comes first.
+def place_window(trace: Trace, position: float, steps: int) -> list[int]:
+    """Return each machine's first row of the window of `steps` at `position` (0 to 1).
 
-    Machines on one clock share a window in the period that they all cover. Also returns the
-    window's first row on the first machine.
+    Machines on one clock share a window in the period that they all cover.
     """
     lengths = [len(rows) for rows in trace.series]
     common = min((lengths[machine] for machine in trace.aligned), default=0)
     lengths = [common if index in trace.aligned else own for index, own in enumerate(lengths)]
-    starts = [int(position * max(1, length - steps + 1)) for length in lengths]
-    series = [np.roll(rows, -start, 0) for rows, start in zip(trace.series, starts, strict=True)]
-    return replace(trace, series=series), starts[0]
+    return [int(position * max(1, length - steps + 1)) for length in lengths]
 
 
-def replay_series(trace: Trace, replays: Iterable[int], seed: int, steps: int) -> list[Series]:
+def replay_series(
+    trace: Trace, replays: Sequence[int], seed: int, steps: int, starts: Sequence[int] = ()
+) -> list[Series]:
     """Return `steps` recorded rows for each replay. The recording repeats if it is too short.
 
-    Replay i has the rows of machine i from the start. The replays after the last machine go
-    through the machines again, from random offsets, which are distinct as long as there are
-    enough rows. Machines on one clock all start over when the last of them ends.
+    Replay i has the rows of machine i, from its row in `starts` or its first. The replays after the
+    last machine go through the machines again, from random offsets, which are distinct as long as
+    there are enough rows. Machines on one clock all start over when the last of them ends.
     """
-    # Offset 0 is left out, because the machine's first node uses it.
-    offsets = [
-        1 + np.random.default_rng([seed, machine]).permutation(len(series) - 1)
-        for machine, series in enumerate(trace.series)
-    ]
+    repeats = max(replays) // len(trace.series)
+
+    @cache
+    def draw_offsets(machine: int) -> list[int]:
+        # Offset 0 is left out, because the machine's first node uses it.
+        order = np.random.default_rng([seed, machine]).permutation(len(trace.series[machine]) - 1)
+        return [1 + offset for offset in order[: repeats + 1].tolist()]
+
     lap = max((len(trace.series[machine]) for machine in trace.aligned), default=steps)
     replayed = []
     for replay in replays:
         repeat, machine = divmod(replay, len(trace.series))
         recorded = trace.series[machine]
-        choices = offsets[machine]
         rows = np.arange(steps) % (lap if machine in trace.aligned else steps)
-        if repeat and len(choices):
-            rows = np.arange(steps) + int(choices[repeat % len(choices)])
-        replayed.append(recorded[rows % len(recorded)])
+        if repeat and (offsets := draw_offsets(machine)):
+            rows = np.arange(steps) + offsets[repeat % len(offsets)]
+        replayed.append(recorded[(rows + (starts[machine] if starts else 0)) % len(recorded)])
     return replayed
 
 
@@ -299,16 +311,3 @@ def note_coarse_rows(step: int, every: int) -> Iterator[str]:
             "samples in a row are equal, and the run overstates the accuracy and the filter's "
             f"saving; record a row every {format_duration(every / SECOND)}, or raise `sample_every`"
         )
-
-
-def fraction_notes(trace: Trace, metrics: Sequence[Metric]) -> Iterator[str]:
-    """Yield a warning for each percentage metric whose values look like fractions from 0 to 1."""
-    for column, metric in enumerate(metrics):
-        if metric.unit != "%":
-            continue
-        highest = np.nanmax([series[:, column].max() for series in trace.series])
-        if 0 < highest <= 1:
-            yield (
-                f"{metric.name} is never above 1%; if the recording uses 1 for 100%, "
-                "give its column a scale of 100"
-            )

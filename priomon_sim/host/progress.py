@@ -7,10 +7,12 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
+from os import getpid
 from time import monotonic
 from typing import TYPE_CHECKING
 
 from priomon_sim.host.plain_python import warn_if_not_compiled
+from priomon_sim.inputs.progress import show_status
 
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
@@ -129,4 +131,11 @@ def _progress_bar(label: str, quiet: bool) -> Iterator[Callable[..., None]]:
         TimeRemainingColumn(),
     )
     with Progress(*columns, console=Console(stderr=True), transient=True) as bar:
-        yield partial(bar.update, bar.add_task(label, total=None, status=""))
+        update = partial(bar.update, bar.add_task(label, total=None, status=""))
+        # A forked worker inherits the variable, but must leave the bar and its lock alone.
+        owner = getpid()
+        token = show_status.set(lambda text: update(status=text) if getpid() == owner else None)
+        try:
+            yield update
+        finally:
+            show_status.reset(token)

@@ -24,6 +24,8 @@ MISSING_VALUES = {"", "nan", "na", "n/a", "null", "none", "-", "--"}
 # Text that is no number, and may be a date in another format.
 OTHER_DATE = re.compile(r":|[^\W\d]{3}.*\d|^\d\d?[-/.]\d\d?[-/.]\d\d\b|^\d{8}T")
 _DIGITS_TO_ONES = str.maketrans("23456789", "1" * 8)
+SHAPES_AT_ONCE = 1000
+CACHED_NAMES = 1 << 15  # of columns, which are looked at several times, and repeat in a folder
 PREFIXES = {
     "": 1.0,
     "k": 1e3,
@@ -104,8 +106,12 @@ def list_shapes(texts: Iterable[str]) -> list[str]:
 
     A table has few shapes, so its format can be checked against all of its rows.
     """
-    text = "\0".join(texts).translate(_DIGITS_TO_ONES)
-    return [*dict.fromkeys(re.sub(r"0(?<=[\d.]0)", "1", text).split("\0"))]
+    shapes: dict[str, None] = {}
+    rest = iter(texts)
+    while batch := [*islice(rest, SHAPES_AT_ONCE)]:
+        text = "\0".join(batch).translate(_DIGITS_TO_ONES)
+        shapes |= dict.fromkeys(re.sub(r"0(?<=[\d.]0)", "1", text).split("\0"))
+    return [*shapes]
 
 
 def find_factor(unit: str, target: str) -> float | None:
@@ -117,7 +123,7 @@ def find_factor(unit: str, target: str) -> float | None:
     return 1.0 if unit == target else None
 
 
-@lru_cache(maxsize=4096)  # the files of a folder repeat their names
+@lru_cache(maxsize=CACHED_NAMES)
 def split_unit(name: str) -> tuple[str, str]:
     """Split a column name such as `Sent (kB/s)` or `sent_kbps` into a label and a unit, or ""."""
     plain = normalize("NFKC", name)
@@ -170,19 +176,27 @@ def has_unclear_mark(digits: str) -> bool:
     return ("." in digits or "," in digits) and not _decimal_mark(digits)
 
 
+def list_decimal_marks(cells: Iterable[str]) -> set[str]:
+    """Return the marks of those cells that clearly have one."""
+    matches = filter(None, map(NUMBER.fullmatch, list_shapes(cells)))
+    return {_decimal_mark(match[1]) for match in matches} - {""}
+
+
 def find_decimal_marks(rows: Iterable[Sequence[str]]) -> list[str]:
     """Return the decimal mark of each column.
 
     A column without a clear mark gets the mark that the rest of the table uses, or "" if that is
     unclear too.
     """
-    marks_by_column = []
-    for column in zip_longest(*rows, fillvalue=""):
-        matches = filter(None, map(NUMBER.fullmatch, list_shapes(column)))
-        marks_by_column.append({_decimal_mark(match[1]) for match in matches} - {""})
+    marks_by_column = [*map(list_decimal_marks, zip_longest(*rows, fillvalue=""))]
     all_marks = set[str]().union(*marks_by_column)
     fallback = next(iter(all_marks)) if len(all_marks) == 1 else ""
     return [next(iter(marks)) if len(marks) == 1 else fallback for marks in marks_by_column]
+
+
+def normalise_name(name: str) -> str:
+    """Return a name in the one Unicode form in which names are compared."""
+    return normalize("NFC", name)
 
 
 def normalise_number(cell: str) -> str:

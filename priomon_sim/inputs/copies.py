@@ -13,6 +13,7 @@ from priomon_core.errors import SettingError
 from priomon_sim.inputs.folders import list_data_files
 
 INPUTS_FOLDER = "inputs"
+LARGE_FILE_BYTES = 10_000_000  # the hash of a larger file is kept until the file changes
 
 
 def hash_file(path: Path, digest_size: int = 6) -> str:
@@ -21,12 +22,20 @@ def hash_file(path: Path, digest_size: int = 6) -> str:
         if path.is_dir():
             files = [(file.name, hash_file(file)) for file in list_data_files(path)]
             return blake2b(repr(files).encode(), digest_size=6).hexdigest()[: 2 * digest_size]
-        with path.open("rb") as file:
-            return file_digest(file, partial(blake2b, digest_size=digest_size)).hexdigest()
+        status = path.stat()
+        compute = _hash_content if status.st_size > LARGE_FILE_BYTES else _hash_content.__wrapped__
+        version = status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+        return compute(path.absolute(), digest_size, version)
     except OSError as error:
         raise SettingError(
             f"{path}: cannot be read ({error.strerror}); the scenario needs this file"
         ) from error
+
+
+@lru_cache(maxsize=1024)
+def _hash_content(path: Path, digest_size: int, version: object) -> str:
+    with path.open("rb") as file:
+        return file_digest(file, partial(blake2b, digest_size=digest_size)).hexdigest()
 
 
 def name_copy(path: Path) -> str:

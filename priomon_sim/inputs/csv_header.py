@@ -9,6 +9,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from priomon_sim.inputs.cells import (
+    CACHED_NAMES,
     NUMBER,
     OTHER_DATE,
     SEPARATORS,
@@ -16,6 +17,7 @@ from priomon_sim.inputs.cells import (
     RecordError,
     is_number,
     is_value,
+    normalise_name,
     split_records,
     split_unit,
 )
@@ -46,10 +48,10 @@ class Header(NamedTuple):
         return self.separator != SPACES, self.width, not is_padding
 
 
-@lru_cache(maxsize=4096)  # the files of a folder repeat their names
+@lru_cache(maxsize=CACHED_NAMES)
 def column_key(name: str) -> str:
     """Normalise a column name, so that case, spaces and punctuation do not matter."""
-    return re.sub(r"[\W_]+", "_", name.lower()).strip("_")
+    return re.sub(r"[\W_]+", "_", normalise_name(name).lower()).strip("_")
 
 
 def find_header(

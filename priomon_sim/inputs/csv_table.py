@@ -11,46 +11,52 @@ table, and the person who sees the error may not be allowed to read it.
 
 from __future__ import annotations
 
-import gzip
-import io
 import math
 import re
-import zlib
-from collections.abc import Iterable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime
 from functools import cached_property
 from itertools import islice
-from pathlib import Path
-from typing import IO, Any
 
-from priomon_core.errors import PriomonError
-from priomon_core.text_files import NOT_UNICODE
+import numpy as np
+
 from priomon_sim.inputs.cells import (
     KNOWN_UNITS,
     MISSING_VALUES,
     NUMBER,
     OTHER_DATE,
     POINT_SEPARATORS,
-    SEPARATORS,
-    SPACES,
     UNITS,
-    RecordError,
     find_decimal_marks,
     find_factor,
     has_unclear_mark,
-    list_shapes,
+    list_decimal_marks,
     normalise_number,
     normalise_unit,
     split_records,
     split_unit,
     to_plain_digits,
 )
-from priomon_sim.inputs.copies import choose_decoding
+from priomon_sim.inputs.csv_blocks import (
+    Block,
+    Floats,
+    convert_plain_numbers,
+    count_iso_seconds,
+    join_rows,
+    split_tidy,
+)
+from priomon_sim.inputs.csv_file import (
+    BLOCK_CHARS,
+    MAX_LINE_CHARS,
+    SAMPLE_LINES,
+    CsvFile,
+    TraceError,
+)
 from priomon_sim.inputs.csv_header import Header, column_key
 
-SAMPLE_LINES = 200  # the header is looked for in this many lines
-SMALL_FILE_BYTES = 1 << 16  # a smaller file is kept in memory
+Record = tuple[int, list[str]]  # a line's number and its cells
+
+BLOCK_CHARS_PER_COLUMN = 500  # so that a block of a wide table has enough rows to be fast
 # (threshold, divisor): a Unix time above the threshold is in nano-, micro- or milliseconds.
 TIMESTAMP_SCALES = ((1e17, 1e9), (1e14, 1e6), (1e11, 1e3))
 DATE_TIME = re.compile(
@@ -66,6 +72,8 @@ DATE_TIME = re.compile(
     """,
     re.ASCII | re.IGNORECASE | re.VERBOSE,
 )
+THREE_DECIMALS = re.compile(r"\....$", re.MULTILINE)  # as in 1.250, which may be over a thousand
+PLAIN = re.compile(r"[-+]?\d*\.?\d*(e[-+]\d+)?", re.IGNORECASE)  # probably a number, or empty
 MONTH_NAME = re.compile("jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec", re.IGNORECASE)
 DAY_AND_MONTH = re.compile(r"(\d\d?)([-/.])(\d\d?)\b")  # in either order
 ANNOTATIONS = ("#group", "#datatype", "#default")  # InfluxDB writes them above each table
@@ -73,102 +81,6 @@ ZONE_NAME = re.compile(r" [A-Za-z]{2,5}$")
 # Spreadsheets store a time as the number of days since 1899-12-30.
 SERIAL_1970, SERIAL_2100 = 25_569, 73_051
 MAX_SERIAL_STEP = 0.045  # an hour in days; as seconds, it would be over 20 samples per second
-
-
-class TraceError(PriomonError, ValueError):
-    """A recording cannot be read. The message starts with the file and, if known, the line."""
-
-
-class CsvFile:
-    """A CSV file, optionally gzipped, of which at most `max_lines` lines are read.
-
-    All methods raise `TraceError`.
-
-    Attributes:
-        sample: Its first lines.
-        separators: The separators that it may have, which is only `separator` if that is given.
-        is_cut: Whether `records` has stopped at `max_lines`.
-    """
-
-    def __init__(self, path: Path, max_lines: int | None = None, separator: str = "") -> None:
-        self.is_cut = False
-        self.path = path
-        self._max_lines = max_lines
-        with self._open("rb") as file:
-            start = file.read(SMALL_FILE_BYTES)
-            self._encoding, self._errors = choose_decoding(path, start)
-            is_small = len(start) < SMALL_FILE_BYTES
-            self._text = start.decode(self._encoding, self._errors) if is_small else None
-        with self._open_text() as text:
-            self.sample = list(islice(text, SAMPLE_LINES))
-        if "\0" in "".join(self.sample):
-            raise self.error(0, "not a text file; if it is a spreadsheet, save it as CSV")
-        if not "".join(self.sample).strip():
-            raise self.error(1, "the file is empty; expected a header with column names")
-        self.separators = separator or self._list_separators()
-
-    def error(self, line: int, message: str) -> TraceError:
-        """Return an error for a line, or for the whole file if `line` is 0."""
-        location = f"{self.path}:{line}" if line else str(self.path)
-        return TraceError(f"{location}: {message}")
-
-    def records(self, separator: str) -> Iterator[tuple[int, list[str]]]:
-        """Yield the line number and the cells of each non-empty record."""
-        with self._open_text() as text:
-            try:
-                yield from split_records(text, separator, strict=True, limit=self._max_lines)
-                self.is_cut = bool(text.readline())
-            except RecordError as error:
-                message = f"not CSV ({error}); expected cells separated by commas"
-                raise self.error(error.line, message) from error
-
-    def read_lines(self) -> list[str]:
-        """Return all lines."""
-        with self._open_text() as text:
-            return list(islice(text, self._max_lines))
-
-    def has_only_points(self, separator: str) -> bool:
-        """Return whether a quick search shows that no number implies a decimal comma."""
-        if self._text is None or separator not in POINT_SEPARATORS:
-            return False
-        comma = r'"[-+\d. ]*,\d' if separator == "," else ","
-        return not (re.search(comma, self._text) or re.search(r"\.\d{3}\.", self._text))
-
-    def _list_separators(self) -> str:
-        if declared := re.fullmatch(r'"?sep=(.)"?\s*', self.sample[0]):  # Excel's convention
-            return declared[1]
-        text = "".join(self.sample)
-        rows = (line.strip() for line in reversed(self.sample) if not line.startswith("#"))
-        last_rows = "\n".join(islice(filter(None, rows), 2))  # the last one may be cut off
-        has_only_spaces = SPACES in last_rows and not re.search(
-            r"[\t;|]|\D,|,\D", last_rows.partition("\n")[0]
-        )
-        # The first separator also stands for a single column.
-        present = "".join(mark for mark in SEPARATORS[1:] if mark in text)
-        return SEPARATORS[0] + present + SPACES * has_only_spaces
-
-    def _open_text(self) -> AbstractContextManager[IO[str]]:
-        if self._text is not None:
-            return io.StringIO(self._text, newline="")
-        return self._open("rt", encoding=self._encoding, errors=self._errors, newline="")
-
-    @contextmanager
-    def _open(self, mode: str, **options: Any) -> Iterator[Any]:
-        """Open the file, and convert errors while opening or reading it to `TraceError`."""
-        opener = gzip.open if self.path.suffix == ".gz" else open
-        try:
-            with opener(self.path, mode, **options) as file:
-                yield file
-        except UnicodeDecodeError as error:
-            raise self.error(0, NOT_UNICODE) from error
-        except EOFError as error:
-            raise self.error(0, "the gzip file is truncated; copy it again") from error
-        except (gzip.BadGzipFile, zlib.error) as error:  # BadGzipFile is an OSError
-            message = f"the name ends in .gz, but the file is damaged or not a gzip file ({error})"
-            raise self.error(0, message) from error
-        except OSError as error:
-            message = f"cannot be read ({error.strerror}); expected a .csv or .csv.gz file"
-            raise self.error(0, message) from error
 
 
 class SimilarTables:
@@ -181,7 +93,6 @@ class SimilarTables:
     def __init__(self) -> None:
         self.tables: list[CsvTable] = []
         self.unclear_dates: set[tuple[int, int]] = set()
-        self._marks: dict[int, str] = {}
         self._day_first: dict[int, bool | None] = {}
 
     @cached_property
@@ -189,12 +100,14 @@ class SimilarTables:
         """Whether the decimal mark is a point, without a look at each cell."""
         return all(table.file.has_only_points(table.separator) for table in self.tables)
 
-    def find_decimal_mark(self, index: int) -> str:
-        """Return the decimal mark of a column, or "" if it is unclear."""
-        if index not in self._marks:
-            shapes = {shape for table in self.tables for shape in list_shapes(table.cells(index))}
-            (self._marks[index],) = find_decimal_marks([shape] for shape in shapes)
-        return self._marks[index]
+    @cached_property
+    def decimal_marks(self) -> list[str]:
+        """The decimal mark of each column, or "" if it is unclear."""
+        columns = [set[str]() for _ in self.tables[0].names]
+        for block in (block for table in self.tables for block in table.blocks()):
+            for index, marks in enumerate(columns):
+                marks |= list_decimal_marks(block.column(index))
+        return [marks.pop() if len(marks) == 1 else "" for marks in columns]
 
     def is_day_first(self, index: int) -> bool | None:
         """Return whether a column's dates start with the day, or None if that is unclear."""
@@ -212,7 +125,9 @@ class CsvTable:
     Attributes:
         units: Each column's unit from the header or the line below it, or "".
         keys: Each column's normalised name, without a known unit.
-        notes: The units that `parse_number` has converted, or could not convert.
+        notes: The units that `parse_number` has converted.
+        found_units: The units that `parse_number` has met, by column.
+        unknown_units: A unit that it could not convert, by column.
     """
 
     def __init__(self, file: CsvFile, header: Header, similar: SimilarTables | None = None) -> None:
@@ -230,6 +145,8 @@ class CsvTable:
         ]
         self._spellings = {*map(column_key, self.names + self._labels)}
         self.notes: list[str] = []
+        self.found_units: dict[int, set[str]] = {}
+        self.unknown_units: dict[int, str] = {}
         self._read_unit_row()
         self._factors: dict[tuple[int, str, str], float] = {}
 
@@ -237,7 +154,6 @@ class CsvTable:
         if first_row is None:
             raise self.error(0, "the file has a header but no rows; expected one row per sample")
         self.first_row = first_row
-        self._marks: list[str] = []
         self._default_mark = "." if self.separator in POINT_SEPARATORS else ""
         # For each column of dates such as 1/2/2026: the first one, and whether the day comes first.
         self._date_orders: dict[int, tuple[tuple[int, int], bool | None]] = {}
@@ -291,11 +207,49 @@ class CsvTable:
             f"there is no column {column!r} among the {len(self.names)} in the header",
         )
 
-    def rows(self) -> Iterator[tuple[int, list[str]]]:
+    def rows(self) -> Iterator[Record]:
         """Yield the line number and the cells of each data row, padded to the header's width."""
+        return self._select_rows(self.file.records(self.separator))
+
+    def blocks(self, wanted: Iterable[int] = (), node: int | None = None) -> Iterator[Block]:
+        """Yield the same rows as `rows`, but many at once, which is much faster.
+
+        It helps to name the columns that are `wanted` as numbers or times, and that of the `node`.
+        """
+        first = self.first_row[1]
+        types: dict[int, type] = {
+            at: float if PLAIN.fullmatch(first[at]) else object for at in wanted
+        }
+        types |= {} if node is None else {node: object}
+        chars = min(max(BLOCK_CHARS, BLOCK_CHARS_PER_COLUMN * len(self.names)), MAX_LINE_CHARS // 2)
+        with self.file.open_lines() as lines:
+            rows = self._select_rows(self.file.split(lines, self.separator))
+            yield join_rows([next(rows)])  # anything can come before the first row
+            while text := lines.read_block(chars):
+                if self._has_plain_rows() and (
+                    block := split_tidy(text, lines.count + 1, self.separator, self.names, types)
+                ):
+                    lines.count += len(block.lines)
+                    yield block
+                    continue
+                lines.put_back(text)
+                batch = []
+                for row in rows:
+                    batch.append(row)
+                    if not lines.pending:
+                        break
+                if not batch:
+                    return
+                yield join_rows(batch)
+
+    def _has_plain_rows(self) -> bool:
+        """Return whether tidy lines can be read without `_select_rows`."""
+        return not self.file.max_lines
+
+    def _select_rows(self, records: Iterable[Record]) -> Iterator[Record]:
         width = len(self.names)
         is_first = self.header_line > 0
-        for line, cells in self._records():
+        for line, cells in records:
             is_comment = cells[0].startswith("#") and (len(cells) != width or not any(cells[1:]))
             is_unit_row = is_first and not any(map(str.isdigit, "".join(cells)))
             is_declaration = line == 1 and cells[0].startswith("sep=")
@@ -307,17 +261,48 @@ class CsvTable:
             is_first = False
             yield line, (cells + [""] * width)[:width]
 
-    def _records(self) -> Iterator[tuple[int, list[str]]]:
-        return self.file.records(self.separator)
-
     def _check_width(self, line: int, cells: list[str], names: list[str]) -> None:
         width = len(names)
-        if len(cells) < width - names.count("") or any(cells[width:]):
+        if any(cells[width:]) or (len(cells) < width and len(cells) < width - names.count("")):
             raise self.error(line, f"found {len(cells)} cells, expected {width} as in the header")
 
     def cells(self, index: int) -> Iterator[str]:
         """Yield the cells of one column."""
-        return (cells[index] for _, cells in self.rows())
+        return (cell for block in self.blocks() for cell in block.column(index))
+
+    def parse_numbers(self, block: Block, column: str, index: int, target: str = "") -> Floats:
+        """Return what `parse_number` gives for each cell of a block's column."""
+        values = self._convert_plain(block, index, target)
+        if values is not None:
+            return values
+        return _parse_each(
+            block, index, lambda line, cell: self.parse_number(line, column, index, cell, target)
+        )
+
+    def parse_times(self, block: Block, column: str, index: int) -> Floats:
+        """Return what `parse_time` gives for each cell of a block's column."""
+        values = None if index == self._serial_column else self._convert_plain(block, index, "s")
+        if values is None:
+            cells = block.column(index)
+            if (seconds := count_iso_seconds(cells)) is not None:
+                return seconds + self.parse_time(block.lines[0], column, index, cells[0])
+        elif (divisor := _find_divisor(values.min())) == _find_divisor(values.max()):
+            return values / divisor
+        return _parse_each(
+            block, index, lambda line, cell: self.parse_time(line, column, index, cell)
+        )
+
+    def _convert_plain(self, block: Block, index: int, target: str) -> Floats | None:
+        values = convert_plain_numbers(block, index)
+        if values is None:
+            return None
+        # A long block is not split into cells just to search them, if the answer cannot matter.
+        is_clear = len(values) > SAMPLE_LINES and self._first_marks[index] == "."
+        is_clear = is_clear or not THREE_DECIMALS.search("\n".join(block.column(index)))
+        if not (is_clear or self._has_decimal_point(index, target)):
+            return None
+        factor = self._find_factor(index, "", target)
+        return values if factor == 1 else values * factor
 
     def parse_number(
         self, line: int, column: str, index: int, cell: str, target: str = ""
@@ -332,8 +317,7 @@ class CsvTable:
         except ValueError:
             value = math.nan
         if math.isfinite(value) and (
-            cell[-4:-3] != "."
-            or (self._find_mark(index, cell, target) or self._default_mark) == "."
+            not THREE_DECIMALS.search(cell) or self._has_decimal_point(index, target)
         ):
             return value * self._find_factor(index, "", target)
 
@@ -355,29 +339,38 @@ class CsvTable:
             digits = to_plain_digits(digits, mark, self.separator)
         except ValueError as error:
             raise self.error(line, f"column {column!r}: {error}") from None
-        return float(digits + exponent) * self._find_factor(index, unit, target)
+        value = float(digits + exponent) * self._find_factor(index, unit, target)
+        if math.isinf(value):
+            raise self.error(line, f"column {column!r}: expected a finite number")
+        return value
+
+    @cached_property
+    def _first_marks(self) -> list[str]:
+        return find_decimal_marks(row for _, row in islice(self.rows(), SAMPLE_LINES))
+
+    def _has_decimal_point(self, index: int, target: str) -> bool:
+        return (self._find_mark(index, ".", target) or self._default_mark) == "."
 
     def _find_mark(self, index: int, digits: str, target: str) -> str:
         """Return a number's decimal mark, from its column's first rows or else from all, or ""."""
-        if self.similar.has_only_points:
+        if self.file.size <= BLOCK_CHARS and self.similar.has_only_points:  # a shortcut
             return "."
-        if not self._marks:
-            self._marks = find_decimal_marks(row for _, row in islice(self.rows(), SAMPLE_LINES))
+        if mark := self._first_marks[index]:
+            return mark
         if target == "%" and self._default_mark and "." in digits:
-            return self._marks[index] or "."  # another file's commas do not make it thousands
-        return self._marks[index] or self.similar.find_decimal_mark(index)
+            return "."  # another file's commas do not make it thousands
+        return "." if self.similar.has_only_points else self.similar.decimal_marks[index]
 
     def _find_factor(self, index: int, cell_unit: str, target: str) -> float:
         """Return the factor from a cell's or else its column's unit to `target`, and note it."""
         key = index, cell_unit, target
         if key not in self._factors:
             unit, name = cell_unit or self.units[index], self.names[index]
-            factor = find_factor(unit, target)
+            factor = find_factor(unit, target) if unit else None
+            if unit:
+                self.found_units.setdefault(index, set()).add(unit)
             if unit and target and factor is None:
-                self.notes.append(
-                    f"the unit {unit!r} of the column {name!r} cannot be converted to {target}, "
-                    "so check its range, or give it a scale in workload.columns"
-                )
+                self.unknown_units[index] = unit
             elif factor not in (None, 1) and not cell_unit:
                 self.notes.append(f"the column {name!r} was converted from {unit} to {target}")
             self._factors[key] = factor or UNITS.get(cell_unit, 1.0)
@@ -431,10 +424,7 @@ class CsvTable:
             # Five decimals, which spreadsheets save by default, give the time to the second.
             has_milliseconds = len(re.split("[.,]", cell)[-1]) >= 8
             return round((value - SERIAL_1970) * 86_400, 3 if has_milliseconds else 0)
-        for threshold, divisor in TIMESTAMP_SCALES:
-            if value > threshold:
-                return value / divisor
-        return value
+        return value / _find_divisor(value)
 
     def _parse_date(self, line: int, column: str, index: int, cell: str) -> float | None:
         """Return a date as a Unix time, or None if the cell is a number. Raises `ValueError`."""
@@ -488,6 +478,21 @@ class CsvTable:
                 f"column {column!r}: cannot tell the day from the month; write dates as 2026-01-31",
             )
         return bool(day_first)
+
+
+def _parse_each(block: Block, index: int, parse: Callable[[int, str], float]) -> Floats:
+    """Parse each distinct cell once, in the order of the lines."""
+    values: dict[str, float] = {}
+    cells = block.column(index)
+    for line, cell in zip(block.lines.tolist(), cells, strict=True):
+        if cell not in values:
+            values[cell] = parse(line, cell)
+    return np.fromiter(map(values.__getitem__, cells), float, len(cells))
+
+
+def _find_divisor(time: float) -> float:
+    """Return the number by which to divide a time to get seconds."""
+    return next((divisor for threshold, divisor in TIMESTAMP_SCALES if time > threshold), 1.0)
 
 
 def _find_day_first(cells: Iterable[str]) -> bool | None:

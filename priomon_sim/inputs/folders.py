@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 
 from priomon_results.protected import note_input
+from priomon_sim.inputs.cells import normalise_name
 
 # Files that come with a data set, or that a user keeps beside it.
 OTHER_FILES = re.compile(
@@ -32,7 +33,7 @@ def split_entries(folder: Path) -> tuple[list[Path], list[Path]]:
 
 def name_machine(file: Path) -> str:
     """Return the name of the machine that a file is named after."""
-    return TABLE_SUFFIXES.sub("", file.name)
+    return normalise_name(TABLE_SUFFIXES.sub("", file.name))
 
 
 def _is_data(path: Path) -> bool:

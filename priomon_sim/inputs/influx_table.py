@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
+from priomon_sim.inputs.csv_file import CsvFile
 from priomon_sim.inputs.csv_header import Header
-from priomon_sim.inputs.csv_table import CsvFile, CsvTable
+from priomon_sim.inputs.csv_table import CsvTable, Record
 
 
 def is_influx_header(cells: Sequence[str]) -> bool:
@@ -25,9 +26,15 @@ def join_headers(file: CsvFile, first: Header) -> Header:
 class InfluxTable(CsvTable):
     """All tables of an export, under the header from `join_headers`. A missing cell is empty."""
 
-    def _records(self) -> Iterator[tuple[int, list[str]]]:
+    def _has_plain_rows(self) -> bool:
+        return False  # a row's columns depend on the header above it
+
+    def _select_rows(self, records: Iterable[Record]) -> Iterator[Record]:
+        return super()._select_rows(self._widen(records))
+
+    def _widen(self, records: Iterable[Record]) -> Iterator[Record]:
         own = self.names
-        for line, cells in super()._records():
+        for line, cells in records:
             if is_influx_header(cells):
                 own = cells
             elif own == self.names or line <= self.header_line or cells[0].startswith("#"):

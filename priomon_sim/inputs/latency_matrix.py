@@ -10,6 +10,7 @@ import math
 from collections.abc import Sequence
 from contextlib import suppress
 from difflib import get_close_matches
+from itertools import islice
 from pathlib import Path
 from unicodedata import normalize
 
@@ -17,10 +18,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_sim.inputs.cells import NUMBER, split_records
+from priomon_sim.inputs.csv_file import CsvFile, TraceError
 from priomon_sim.inputs.csv_header import column_key, find_header, guess_headers
-from priomon_sim.inputs.csv_table import CsvFile, CsvTable, TraceError
+from priomon_sim.inputs.csv_table import CsvTable
 
 MAX_LATENCY_MS = 3_600_000
+MAX_REGIONS = 5_000
 UNIT_MS = {"us": 0.001, "ms": 1, "s": 1000}
 TOTALS = {"", "total", "grand_total", "sum", "average", "avg", "mean", "median", "min", "max"}
 UNMEASURED = -1  # in a matrix without names
@@ -45,6 +48,11 @@ class LatencyMatrix:
         self.notes: list[str] = []
         self._name = path.name
         self._table = _open_table(CsvFile(path))
+        is_wide = len(self._table.names) > MAX_REGIONS + 1  # the first column has their names
+        if is_wide or next(islice(self._table.rows(), MAX_REGIONS, None), None):
+            raise self._table.error(
+                0, f"found more than {MAX_REGIONS:,} regions, which is the limit"
+            )
         if self._table.header_line:
             self._read_with_names()
         else:
@@ -54,10 +62,10 @@ class LatencyMatrix:
         table = self._table
         columns = [index for index, name in enumerate(table.names) if name]
         self._lines: dict[str, int] = {}
-        rows: list[list[float]] = []
+        rows: list[NDArray[np.float64]] = []
         for line, cells in table.rows():
             self._lines[f"region{len(rows)}"] = line
-            rows.append([self._parse(line, index, cells[index]) for index in columns])
+            rows.append(np.array([self._parse(line, index, cells[index]) for index in columns]))
         self.regions = list(self._lines)
         self._values = np.array(rows)
         if len(rows) != len(columns):

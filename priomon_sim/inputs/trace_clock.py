@@ -14,6 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_results.stats.quantiles import median
+from priomon_sim.inputs.spill import Rows, Selection
 from priomon_sim.inputs.trace import Trace
 from priomon_sim.inputs.trace_reading import list_names
 
@@ -46,10 +47,11 @@ def align_machines(trace: Trace, count: int) -> Trace:
     skipped = moved = 0
     ticks = _list_ticks([times[index] for index in sorted(together)], trace.interval)
     for index in together:
-        rows = _follow_clock(times[index], ticks, trace.interval)
-        series[index] = series[index][rows]
+        rows = _follow_clock(np.asarray(times[index]), ticks, trace.interval)
+        series[index] = Selection(series[index], rows)
         skipped += int(rows[0])
-        moved += int(np.abs(np.diff(rows) - 1).sum())
+        if not isinstance(rows, range):
+            moved += int(np.abs(np.diff(rows) - 1).sum())
     if skipped:
         notes.append(
             f"the replay begins when its machines all have values, which skips {skipped:,} of "
@@ -60,7 +62,7 @@ def align_machines(trace: Trace, count: int) -> Trace:
     return replace(trace, series=series, notes=notes, times=(), aligned=together)
 
 
-def _find_recorded_together(times: Sequence[Times]) -> set[int]:
+def _find_recorded_together(times: Sequence[Rows]) -> set[int]:
     """Return the machines that overlap with the typical period, if they do so with each other."""
     periods = [(own[0], own[-1]) for own in times]
     begins, ends = zip(*periods, strict=True)
@@ -74,34 +76,39 @@ def _overlap(periods: Iterable[tuple[float, float]]) -> bool:
     return bool(ends.min() - begins.max() >= MIN_OVERLAP * (ends - begins).min())
 
 
-def _list_ticks(times: Sequence[Times], interval: float) -> Times:
+def _list_ticks(times: Sequence[Rows], interval: float) -> Times:
     """Return the clock's ticks, from the latest first row until the last machine has ended."""
 
-    def deviation(own: Times) -> float:
+    def deviation(own: Rows) -> float:
         return float(abs((own[-1] - own[0]) / max(len(own) - 1, 1) - interval))
 
     earliest, begin = min(own[0] for own in times), max(own[0] for own in times)
     if begin - earliest < interval:  # the machines differ only in their phase, so all rows count
         begin = (earliest + begin) / 2
-    leader = min(times, key=deviation)
+    leader = np.asarray(min(times, key=deviation))
     leader = leader[np.abs(leader - begin).argmin() :]
     ticks: Times = leader + (begin - leader[0])
     end = max(own[-1] for own in times) + interval
     return np.concatenate([ticks, np.arange(ticks[-1] + interval, end, interval)])
 
 
-def _follow_clock(times: Times, ticks: Times, interval: float) -> NDArray[np.intp]:
+def _follow_clock(times: Times, ticks: Times, interval: float) -> range | NDArray[np.int32]:
     """Return the index of a machine's row at each tick, until its last row."""
-    oldest = np.searchsorted(times, ticks - MAX_DISTANCE * interval)
-    newest = np.searchsorted(times, ticks + MAX_DISTANCE * interval, side="right") - 1
-    steady = np.arange(oldest[0], len(times))
-    size = len(steady)
-    if size <= len(ticks) and ((oldest[:size] <= steady) & (steady <= newest[:size])).all():
-        return steady
-    rows: list[int] = []
-    row = -1
-    for low, high in zip(oldest.tolist(), newest.tolist(), strict=True):
-        rows.append(row := min(max(row + 1, low), high))
-        if row == len(times) - 1:
-            break
-    return np.array(rows, np.intp)
+    distance = MAX_DISTANCE * interval
+    steady = range(times.searchsorted(ticks[0] - distance), len(times))
+    if len(steady) <= len(ticks):
+        own, near = times[steady.start :], ticks[: len(steady)]
+        if (own >= near - distance).all() and (own <= near + distance).all():
+            return steady
+
+    # A machine's lead is its row minus the tick's number. It can change only when its limits do.
+    numbers = np.arange(len(ticks), dtype=np.int32)
+    lows = times.searchsorted(ticks - distance).astype(np.int32) - numbers
+    highs = times.searchsorted(ticks + distance, side="right").astype(np.int32) - 1 - numbers
+    changes = np.flatnonzero(np.append(True, (np.diff(lows) != 0) | (np.diff(highs) != 0)))
+    limits = zip(lows[changes].data, highs[changes].data, strict=True)
+    lead = 0
+    leads = np.fromiter(((lead := min(max(lead, low), high)) for low, high in limits), np.int32)
+    rows: NDArray[np.int32] = leads.repeat(np.diff(changes, append=len(ticks))) + numbers
+    ends = np.flatnonzero(rows == len(times) - 1)
+    return rows[: ends[0] + 1] if len(ends) else rows

@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
-import math
+import re
 from collections.abc import Iterator, Mapping, Sequence, Set
-from typing import Any, NamedTuple, Protocol
+from typing import NamedTuple
 
+import numpy as np
+
+from priomon_sim.inputs.csv_blocks import Block, Floats
+from priomon_sim.inputs.csv_file import TraceError
 from priomon_sim.inputs.csv_header import column_key
-from priomon_sim.inputs.csv_table import CsvTable, TraceError
+from priomon_sim.inputs.csv_table import CsvTable
 
 
-class Columns(Protocol):
-    """The columns that the user has named for one metric."""
+class Columns(NamedTuple):
+    """What the user has said about one metric. The rest is detected."""
 
-    @property
-    def columns(self) -> Sequence[str]:
-        """The names of the columns to sum."""
-
-    @property
-    def scale(self) -> float:
-        """The factor that converts the sum to the metric's unit."""
+    columns: Sequence[str] = ()  # the names of those to sum
+    scale: float | None = None  # converts the sum to the metric's unit
+    counter: bool | None = None  # whether the sum is a running total
 
 
 class ExportColumns(NamedTuple):
@@ -35,7 +35,7 @@ class ExportColumns(NamedTuple):
 
     columns: Set[str]
     scale: float = 1.0
-    combine: Any = max
+    combine: np.ufunc = np.fmax
     rest: Set[str] = frozenset()
     total: Set[str] = frozenset()
     idle: Set[str] = frozenset()
@@ -98,7 +98,7 @@ EXPORT_COLUMNS = {
         ),
     ),
     "network": (
-        ExportColumns({"rxkb_s", "txkb_s"}, 1024.0, sum),
+        ExportColumns({"rxkb_s", "txkb_s"}, 1024.0, np.add),
         ExportColumns({"received", "sent", "inoctets", "outoctets"}, 125.0),
     ),
     "storage": (
@@ -107,8 +107,15 @@ EXPORT_COLUMNS = {
         ExportColumns({"used"}, 100.0, total={"total", "size"}),
     ),
 }
-# Telegraf's fields for the percentage of a resource that is not in use.
-UNUSED_SHARES = {"cpu": "usage_idle", "memory": "available_percent"}
+SHORT_NAMES = {"cpu": "cpu", "memory": "mem"}  # as in the `MEM %` of top and docker stats
+# The keys of columns with the percentage of a resource that is not in use, as Telegraf has them.
+UNUSED_SHARES = {
+    "cpu": re.compile(r"(.*_)?(usage|cpu)_idle(_percent)?"),
+    "memory": re.compile(r"(.*_)?available_percent"),
+}
+# Further keys with that meaning, if the user gives them as the source of the CPU load.
+IDLE_KEY = re.compile(r"(?!.*\b(non|not)\b).*\b(idle|idl|iowait)\b.*")
+SAYS_PERCENT = re.compile(r"%|percent|usage_idle", re.IGNORECASE)
 
 Column = tuple[int, str]  # the index and the name of a column
 
@@ -125,6 +132,7 @@ class Formula(NamedTuple):
     unit: str = ""  # to which the cells are converted; "" if `scale` does that
     advice: str = ""  # for an error in a cell
     is_unused_share: bool = False  # if so, the metric is 100 minus the column
+    only: Column | None = None  # if given, only rows with this text in this column count
 
     @property
     def indexes(self) -> set[int]:
@@ -137,33 +145,43 @@ class Formula(NamedTuple):
             text += f" / {_format_sum(self.total)}"
         elif self.rest:
             text += f" / {_format_sum([*self.columns, *self.rest])}"
-        if self.is_unused_share:
-            return f"100 - {text}"
-        return text if self.scale == 1 else f"{self.scale:g} x {text}"
+        text = text if self.scale == 1 else f"{self.scale:g} x {text}"
+        return f"100 - {text}" if self.is_unused_share else text
 
-    def evaluate(self, table: CsvTable, line: int, cells: Sequence[str]) -> float:
-        """Return the metric's value in a row, or NaN if a cell is empty or the divisor is 0."""
+    def says_percent(self, table: CsvTable) -> bool:
+        """Return whether the columns that were read show that the values are no fractions."""
+        labels = (
+            label
+            for index, _ in self.columns
+            for label in (table.names[index], *table.found_units.get(index, ()))
+        )
+        return bool(self.total or self.rest or self.idle or any(map(SAYS_PERCENT.search, labels)))
 
-        def read(columns: Sequence[Column]) -> list[float]:
+    def evaluate(self, table: CsvTable, block: Block) -> Floats:
+        """Return the metric's value in each row, or NaN if a cell is empty or the divisor is 0."""
+
+        def add(columns: Sequence[Column], is_signed: bool = True) -> Floats:
             try:
-                return [
-                    table.parse_number(line, name, index, cells[index], self.unit)
-                    for index, name in columns
-                ]
+                parts = [table.parse_numbers(block, name, at, self.unit) for at, name in columns]
             except TraceError as error:
                 if self.advice:
                     raise TraceError(f"{error}; {self.advice}") from None
                 raise
+            first, *others = parts if is_signed else map(np.abs, parts)
+            return sum(others, first + 0.0)  # adding 0 removes the sign of -0
 
-        parts = read(self.columns)
-        value = sum(parts if self.is_signed else map(abs, parts))
-        if self.total:
-            value /= sum(read(self.total)) or math.nan
-        elif self.rest:
-            value /= value + sum(read(self.rest)) or math.nan
-        elif self.idle and math.isclose(value + sum(read(self.idle)), 1, rel_tol=0.05):
-            value *= 100
-        return 100 - value if self.is_unused_share else self.scale * value
+        values = add(self.columns, self.is_signed)
+        if self.total or self.rest:
+            whole = add(self.total) if self.total else values + add(self.rest)
+            values /= np.where(whole == 0, np.nan, whole)
+        elif self.idle:
+            whole = values + add(self.idle)
+            values[abs(whole - 1) <= 0.05 * np.maximum(whole, 1)] *= 100
+        if self.only:
+            values[np.array(block.column(self.only[0])) != self.only[1]] = np.nan
+        if self.scale != 1:
+            values *= self.scale
+        return 100 - values if self.is_unused_share else values
 
 
 def _format_sum(columns: Sequence[Column]) -> str:
@@ -184,30 +202,65 @@ def _list_own_names(metric: str) -> list[str]:
     return [RECORDED_COLUMNS.get(metric, metric), metric, f"{metric}_percent"]
 
 
-def list_column_keys(metrics: Mapping[str, Columns | None]) -> Iterator[str]:
+def list_column_keys(metrics: Mapping[str, Columns]) -> Iterator[str]:
     """Yield the normalised names of the columns that `find_formula` can take a metric from."""
-    for metric, columns in metrics.items():
-        yield from map(column_key, columns.columns if columns else _list_own_names(metric))
-        for export in () if columns else EXPORT_COLUMNS.get(metric, ()):
+    for metric, given in metrics.items():
+        own = [*_list_own_names(metric), SHORT_NAMES.get(metric, metric)]
+        yield from map(column_key, given.columns or own)
+        for export in () if given.columns else EXPORT_COLUMNS.get(metric, ()):
             yield from export.columns
 
 
-def find_formula(
-    table: CsvTable, metric: str, unit: str, columns: Columns | None
-) -> Formula | None:
-    """Return the formula for a metric, from the given `columns` or from well-known column names.
+def is_unused_share(metric: str, names: Sequence[str]) -> bool:
+    """Return whether the sum of some columns is the share of a resource that is not in use."""
+    keys = [*map(column_key, names)]
+    if metric == "cpu" and any("idl" in key for key in keys):
+        return all(IDLE_KEY.fullmatch(key.replace("_", " ")) for key in keys)
+    pattern = UNUSED_SHARES.get(metric)
+    return bool(pattern and len(keys) == 1 and pattern.fullmatch(keys[0]))
+
+
+def apply_scale(formula: Formula, scale: float | None) -> Formula:
+    """Return a formula with the user's scale, which replaces the conversion of a header's unit."""
+    if scale is None or scale == 1:
+        return formula
+    if formula.total or formula.rest:
+        return formula._replace(scale=formula.scale * scale)
+    return formula._replace(scale=scale, unit="", idle=())
+
+
+def find_formula(table: CsvTable, metric: str, unit: str, given: Columns) -> Formula | None:
+    """Return the formula for a metric, from the `given` columns or from well-known column names.
 
     Returns None if nothing is recognised. Raises `TraceError` if a given column is missing.
     """
-    if columns is not None:
-        given = []
-        for name in columns.columns:
-            index = table.find_column(name)
-            if index is None:
-                raise table.missing_column_error(name)
-            given.append((index, name))
-        return Formula(given, columns.scale, unit=unit if columns.scale == 1 else "")
+    columns = []
+    for name in given.columns:
+        index = table.find_column(name)
+        if index is None:
+            raise table.missing_column_error(name)
+        columns.append((index, name))
+    if columns:
+        return Formula(columns, unit=unit, is_unused_share=is_unused_share(metric, given.columns))
 
+    formula = _find_load(table, metric, unit)
+    pattern = UNUSED_SHARES.get(metric)
+    shares = [at for at, key in enumerate(table.keys) if pattern and pattern.fullmatch(key)]
+    if len(shares) == 1 and not (formula and _has_numbers(table, formula)):
+        return Formula([(shares[0], table.names[shares[0]])], unit=unit, is_unused_share=True)
+    return formula
+
+
+def _has_numbers(table: CsvTable, formula: Formula) -> bool:
+    """Return whether a formula's columns have numbers. Telegraf's `cpu` only names a processor."""
+    return any(cell[:1].isdigit() for index in formula.indexes for cell in table.cells(index))
+
+
+def _find_load(table: CsvTable, metric: str, unit: str) -> Formula | None:
+    short = select_columns(table.keys, {SHORT_NAMES.get(metric, metric), metric})
+    percent = [(index, table.names[index]) for index, _ in short if "%" in table.names[index]]
+    if len(short) > len(percent) == 1:  # as in CPU and CPU %
+        return Formula(percent, unit=unit)
     if column := find_first_column(table, _list_own_names(metric)):
         return Formula([column], unit=unit)
 
@@ -225,7 +278,7 @@ def find_formula(
             idle = select_columns(keys, export.idle) if "idle" in keys else []
             scale = 1.0 if has_unit else export.scale
             return Formula(present, scale, is_signed=False, idle=idle, unit=unit)
-    return None
+    return Formula(percent, unit=unit) if len(percent) == 1 else None
 
 
 def select_columns(keys: Sequence[str], wanted: Set[str]) -> list[Column]:

@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
 
+import numpy as np
+
 from priomon_sim.inputs.trace_reading import Reading, list_names
-from priomon_sim.inputs.trace_rows import Gaps, MachineRows, find_interval
+from priomon_sim.inputs.trace_rows import Gaps, find_interval
+from priomon_sim.inputs.trace_store import MachineRows
 
 
 def join_hosts(
@@ -23,9 +26,9 @@ def join_hosts(
         if obstacle := _find_obstacle(parts, interval, gaps):
             for rows in parts:
                 text = f"files of one host were read as separate machines, because {obstacle}"
-                reading.warn(rows.files[0], text)
+                reading.warn(rows.file, text)
         elif len(parts) > 1:
-            joined[host] = _join(parts, reading)
+            joined[host] = _join(parts)
     if joined:
         reading.notes.append(
             f"the files of {list_names([*joined], 3)} were joined by host, in the order of time "
@@ -36,7 +39,7 @@ def join_hosts(
         if rows.host in joined:
             result[rows.host] = joined[rows.host]
         else:
-            result[f"{rows.files[0].path.name} {name}" if name in joined else name] = rows
+            result[f"{rows.file.path.name} {name}" if name in joined else name] = rows
     return result
 
 
@@ -51,14 +54,14 @@ def _find_obstacle(parts: Sequence[MachineRows], interval: float | None, gaps: G
     return ""
 
 
-def _join(parts: Sequence[MachineRows], reading: Reading) -> MachineRows:
-    whole, *rest = parts
-    for rows in rest:
-        # Joining the starts of large files would invent all values between them.
-        if whole.files[-1].is_cut:
-            reading.notes.append("each host ends with its first file that was not read whole")
+def _join(parts: Sequence[MachineRows]) -> MachineRows:
+    whole, end = parts[0], parts[0].times[-1]
+    for earlier, rows in pairwise(parts):
+        if earlier.file.is_cut:  # joining the starts of files would invent all values between them
             break
-        if rows.times[0] == whole.times[-1]:
-            rows.keep(range(1, len(rows.times)))
+        first, last = rows.times[[0, -1]]
+        if first == end:
+            rows.keep(np.s_[1:])
         whole.extend(rows)
+        end = last
     return whole

@@ -1,16 +1,31 @@
-"""Finds the values in the CSV of InfluxDB 2, which has one value of one series in each row."""
+"""Finds the values in the CSV of InfluxDB 2, which has a table for each series.
+
+A row has one value, or after `pivot()`, one for each field of a measurement.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
+
+import numpy as np
+
+from priomon_sim.inputs.cells import NUMBER
 from priomon_sim.inputs.csv_table import CsvTable
 from priomon_sim.inputs.influx_table import is_influx_header
-from priomon_sim.inputs.trace_columns import UNUSED_SHARES, Formula, find_formula
+from priomon_sim.inputs.trace_columns import SAYS_PERCENT, Formula, is_unused_share
 from priomon_sim.inputs.trace_reading import Reading, list_names
-from priomon_sim.inputs.trace_rows import NAME_THE_MACHINES
+from priomon_sim.inputs.trace_rows import NAME_THE_MACHINES, sort_rows
+from priomon_sim.inputs.trace_store import MachineRows
 from priomon_sim.inputs.trace_wide import has_components
 
 VALUE, FIELD, MEASUREMENT = "_value", "_field", "_measurement"
 QUERY_COLUMNS = ("", "result", "table", "_start", "_stop")
+# If several of Telegraf's series have a metric's field, the one with this tag is meant.
+PREFERRED_TAGS = {
+    "cpu": ("cpu", "cpu-total"),
+    "memory": (MEASUREMENT, "mem"),
+    "storage": (MEASUREMENT, "disk"),
+}
 
 
 def list_query_columns(table: CsvTable) -> set[int]:
@@ -23,22 +38,22 @@ def list_query_columns(table: CsvTable) -> set[int]:
 def find_influx_formulas(
     table: CsvTable, node_index: int | None, reading: Reading
 ) -> dict[str, Formula]:
-    """Return the formulas that follow from InfluxDB's names, by metric. Raises `TraceError`."""
-    if not is_influx_header(table.names):
+    """Return the formulas that read the column of values, by metric. Raises `TraceError`."""
+    if not is_influx_header(table.names) or VALUE not in table.names:
         return {}
     fields = sorted({*table.cells(table.names.index(FIELD))}) if FIELD in table.names else []
     reading.fields.update(fields)
-    _warn_of_unused_shares(table, fields, reading)
-    if VALUE not in table.names:  # pivot() has given each field a column
-        return {
-            metric: Formula([(table.names.index(name), name)], is_unused_share=True)
-            for metric, name in UNUSED_SHARES.items()
-            if name in table.names
-            and reading.metrics.get(metric, name) is None
-            and not _has_load(table, metric, reading.units[metric])
-        }
-    if any(reading.metrics.values()):
-        return {}
+    if any(map(SAYS_PERCENT.search, fields)):
+        reading.percentages.update(reading.metrics)
+
+    def read_values(metric: str) -> Formula:
+        is_unused = is_unused_share(metric, fields)
+        value = table.names.index(VALUE), VALUE
+        return Formula([value], unit=reading.units[metric], is_unused_share=is_unused)
+
+    named = {metric: [*given.columns] for metric, given in reading.metrics.items()}
+    if any(named.values()):
+        return {metric: read_values(metric) for metric in named if named[metric] == [VALUE]}
     metric, *others = reading.metrics
     if others:
         disabled = ", ".join(f"{other}: {{enabled: false}}" for other in others)
@@ -48,9 +63,9 @@ def find_influx_formulas(
             f"`metrics: {{{disabled}}}`; for several metrics, add pivot() to the query, and name "
             "the fields in workload.columns",
         )
-    _check_one_series(table, node_index)
-    is_unused = fields == [UNUSED_SHARES.get(metric)]
-    if len(fields) > 1 or (has_components(fields) and not is_unused):
+    formula = prefer_series(table, metric, read_values(metric))
+    _check_one_series(table, node_index, formula)
+    if len(fields) > 1 or (has_components(fields) and not formula.is_unused_share):
         raise table.error(
             table.header_line,
             f"cannot tell how to get {metric} from {list_names(fields, 3)}; export one field "
@@ -60,39 +75,74 @@ def find_influx_formulas(
     columns = [table.names.index(name) for name in (MEASUREMENT, FIELD) if name in table.names]
     if series := [cell for index in columns for cell in sorted({*table.cells(index)})]:
         reading.notes.append(f"InfluxDB's {' '.join(series)} was read as {metric}")
-    value = table.names.index(VALUE), VALUE
-    return {metric: Formula([value], unit=reading.units[metric], is_unused_share=is_unused)}
+    return {metric: formula}
 
 
-def _has_load(table: CsvTable, metric: str, unit: str) -> bool:
-    """Return whether other columns give a metric. Telegraf's `cpu` only names a processor."""
-    formula = find_formula(table, metric, unit, None)
-    indexes = formula.indexes if formula else ()
-    return any(cell[:1].isdigit() for index in indexes for cell in table.cells(index))
+def prefer_series(table: CsvTable, metric: str, formula: Formula) -> Formula:
+    """Return a formula that reads only the series with the preferred tag, if there is one."""
+    name, tag = PREFERRED_TAGS.get(metric, ("", ""))
+    if formula.only or not (name and name in table.names and is_influx_header(table.names)):
+        return formula
+    index, (field, _) = table.names.index(name), formula.columns[0]
+    if any(cells[index] == tag and cells[field] for _, cells in table.rows()):
+        return formula._replace(only=(index, tag))
+    return formula
 
 
-def _warn_of_unused_shares(table: CsvTable, fields: list[str], reading: Reading) -> None:
-    for metric, name in UNUSED_SHARES.items():
-        given = reading.metrics.get(metric)
-        if given and (name in given.columns or (VALUE in given.columns and name in fields)):
-            reading.warn(
-                table.file,
-                f"{name} is the share that is not in use; remove {metric} from workload.columns "
-                f"to replay 100 - {name}",
-            )
+def join_series(table: CsvTable, machines: Mapping[str, MachineRows], reading: Reading) -> None:
+    """Join the tables of each machine by time. Raises `TraceError` if two have the same metric."""
+    metrics = range(len(reading.metrics))
+    for rows in machines.values() if is_influx_header(table.names) else ():
+        if (np.diff(rows.times) > 0).all():
+            continue
+        has_values = np.logical_or.reduce([~np.isnan(rows.values(index)) for index in metrics])
+        if has_values.any():
+            rows.keep(np.flatnonzero(has_values))
+        sort_rows(rows)
+        for index, metric in enumerate(reading.metrics):
+            known = np.flatnonzero(~np.isnan(rows.values(index)))
+            for repeat in np.flatnonzero(np.diff(rows.times[known]) == 0)[:1]:
+                lines = {rows.locate(row)[1] for row in known[repeat : repeat + 2]}
+                _check_same_tags(table, lines, metric)
+        rows.merge([np.fmax for _ in metrics])
 
 
-def _check_one_series(table: CsvTable, node_index: int | None) -> None:
+def _check_same_tags(table: CsvTable, lines: set[int], metric: str) -> None:
+    first, second = (cells for line, cells in table.rows() if line in lines)
+    tags = [
+        index
+        for index in _list_tags(table)
+        if not NUMBER.fullmatch(first[index]) and not NUMBER.fullmatch(second[index])
+    ]
+    _compare_tags(table, max(lines), first, second, [*tags, *_list_tags(table)], f" of {metric}")
+
+
+def _check_one_series(table: CsvTable, node_index: int | None, formula: Formula) -> None:
     """Raise `TraceError` if a tag, such as a disk's path, tells a machine's rows apart."""
-    ignored = (*QUERY_COLUMNS, "_time", VALUE)
-    tags = [index for index, name in enumerate(table.names) if name not in ignored]
+    tags = [index for index in _list_tags(table) if table.names[index] != VALUE]
     first_rows: dict[str, list[str]] = {}
     for line, cells in table.rows():
-        first = first_rows.setdefault("" if node_index is None else cells[node_index], cells)
-        for index in tags:
-            if cells[index] != first[index]:
-                raise table.error(
-                    line,
-                    f"a machine has several series, which differ in {table.names[index]!r}; "
-                    f"filter the query by that column or drop() it, or, {NAME_THE_MACHINES}",
-                )
+        if not formula.only or cells[formula.only[0]] == formula.only[1]:
+            first = first_rows.setdefault("" if node_index is None else cells[node_index], cells)
+            _compare_tags(table, line, first, cells, tags)
+
+
+def _list_tags(table: CsvTable) -> list[int]:
+    return [at for at, name in enumerate(table.names) if name not in (*QUERY_COLUMNS, "_time")]
+
+
+def _compare_tags(
+    table: CsvTable,
+    line: int,
+    first: list[str],
+    cells: list[str],
+    tags: Iterable[int],
+    of: str = "",
+) -> None:
+    for index in tags:
+        if cells[index] != first[index]:
+            raise table.error(
+                line,
+                f"a machine has several series{of}, which differ in {table.names[index]!r}; "
+                f"filter the query by that column or drop() it, or, {NAME_THE_MACHINES}",
+            )

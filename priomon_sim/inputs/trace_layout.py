@@ -9,7 +9,7 @@ two. Such a file starts with all its possible readings, and each kind of evidenc
 4. the other files of the folder, if they have only one reading left.
 
 Evidence never removes the last reading, so that reading the file reports the line at fault. If
-several remain, the most common kind is used, with a warning.
+several remain, the most common kind is the suggestion in a refusal.
 """
 
 from __future__ import annotations
@@ -18,8 +18,10 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
+from itertools import islice, pairwise
 
 from priomon_sim.inputs.cells import SEPARATORS, SPACES, is_value, list_shapes
+from priomon_sim.inputs.csv_file import SAMPLE_LINES, CsvFile, TraceError
 from priomon_sim.inputs.csv_header import (
     Header,
     column_key,
@@ -27,7 +29,7 @@ from priomon_sim.inputs.csv_header import (
     guess_headers,
     split_rows,
 )
-from priomon_sim.inputs.csv_table import SAMPLE_LINES, CsvFile, CsvTable, SimilarTables, TraceError
+from priomon_sim.inputs.csv_table import CsvTable, SimilarTables
 from priomon_sim.inputs.influx_table import InfluxTable, is_influx_header, join_headers
 from priomon_sim.inputs.trace_columns import TIME_COLUMNS, list_column_keys
 from priomon_sim.inputs.trace_order import CLOCK_WORDS
@@ -60,9 +62,9 @@ def open_tables(files: Iterable[CsvFile], reading: Reading) -> dict[CsvFile, Csv
     for file, headers in options.items():
         header, *others = _narrow(headers, lambda header: header.separator in proven)
         if others:
-            reading.warn(file, _describe_ambiguity(header, others[0]))
+            reading.refuse(file, _describe_ambiguity(header, others[0]))
         elif not header.line and header.width == 1 and _may_be_cut_off(file):
-            reading.warn(
+            reading.refuse(
                 file,
                 "only the last row shows that each row is one number; set `workload.separator: "
                 "none`, or remove that row if it was cut off",
@@ -111,9 +113,9 @@ def _weigh_evidence(file: CsvFile, reading: Reading) -> list[Header]:
         return headers
     numbered = _list_numbered_columns(reading)
     headers = _narrow(headers, lambda header: numbered <= {*header.names})
-    lines = file.read_lines()[headers[0].line :]
-    if len(lines) > SAMPLE_LINES:
-        lines.pop()  # one row that was cut off must not overrule all others
+    lines: Iterable[str] = [*islice(file.read_lines(headers[0].line), SAMPLE_LINES + 1)]
+    if len([*lines]) > SAMPLE_LINES:  # a last row that was cut off must not overrule all others
+        lines = (line for line, _ in pairwise(file.read_lines(headers[0].line)))
     shapes = list_shapes(lines)
 
     def check_rows(header: Header) -> Iterator[bool]:
@@ -158,10 +160,10 @@ def _fits(line: str, separator: str, width: int) -> bool:
 
 def _is_in_range(file: CsvFile, header: Header, reading: Reading, limit: float = 0.0) -> bool:
     """Return whether a reading as one column gives percentages up to `limit`, or likely ones."""
-    metric, columns = next(iter(reading.metrics.items()))
+    metric, given = next(iter(reading.metrics.items()))
     if header.width > 1 or reading.units[metric] != "%" or metric not in MAX_LIKELY_PERCENT:
         return True
-    limit = (limit or MAX_LIKELY_PERCENT[metric]) / (columns.scale if columns else 1)
+    limit = (limit or MAX_LIKELY_PERCENT[metric]) / (given.scale or 1)
     with suppress(TraceError):  # reading the file will report it
         table = CsvTable(file, header)
         return not any(
@@ -186,7 +188,7 @@ def _count_marks(file: CsvFile, header_line: int) -> list[int]:
     """Return the number of commas and spaces between digits in each row, if they could separate."""
     if len(file.separators) == 1:
         return []
-    rows = (row for row in file.read_lines()[header_line:] if row.lstrip()[:1].isdigit())
+    rows = (row for row in file.read_lines(header_line) if row.lstrip()[:1].isdigit())
     return [len(re.findall(r"\d[, ](?=\d)", row)) for row in rows]
 
 
@@ -197,7 +199,7 @@ def _describe_ambiguity(chosen: Header, other: Header) -> str:
         f"(`workload.separator: {settings.get(each.separator, 'auto')}`)"
         for each in (chosen, other)
     )
-    return f"each row was read as {first}, but could be {second}; set one of these"
+    return f"each row could be {first} or {second}; set one of these"
 
 
 def _check_first_row(file: CsvFile, header: Header, has_bare_files: bool, reading: Reading) -> None:
@@ -209,8 +211,8 @@ def _check_first_row(file: CsvFile, header: Header, has_bare_files: bool, readin
             "repair or remove it, or use its names in workload.columns",
         )
     if has_bare_files or header.hides_row or any(map(DAMAGED_NUMBER.match, header.names)):
-        reading.warn(
+        reading.refuse(
             file,
-            f"line {header.line} is not all numbers, so it was read as the header; "
-            "if it is a damaged row, repair it or write NaN",
+            f"line {header.line} is not all numbers; if it is a damaged row, repair it or write "
+            "NaN, and if it is the header, name its column in workload.columns",
         )

@@ -7,16 +7,19 @@ clock only under a clock's name, and dates that are written as text under any na
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Set
+from collections.abc import Iterator, Sequence, Set
+from functools import reduce
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from priomon_results.stats.quantiles import median
-from priomon_sim.inputs.csv_table import CsvTable, TraceError
+from priomon_sim.inputs.csv_file import TraceError
+from priomon_sim.inputs.csv_table import CsvTable
 from priomon_sim.inputs.trace_reading import Reading
 from priomon_sim.inputs.trace_rows import DAY_SECONDS
+from priomon_sim.inputs.trace_store import MachineRows, RowSorter, RowStore
 
 CLOCK_WORDS = {
     *("t", "ts", "time", "timestamp", "stamp", "date", "datetime", "epoch", "unix", "unixtime"),
@@ -40,8 +43,8 @@ class Clock(NamedTuple):
     """A column that tells the order of the rows."""
 
     column: int
-    times: dict[int, float] | None
-    """The time of each line, or None if the clock starts over, so that sorting would mix rows."""
+    machines: Sequence[MachineRows]
+    """Each machine's times, or none if the clock starts over, so that sorting would mix rows."""
 
 
 def has_clock_name(table: CsvTable, index: int) -> bool:
@@ -61,22 +64,30 @@ def find_clocks(
         if (parsed := _parse_times(table, index, node, reading))
     }
     has_days = any(
-        table.has_dates(index) and series[0][0] >= DAY_SECONDS
-        for index, (_, series) in candidates.items()
+        table.has_dates(index) and machines[0].times[0] >= DAY_SECONDS
+        for index, machines in candidates.items()
     )
-    for index, (times, series) in candidates.items():
+    for index, machines in candidates.items():
         name, has_dates = table.names[index], table.has_dates(index)
-        steps = np.concatenate([np.diff(each) for each in series])
-        falls = steps.any() and (steps <= 0).all()
-        if not has_clock_name(table, index) and not (has_days and steps.any()):
-            if falls:  # without a day, 00:05:00 can also be the time that is left
-                reading.warn(table.file, _describe_doubt(name, "a countdown"))
-        elif falls and _is_temperature(table, index, series[0][0], steps):
-            reading.notes.append(_describe_doubt(name, "a temperature"))
-        elif all(_can_sort(each, has_dates) for each in series):
-            yield Clock(index, times)
-        elif has_dates or _mostly_advances(steps):
-            yield Clock(index, None)
+        rises = sum(np.count_nonzero(np.diff(rows.times) > 0) for rows in machines)
+        falls = sum(np.count_nonzero(np.diff(rows.times) < 0) for rows in machines)
+        only_falls = falls and not rises
+        if not has_clock_name(table, index) and not (has_days and (rises or falls)):
+            if only_falls and False in reading.has_times:  # without a day, 00:05:00 can be either
+                reading.refuse(
+                    table.file,
+                    f"the falling column {name!r} can be a countdown or the time; remove it, or "
+                    "if it is the time, name it as workload.columns.time",
+                )
+        elif only_falls and _is_temperature(table, index, machines):
+            reading.notes.append(
+                f"the falling column {name!r} was taken for a temperature, so it does not order "
+                "the rows (if it is the time, name it in workload.columns)"
+            )
+        elif all(_can_sort(rows.times, has_dates) for rows in machines):
+            yield Clock(index, machines)
+        elif has_dates or (rises and rises / (rises + falls) >= MIN_FORWARD_SHARE):
+            yield Clock(index, ())
 
 
 def rank_clock(table: CsvTable, clock: Clock) -> tuple[float, ...]:
@@ -86,12 +97,13 @@ def rank_clock(table: CsvTable, clock: Clock) -> tuple[float, ...]:
     such as `sec` and `ms`, of which the leftmost is the most significant. Dates under other names
     may be deadlines, so they come after those, starting with the one that changes most often.
     """
-    if not clock.times:
+    if not clock.machines:
         return ()
-    latest = max(MIN_UNIX_SECONDS, *clock.times.values())
+    latest = max(MIN_UNIX_SECONDS, *(rows.times.max() for rows in clock.machines))
     is_unix_time, is_named = latest > MIN_UNIX_SECONDS, has_clock_name(table, clock.column)
     is_time = table.keys[clock.column] not in ROW_NUMBER_WORDS
-    detail = latest if is_named else len({*clock.times.values()})
+    times = (rows.times for rows in clock.machines)
+    detail = latest if is_named else len(reduce(np.union1d, times, np.empty(0)))
     return is_named and is_unix_time, is_time, is_named, is_unix_time, detail, -clock.column
 
 
@@ -103,37 +115,32 @@ def _has_clear_dates(table: CsvTable, index: int) -> bool:
 
 def _parse_times(
     table: CsvTable, index: int, node: int | None, reading: Reading
-) -> tuple[dict[int, float], list[Times]] | None:
-    """Return a column's times by line and by machine, or None if some cell has no time."""
-    times: dict[int, float] = {}
-    by_machine: dict[str, list[float]] = {}
+) -> list[MachineRows]:
+    """Return a column's times by machine, or none if some cell has no time."""
+    sorter = RowSorter(RowStore(0), table.file, has_hosts=False)
     try:
-        for line, cells in table.rows():
-            times[line] = table.parse_time(line, table.names[index], index, cells[index])
-            by_machine.setdefault("" if node is None else cells[node], []).append(times[line])
+        for block in table.blocks([index], node):
+            times = table.parse_times(block, table.names[index], index)
+            names = [""] * len(times) if node is None else block.column(node)
+            sorter.add(sorter.number_all(names), np.array([block.lines, times]))
     except TraceError as error:
         if table.has_dates(index) and False in reading.has_times:
             cause = str(error).removeprefix(f"{table.file.path}:")
             reading.warn(table.file, f"some dates cannot order the rows (line {cause})")
-        return None
-    return times, [np.array(each) for each in by_machine.values()]
+        return []
+    return [*sorter.finish().values()]
 
 
-def _is_temperature(table: CsvTable, index: int, first: float, steps: Times) -> bool:
+def _is_temperature(table: CsvTable, index: int, machines: Sequence[MachineRows]) -> bool:
     """Return whether a column is named like a temperature, and its steps are uneven."""
-    if table.has_dates(index) or first > MIN_UNIX_SECONDS:
+    is_named = TEMPERATURE_NAME.fullmatch(table.names[index])
+    if not is_named or table.has_dates(index) or machines[0].times[0] > MIN_UNIX_SECONDS:
         return False
+    steps = np.concatenate([np.diff(rows.times) for rows in machines])
     changes = np.flatnonzero(steps)  # a coarse clock has several rows per value
     per_row = steps[changes] / np.diff(changes, prepend=-1)
     is_even = np.isclose(per_row, median(per_row), rtol=MAX_JITTER)
-    return bool(TEMPERATURE_NAME.fullmatch(table.names[index]) and is_even.mean() < MIN_EVEN_SHARE)
-
-
-def _describe_doubt(name: str, meaning: str) -> str:
-    return (
-        f"the falling column {name!r} was taken for {meaning}, so it does not order the rows "
-        "(if it is the time, name it in workload.columns)"
-    )
+    return bool(is_even.mean() < MIN_EVEN_SHARE)
 
 
 def _can_sort(times: Times, has_dates: bool) -> bool:
@@ -150,7 +157,3 @@ def _can_sort(times: Times, has_dates: bool) -> bool:
         return True
     wraps_around = (steps < 0).sum() == 1 and times[-1] < times[0]  # as hours do at midnight
     return bool(gaps.max() < 1.5 * gaps.min() and not wraps_around)
-
-
-def _mostly_advances(steps: Times) -> bool:
-    return bool(steps.any() and (steps[steps != 0] > 0).mean() >= MIN_FORWARD_SHARE)

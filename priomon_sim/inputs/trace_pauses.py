@@ -11,12 +11,13 @@ stays with its row through aligning, rotating and repeating. `remove_marks` read
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 import numpy as np
 from numpy.typing import NDArray
 
 from priomon_results.formatting import format_duration
+from priomon_sim.inputs.spill import Rows
 from priomon_sim.inputs.trace import Trace
 from priomon_sim.inputs.trace_clock import MIN_OVERLAP
 from priomon_sim.inputs.trace_rows import MIN_PAUSE_SLOTS
@@ -26,10 +27,41 @@ MAX_FILLED_SHARE = 0.25  # of one node's replay; more gets a warning
 Floats = NDArray[np.float64]
 
 
+@dataclass(frozen=True, slots=True)
+class _Marked:
+    """A series with a further column, which is added to the rows that are asked for."""
+
+    series: Rows
+    filled_shares: Rows
+
+    def __len__(self) -> int:
+        return len(self.series)
+
+    def __getitem__(self, rows: NDArray[np.intp]) -> Floats:
+        return np.column_stack([self.series[rows], self.filled_shares[rows]])
+
+
+@dataclass(frozen=True, slots=True)
+class _Held:
+    """A marked series whose rows are at the slots `recorded`, and last until the next one."""
+
+    series: Rows
+    recorded: NDArray[np.intp]
+
+    def __len__(self) -> int:
+        return int(self.recorded[-1]) + 1
+
+    def __getitem__(self, slots: NDArray[np.intp]) -> Floats:
+        rows = self.recorded.searchsorted(slots, side="right") - 1
+        values: Floats = self.series[rows]
+        values[self.recorded[rows] != slots, -1] = 1
+        return values
+
+
 def mark_filled(trace: Trace) -> Trace:
     """Append a column with the share of each row's values that were filled in."""
-    pairs = zip(trace.series, trace.filled_shares, strict=True)
-    return replace(trace, series=[np.column_stack(pair) for pair in pairs], filled_shares=())
+    series: list[Rows] = [*map(_Marked, trace.series, trace.filled_shares)]
+    return replace(trace, series=series, filled_shares=())
 
 
 def remove_marks(replays: list[Floats]) -> list[str]:
@@ -50,13 +82,15 @@ def remove_marks(replays: list[Floats]) -> list[str]:
 def close_pauses(trace: Trace, count: int) -> Trace:
     """Skip or fill the pauses of the first `count` machines of a marked trace."""
     interval = trace.interval
-    if not any(len(_find_pauses(own, interval)) for own in trace.times[:count]):
+    if not any(len(_find_pauses(own[:], interval)) for own in trace.times[:count]):
         return trace
     series, times, filled = [*trace.series], [*trace.times], trace.filled
     lengths: list[float] = []  # of the skipped periods
     previous_end = -np.inf
-    for session in _find_sessions(trace.times[:count], interval):
-        recorded = [trace.times[machine] for machine in session]
+    loaded = [own[:] for own in trace.times[:count]]
+    metrics = series[0][np.zeros(1, np.intp)].size - 1
+    for session in _find_sessions(loaded, interval):
+        recorded = [loaded[machine] for machine in session]
         idle = [*_find_idle_periods(recorded, interval)]
         ends = np.array([end for _, end in idle])
         skipped = np.cumsum([0, *(end - begin - interval for begin, end in idle)])
@@ -68,7 +102,7 @@ def close_pauses(trace: Trace, count: int) -> Trace:
             pauses = _find_pauses(own, interval)
             rows, times[machine] = _fill(series[machine], moved, pauses, interval)
             series[machine] = rows
-            filled += (len(rows) - len(own)) * (rows.shape[1] - 1)
+            filled += (len(rows) - len(own)) * metrics
         previous_end = max(times[machine][-1] for machine in session)
     notes = [*trace.notes]
     if lengths:
@@ -115,13 +149,10 @@ def _find_idle_periods(times: Sequence[Floats], interval: float) -> Iterator[tup
 
 
 def _fill(
-    rows: Floats, times: Floats, pauses: NDArray[np.intp], interval: float
-) -> tuple[Floats, Floats]:
+    rows: Rows, times: Floats, pauses: NDArray[np.intp], interval: float
+) -> tuple[Rows, Floats]:
     """Repeat the row before each pause until the next row. Return the new rows and times."""
     slots = np.ones(len(rows), np.intp)
     slots[pauses] = np.round(np.diff(times)[pauses] / interval)
-    recorded = np.cumsum(slots) - slots
-    filled = np.repeat(rows, slots, axis=0)
-    filled[:, -1] = 1
-    filled[recorded] = rows
-    return filled, np.interp(np.arange(len(filled)), recorded, times)
+    filled = _Held(rows, np.cumsum(slots) - slots)
+    return filled, np.interp(np.arange(len(filled)), filled.recorded, times)

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Sequence
+from collections import defaultdict, deque
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
+from itertools import islice
 
+import numpy as np
+
+from priomon_sim.inputs.csv_file import CsvFile
 from priomon_sim.inputs.csv_header import column_key
-from priomon_sim.inputs.csv_table import ZONE_NAME, CsvFile
+from priomon_sim.inputs.csv_table import ZONE_NAME
 from priomon_sim.inputs.trace_columns import (
     EXPORT_COLUMNS,
     Column,
@@ -18,11 +23,13 @@ from priomon_sim.inputs.trace_columns import (
 )
 from priomon_sim.inputs.trace_reading import Reading
 from priomon_sim.inputs.trace_rows import (
+    HOUR_SECONDS,
     REPEATED_HOUR,
-    MachineRows,
     is_end_of_summer_time,
 )
+from priomon_sim.inputs.trace_store import MachineRows, RowSorter
 
+ROWS_AT_ONCE = 10_000
 SADF_HEADER = "# hostname;interval;timestamp;"  # the start of each table in the output of sadf
 SADF_DEVICE_KEYS = ("cpu", "iface", "filesystem")
 SADF_KEYS = ["hostname", "interval", "timestamp"]
@@ -36,27 +43,32 @@ class _RepeatedHours:
     """Recognises the second of two equal local hours in one table, whose values must not add up."""
 
     def __init__(self) -> None:
+        self._recent: dict[str, deque[float]] = defaultdict(lambda: deque(maxlen=HOUR_SECONDS))
         self._previous: dict[str, float] = {}  # by host
         self._repeats_until: dict[str, float] = {}
 
     def is_repeated(self, cells: Sequence[str], time: float) -> bool:
-        """Return whether the next row is in such an hour."""
+        """Return whether the next row is in such an hour, and repeats a time."""
         host, interval = cells[:2]
-        previous = self._previous.get(host, time)
+        previous, recent = self._previous.get(host, time), self._recent[host]
         self._previous[host] = time
         goes_back = time < previous and interval.isdecimal()
         if goes_back and is_end_of_summer_time(previous, time, int(interval)):
             self._repeats_until[host] = previous
-        return time <= self._repeats_until.get(host, -math.inf)
+        if time <= self._repeats_until.get(host, -math.inf):
+            return time in recent
+        if not recent or recent[-1] != time:
+            recent.append(time)
+        return False
 
 
 def find_sadf_separator(file: CsvFile, reading: Reading) -> str:
     """Return the separator of a file that is read as the output of sadf, or else ""."""
     start = "".join(file.sample)
-    is_mapped = any(reading.metrics.values())
+    is_mapped = any(given.columns or given.scale for given in reading.metrics.values())
     if start.startswith(SADF_HEADER) or SADF_EVENT.match(file.sample[0]):
         if is_mapped:
-            reading.notes.append("workload.columns has no effect on the output of sadf")
+            reading.refuse(file, "workload.columns has no effect on the output of sadf; remove it")
         return ";"
     saved = not is_mapped and "# hostname" in start and SAVED_SADF_HEADER.search(start)
     return saved[1] if saved else ""
@@ -67,10 +79,35 @@ def read_sadf(file: CsvFile, separator: str, reading: Reading) -> dict[str, Mach
 
     The output has one table per activity, such as CPU or memory. They are joined by host and time.
     """
-    machines: dict[str, MachineRows] = {}
-    metrics, unused = list(reading.metrics), reading.unused
-    row_indexes: dict[tuple[str, float], int] = {}
+    sorter = RowSorter(reading.store, file, has_hosts=True)
     formulas: dict[str, Formula] = {}
+    samples = _read_samples(file, separator, reading, formulas)
+    while batch := [*islice(samples, ROWS_AT_ONCE)]:
+        hosts, numbers = zip(*batch, strict=True)
+        sorter.add(sorter.number_all(hosts), np.array(numbers).T)
+    machines = sorter.finish()
+    if not machines:
+        raise file.error(0, "the output of sadf has no samples; expected at least two")
+    for rows in machines.values():
+        for index, metric in enumerate(reading.metrics):
+            if np.isnan(rows.values(index)).all():
+                raise file.error(
+                    0,
+                    f"there is no data for {metric}; write the file with sadf -d FILE -- -u "
+                    f"-r -n DEV -F, or set metrics.{metric}.enabled to false",
+                )
+        rows.merge([EXPORT_COLUMNS[metric][0].combine for metric in reading.metrics])
+    reading.sources.append(formulas)
+    reading.has_times.add(True)
+    reading.percentages.update(reading.metrics)
+    return machines
+
+
+def _read_samples(
+    file: CsvFile, separator: str, reading: Reading, formulas: dict[str, Formula]
+) -> Iterator[tuple[str, list[float]]]:
+    """Yield each row's host, and its line, time and values. Add the metrics' `formulas`."""
+    metrics, unused = list(reading.metrics), reading.unused
     keys: list[str] = []  # the column keys of the current table
     sources: list[tuple[int, ExportColumns, list[Column]]] = []  # the metrics in that table
     repeats = _RepeatedHours()
@@ -103,36 +140,15 @@ def read_sadf(file: CsvFile, separator: str, reading: Reading) -> dict[str, Mach
                 raise file.error(
                     line, "expected times and numbers as sadf -d writes them"
                 ) from None
-            if repeats.is_repeated(cells, seconds) and (cells[0], seconds) in row_indexes:
+            if repeats.is_repeated(cells, seconds):
                 reading.warn(
                     file, f"{REPEATED_HOUR}, and was read only once; run sadf without -t or -T"
                 )
                 continue
-            rows = machines.setdefault(cells[0], MachineRows(file, len(metrics), cells[0]))
-            row = row_indexes.setdefault((cells[0], seconds), len(rows.times))
-            if row == len(rows.times):
-                rows.add(line, seconds, [math.nan] * len(metrics))
-            for (index, export, _), value in zip(sources, values, strict=True):
-                earlier = rows.values[index][row]
-                rows.values[index][row] = (
-                    value if math.isnan(earlier) else export.combine((earlier, value))
-                )
-
-    if not machines:
-        raise file.error(0, "the output of sadf has no samples; expected at least two")
-    for rows in machines.values():
-        for metric, column in zip(metrics, rows.values, strict=True):
-            if all(map(math.isnan, column)):
-                raise file.error(
-                    0,
-                    (
-                        f"there is no data for {metric}; write the file with sadf -d FILE -- -u "
-                        f"-r -n DEV -F, or set metrics.{metric}.enabled to false"
-                    ),
-                )
-    reading.sources.append(formulas)
-    reading.has_times.add(True)
-    return machines
+            row = [math.nan] * len(metrics)
+            for (index, _, _), value in zip(sources, values, strict=True):
+                row[index] = value if math.isnan(row[index]) else max(row[index], value)
+            yield cells[0], [line, seconds, *row]
 
 
 def _find_sadf_sources(

@@ -6,9 +6,13 @@ is not used.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Set
 
+import numpy as np
+
 from priomon_sim.inputs.cells import (
+    KNOWN_UNITS,
     MISSING_VALUES,
     is_number,
     is_value,
@@ -37,7 +41,8 @@ def find_series_column(table: CsvTable) -> int | None:
     if table.keys.count(SERIES_COLUMN) != 1:
         return None
     index = table.keys.index(SERIES_COLUMN)
-    return index if _is_text(table, index) and not has_components({*table.cells(index)}) else None
+    is_text = _find_text_columns(table, [index])
+    return index if is_text and not has_components({*table.cells(index)}) else None
 
 
 def find_column_per_machine(
@@ -45,23 +50,30 @@ def find_column_per_machine(
 ) -> dict[str, list[Formula]]:
     """Return each machine's formula, from the columns that are not `used`. Raises `TraceError`."""
     free = [(index, name) for index, name in enumerate(table.names) if name and index not in used]
+    texts = _find_text_columns(table, [index for index, _ in free])
     # If all columns have text, reading them reports the line at fault.
-    columns = [(index, name) for index, name in free if not _is_text(table, index)] or free
+    columns = [(index, name) for index, name in free if index not in texts] or free
     names = [name for _, name in columns]
     if not columns or has_components(names):
         raise table.error(
             table.header_line,
             f"cannot tell which columns make up {metric}; name them in workload.columns",
         )
+    varying = []
     for index, name in sorted({*free} - {*columns}):
         if column_key(name) in UNIT_COLUMNS:
             _apply_unit(table, index, columns)
-        else:
-            _check_ignored_text(table, index, used, reading)
-    unit = reading.units[metric]
+        elif texts[index]:
+            varying.append(index)
+    _check_ignored_texts(table, varying, used, reading)
+    if len({table.units[index] for index, _ in columns}) > 1:  # as in cpu (db) and cpu (web)
+        for index, _ in columns:
+            table.units[index] *= table.units[index] in KNOWN_UNITS
+    unit, counts = reading.units[metric], Counter(names)
+    shown = _list_names_in_errors(table)
     return {
-        name if names.count(name) == 1 else f"{name} {index + 1}": [
-            Formula([(index, _name_in_errors(table, index))], unit=unit, advice=NAME_THE_VALUES)
+        name if counts[name] == 1 else f"{name} {index + 1}": [
+            Formula([(index, shown[index])], unit=unit, advice=NAME_THE_VALUES)
         ]
         for index, name in columns
     }
@@ -75,14 +87,24 @@ def note_machine_columns(names: Collection[str], metric: str) -> str:
     return f"{note} (if they are statistics of one machine, name one in `workload.columns`)"
 
 
-def _is_text(table: CsvTable, index: int) -> bool:
-    """Return whether a column has some text, and not a single number."""
-    has_text = False
-    for cell in map(normalise_number, table.cells(index)):
-        if is_number(cell) and is_value(cell):
-            return False
-        has_text |= cell.lower() not in MISSING_VALUES and not cell.startswith("#")
-    return has_text
+def _find_text_columns(table: CsvTable, indexes: Iterable[int]) -> dict[int, bool]:
+    """Return the columns that have some text and not a single number, and whether each varies."""
+    open_columns = {index: set[str]() for index in indexes}  # with up to two of their cells
+    with_text = set()
+    for block in table.blocks():
+        for index, seen in [*open_columns.items()]:
+            for cell in dict.fromkeys(block.column(index)):
+                text = normalise_number(cell)
+                if is_number(text) and is_value(text):
+                    del open_columns[index]
+                    break
+                if text.lower() not in MISSING_VALUES and not text.startswith("#"):
+                    with_text.add(index)
+                if len(seen) < 2:
+                    seen.add(cell)
+        if not open_columns:
+            break
+    return {index: len(seen) > 1 for index, seen in open_columns.items() if index in with_text}
 
 
 def has_components(names: Iterable[str]) -> bool:
@@ -90,9 +112,11 @@ def has_components(names: Iterable[str]) -> bool:
     return any(word in COMPONENT_WORDS for name in names for word in column_key(name).split("_"))
 
 
-def _name_in_errors(table: CsvTable, index: int) -> str:
-    """Return a column's name, or its number if the first line may be a secret and no header."""
-    return table.names[index] if any(map(table.has_column, TIME_COLUMNS)) else f"number {index + 1}"
+def _list_names_in_errors(table: CsvTable) -> list[str]:
+    """Return the columns' names, or their numbers if the first line may be a secret."""
+    if any(map(table.has_column, TIME_COLUMNS)):
+        return table.names
+    return [f"number {index + 1}" for index in range(len(table.names))]
 
 
 def _apply_unit(table: CsvTable, index: int, columns: Iterable[Column]) -> None:
@@ -108,18 +132,21 @@ def _apply_unit(table: CsvTable, index: int, columns: Iterable[Column]) -> None:
         table.units[column] = table.units[column] or unit
 
 
-def _check_ignored_text(
-    table: CsvTable, index: int, used: Set[int | None], reading: Reading
+def _check_ignored_texts(
+    table: CsvTable, indexes: list[int], used: Set[int | None], reading: Reading
 ) -> None:
-    """Report a column whose texts may separate several series. `used` has the time and the host."""
-    if len({*table.cells(index)}) == 1:
-        return
-    keys = [tuple(cells[at] for at in used if at is not None) for _, cells in table.rows()]
-    if any(keys) and len({*keys}) < len(keys):
-        raise table.error(
-            table.header_line,
-            f"the column {_name_in_errors(table, index)!r} has several texts, and times repeat; "
-            f"export one series, or, {NAME_THE_MACHINES}",
+    """Report columns whose texts may separate several series. `used` has the time and the host."""
+    if indexes and (keys := [index for index in used if index is not None]):
+        rows = (
+            row for block in table.blocks() for row in zip(*map(block.column, keys), strict=True)
         )
-    text = f"the column {table.names[index]!r} has several texts, and was ignored"
-    reading.warn(table.file, f"{text} ({NAME_THE_MACHINES})")
+        hashes = np.sort(np.fromiter(map(hash, rows), np.int64))
+        if (hashes[1:] == hashes[:-1]).any():
+            raise table.error(
+                table.header_line,
+                f"the column {_list_names_in_errors(table)[indexes[0]]!r} has several texts, and "
+                f"times repeat; export one series, or, {NAME_THE_MACHINES}",
+            )
+    for index in indexes:
+        text = f"the column {table.names[index]!r} has several texts, and was ignored"
+        reading.warn(table.file, f"{text} ({NAME_THE_MACHINES})")

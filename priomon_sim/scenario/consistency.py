@@ -355,20 +355,18 @@ def _check_workload_covers_metrics(
         case Trace(columns=ColumnMap() as columns):
             sources = columns.metrics
             path = (*path, "columns")
-            source_kind = "column"
         case Synthetic(metrics=models):
             sources = models
-            source_kind = "model"
     for name in sources:
         if name not in scenario.metrics:
             yield (*path, name), unknown_name_message("metric", name, sorted(scenario.metrics))
     for name, settings in scenario.metrics.items():
-        if not settings.enabled:
+        if not settings.enabled or isinstance(workload, Trace):  # other columns are detected
             continue
         source = sources.get(name)
         if source is None:
             advice = f"add one here, or set metrics.{name}.enabled: false"
-            yield (*path, name), f"found no {source_kind} for the metric {name!r}; {advice}"
+            yield (*path, name), f"found no model for the metric {name!r}; {advice}"
         elif isinstance(source, MetricModel) and source.lowest < 0 and not settings.signed:
             advice = f"to allow negative values, set metrics.{name}.signed: true"
             yield (*path, name), f"found values down to {source.lowest:g}; {advice}"

@@ -24,7 +24,6 @@ from priomon_sim.scenario.fields import (
     FileOrFolderPath,
     Keyword,
     OrAuto,
-    OrNone,
     Settings,
     Shorthand,
     agent_default,
@@ -46,16 +45,24 @@ AS_RECORDED = 0  # the value of `Trace.every` that replays at the original speed
 class Columns(Settings):
     """The columns of a trace that make up one metric. They are summed and then scaled."""
 
-    columns: Annotated[
-        Annotated[tuple[str, ...], Field(strict=False, min_length=1)],
-        BeforeValidator(lambda names: (names,) if isinstance(names, str) else names),
-    ]
-    """The names of the columns to sum, such as bytes received and bytes sent. No default."""
-    scale: Positive = 1.0
-    """The factor that converts the sum to the metric's unit, such as 0.0167 from bytes per minute
-    to bytes per second.
+    columns: OrAuto[
+        Annotated[
+            Annotated[tuple[str, ...], Field(strict=False, min_length=1)],
+            BeforeValidator(lambda names: (names,) if isinstance(names, str) else names),
+        ]
+    ] = yaml_default("auto")
+    """The names of the columns to sum, such as bytes received and bytes sent. Default: auto."""
+    scale: OrAuto[Positive] = yaml_default("auto")
+    """The factor that converts the sum to the metric's unit, such as 100 from fractions to percent;
+    auto: go by the columns' unit.
 
-    Default: 1.
+    Default: auto.
+    """
+    counter: OrAuto[bool] = yaml_default("auto")
+    """Whether the sum is a running total, whose increase per second is replayed; auto: if it has a
+    name such as bytes_sent, and keeps rising.
+
+    Default: auto.
     """
 
 
@@ -67,10 +74,14 @@ class ColumnMap(Settings, extra="allow"):
 
     The key `node` names the column with the machine's name, and the key `time` names the column
     with the time. Every other key is a metric's name, and its value selects that metric's columns.
+    Whatever is left out is detected.
     """
 
-    node: OrNone[str] = yaml_default("none")
-    """The column with the machine's name; none: the trace has only one machine. Default: none."""
+    node: Annotated[str | None, Keyword("auto", (("none", ""),))] = yaml_default("auto")
+    """The column with the machine's name; auto: one such as host, if there is one; none: no column.
+
+    Default: auto.
+    """
     time: str = "time_s"
     """The column with the time in seconds. Default: time_s."""
     __pydantic_extra__: dict[str, MetricColumns]
@@ -129,12 +140,11 @@ class Trace(Settings):
 
     Default: hold.
     """
-    whole_file: bool = False
-    """Whether to read all of a recording above 50 MB (10 MB if gzipped), which takes minutes per
-    GB. Otherwise, only its first 100,000 lines are used, with a note. A folder's files share
-    those, but get at least 300 each.
+    whole_file: bool = True
+    """Recordings are always read whole. Only in a scenario that a release up to 0.13.0 has stored,
+    false still cuts a recording above 50 MB after 100,000 lines.
 
-    Default: false.
+    Default: true.
     """
     separator: Literal["auto", "comma", "space", "none"] = "auto"
     """The separator in rows such as `7,5` or `80 512`. none: each row is one number.

@@ -21,7 +21,7 @@ def replay(tmp_path):
     """
 
     def replay(machines, counts, is_own=False, **options):
-        lines = ["host,time,cpu,memory"]
+        lines = ["host,time,cpu_percent,memory"]
         for number, name in enumerate(machines):
             lines += [f"{name},{t},{number},{t}" for t in range(number, 40)]
         (tmp_path / "hosts.csv").write_text("\n".join(lines))

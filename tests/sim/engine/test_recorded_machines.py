@@ -18,7 +18,7 @@ def record(tmp_path):
     """Return a function that records machines. The CPU is the machine, and the memory the time."""
 
     def record(machines):
-        lines = ["node,time,cpu,memory,network,storage"]
+        lines = ["node,time,cpu_percent,memory,network,storage"]
         for name in machines:
             number = MACHINES.index(name)
             lines += [f"{name},{t},{number},{t},0,0" for t in range(number % 3, 30)]
@@ -87,7 +87,8 @@ def test_leading_zeros_do_not_matter(record, nodes):
 @pytest.mark.parametrize("nodes", [3, ["a", "b", "c"]])
 def test_machines_keep_their_order_if_no_name_matches(record, nodes):
     replayed, _, notes = plan(record(["mail", "db"]), nodes)
-    assert [*replayed.values()] == ["mail", "db", "mail"] and "its name" not in notes
+    assert [replayed[name] for name in sorted(replayed)] == ["mail", "db", "mail"]
+    assert "its name" not in notes
 
 
 def test_random_window_ignores_names(record):

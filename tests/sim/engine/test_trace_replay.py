@@ -60,7 +60,7 @@ def replay(tmp_path, machines, nodes=None, seed=1, seconds=100, **settings):
     trace = {"kind": "trace", "path": tmp_path / "t.csv", "every": "recorded", **settings}
     scenario = bare.load(nodes=nodes or len(machines), duration=seconds, seed=seed, workload=trace)
     plan = plan_cluster(scenario)
-    return np.array(plan.series)[:, :, 2], " ".join(plan.notes)
+    return np.array(plan.series)[np.argsort(plan.names), :, 2], " ".join(plan.notes)
 
 
 def test_replay_begins_when_its_machines_all_have_values(tmp_path):

@@ -6,14 +6,14 @@ import pytest
 
 from priomon_core.errors import PriomonError
 from priomon_sim.inputs.copies import name_copy
-from priomon_sim.inputs.csv_table import SMALL_FILE_BYTES
+from priomon_sim.inputs.csv_file import START_BYTES
 from priomon_sim.inputs.graph_files import read_graph_file
 from priomon_sim.inputs.latency_matrix import LatencyMatrix
 from priomon_sim.inputs.trace import read_trace
 
 ADVICE = "save the file as UTF-8"
 RECORDING = "time,node,cpu\n0,köln,1\n1,köln,2\n"
-LONG = "time,node,cpu\n" + "".join(f"{time},oslo,1\n" for time in range(SMALL_FILE_BYTES // 8))
+LONG = "time,node,cpu\n" + "".join(f"{time},oslo,1\n" for time in range(START_BYTES // 8))
 
 
 def read_machines(path):

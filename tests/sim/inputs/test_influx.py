@@ -1,10 +1,11 @@
 """Tests the annotated CSV of InfluxDB 2, and CloudWatch's statistics."""
 
-from types import SimpleNamespace
+from itertools import product
 
 import pytest
 
 from priomon_sim.inputs.trace import TraceError, read_trace
+from priomon_sim.inputs.trace_columns import Columns
 
 HEADER = """\
 #group,false,false,true,true,false,false,true,true,true,true
@@ -22,9 +23,10 @@ def series(table, host, field="usage_user", cpu="cpu-total"):
     )
 
 
-def read(tmp_path, text, metrics=("cpu",)):
+def read(tmp_path, text, metrics=("cpu",), **named):
     (tmp_path / "a.csv").write_text(text, newline="\r\n")
-    return read_trace(tmp_path / "a.csv", dict.fromkeys(metrics), time="time_s")
+    sources = dict.fromkeys(metrics) | {metric: Columns([name]) for metric, name in named.items()}
+    return read_trace(tmp_path / "a.csv", sources, time="time_s", gaps="hold")
 
 
 @pytest.mark.parametrize("between", ["", f"\n{HEADER}"], ids=["one header", "two headers"])
@@ -39,7 +41,7 @@ def test_export_loads_as_it_is(tmp_path, between):
     ("rows", "metrics", "words"),
     [
         (series(0, "db"), ["cpu", "memory"], r"memory: {enabled: false}.*pivot"),
-        (series(0, "db") + series(1, "db", cpu="cpu0"), ["cpu"], "differ in 'cpu'"),
+        (series(0, "db", cpu="cpu1") + series(1, "db", cpu="cpu0"), ["cpu"], "differ in 'cpu'"),
         (
             series(0, "db") + series(1, "web", "usage_system"),
             ["cpu"],
@@ -105,7 +107,7 @@ def test_rising_load_without_a_counters_name_stays(tmp_path):
 
 def test_named_counters_of_a_pivoted_export_become_a_rate(tmp_path):
     (tmp_path / "a.csv").write_text(pivot(bytes_sent=TOTALS, bytes_recv=TOTALS))
-    both = SimpleNamespace(columns=["bytes_sent", "bytes_recv"], scale=1)
+    both = Columns(["bytes_sent", "bytes_recv"])
     assert replay(read_trace(tmp_path / "a.csv", {"network": both}, time="time_s")) == [[4000] * 8]
 
 
@@ -132,11 +134,54 @@ def test_column_with_the_load_is_preferred_to_the_unused_share(tmp_path, fields)
     assert replay(read(tmp_path, text, ["memory"])) == [[20, 25]]
 
 
-def test_naming_the_idle_share_as_the_load_gets_a_warning(tmp_path):
-    (tmp_path / "a.csv").write_text(export("db", "usage_idle", [90, 70]))
-    named = {"cpu": SimpleNamespace(columns=["_value"], scale=1)}
-    [warning] = read_trace(tmp_path / "a.csv", named, time="time_s").warnings
-    assert "100 - usage_idle" in warning
+@pytest.mark.parametrize(
+    ("text", "column"),
+    [
+        (export("db", "usage_idle", [90, 70]), "_value"),
+        (pivot(usage_idle=[90, 70]), "usage_idle"),
+        (pivot(cpu_usage_idle=[90, 70]), "cpu_usage_idle"),
+        ("time,%idle\n0,90\n1,70", "%idle"),
+        ("time,non-idle\n0,10\n1,30", "non-idle"),
+    ],
+)
+def test_named_idle_share_is_subtracted_too(tmp_path, text, column):
+    assert replay(read(tmp_path, text, cpu=column)) == [[10, 30]]
+
+
+def tables(*series):
+    """Return a pivoted export with a table for each host and each (tags, fields)."""
+    lines = []
+    for (tags, fields), host in product(series, ("db", "web")):
+        lines += ["", ",".join([",result,table,_time,host", *tags, *fields])]
+        lines += [
+            f",,0,2026-03-01T10:0{minute}:00Z,{host},"
+            + ",".join([*tags.values(), *(str(first + minute) for first in fields.values())])
+            for minute in range(2)
+        ]
+    return "\n".join(lines)
+
+
+def test_pivoted_tables_are_joined_by_machine_and_time(tmp_path):
+    cores = {"cpu0": 50, "cpu-total": 90, "cpu1": 70}
+    text = tables(
+        *(({"_measurement": "cpu", "cpu": core}, {"usage_idle": cores[core]}) for core in cores),
+        ({"_measurement": "disk", "path": "/"}, {"used_percent": 60}),
+        ({"_measurement": "mem"}, {"used_percent": 30}),
+    )
+    trace = read(tmp_path, text, memory="used_percent", storage="used_percent")
+    assert (trace.nodes, trace.filled) == (["db", "web"], 0)
+    assert [rows.tolist() for rows in trace.series] == [[[10, 30, 60], [9, 31, 61]]] * 2
+
+
+def test_total_is_preferred_to_the_cores(tmp_path):
+    text = HEADER + series(1, "db", cpu="cpu0") + series(0, "db")
+    assert replay(read(tmp_path, text)) == [[0.5, 1.5, 2.5]]
+
+
+def test_pivoted_series_of_one_metric_are_refused_by_their_tag(tmp_path):
+    text = tables(({"path": "/"}, {"used_percent": 5}), ({"path": "/a"}, {"used_percent": 9}))
+    with pytest.raises(TraceError, match="several series of storage, which differ in 'path'"):
+        read(tmp_path, text, [], storage="used_percent")
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import pytest
 
-from priomon_sim.inputs.csv_table import TraceError
+from priomon_sim.inputs.csv_file import TraceError
 from priomon_sim.inputs.latency_matrix import LatencyMatrix
 
 

@@ -7,15 +7,17 @@ import pytest
 
 import priomon_sim as sim
 from priomon_sim.inputs.trace import TraceError, read_trace
+from priomon_sim.inputs.trace_columns import Columns
 from priomon_sim.runner.building.replicas import plan_cluster
-from priomon_sim.scenario.workload import Columns
 from tests.support import bare
 
 ONLY_CPU = {name: {"enabled": False} for name in ("memory", "network", "storage")}
 
 
 def read(path, metrics=("cpu",), time="time_s", **columns):
-    sources = dict.fromkeys(metrics) | {key: Columns(columns=name) for key, name in columns.items()}
+    sources = dict.fromkeys(metrics) | {
+        key: Columns(columns=(name,)) for key, name in columns.items()
+    }
     trace = read_trace(path, sources, time=time, gaps="hold", needs_times=False)
     return dict(zip(trace.nodes, (rows.T.tolist() for rows in trace.series), strict=True))
 
@@ -34,7 +36,7 @@ def write(folder, files):
         ("7\n9\n8\n", [7, 9, 8]),
         ("\ufeff7\r\n9.5\r\n\r\n", [7, 9.5]),
         ("# a comment\n7%\nNaN\n8 %\n", [7, 7, 8]),
-        ("7,5\n9\n", [7.5, 9]),
+        ("7,5\n9\n8,5\n", [7.5, 9, 8.5]),
         ("7,\n9,\n", [7, 9]),
         ("cpu\n7\n9\n", [7, 9]),
         ("My server\nvalue\n7\n9\n", [7, 9]),

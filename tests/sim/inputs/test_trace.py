@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from priomon_sim.inputs.trace import TraceError, read_delays, read_trace
-from priomon_sim.scenario.workload import Columns
+from priomon_sim.inputs.trace_columns import Columns
 
 CPU = {"cpu": Columns(columns=("cpu",))}
 

@@ -9,6 +9,7 @@ from priomon_sim.engine import workload
 from priomon_sim.inputs.trace import TraceError, read_trace
 from priomon_sim.runner.building.replicas import plan_cluster
 
+EARLIER = {"stored_format": 1}
 SADF = "# hostname;interval;timestamp;CPU;%user;%system;%idle\n" + "".join(
     f"web;600;2026-03-04 08:{minute}:00 UTC;-1;20.00;5.00;75.00\n" for minute in (10, 20, 30)
 )
@@ -94,7 +95,9 @@ def test_unreadable_export_is_rejected_with_the_cause(tmp_path, metric, text, ca
         read(tmp_path, metric, text)
 
 
-def test_large_recording_is_truncated_unless_whole_file_is_set(tmp_path, monkeypatch):
+def test_large_recording_is_cut_only_in_a_copy_that_an_earlier_release_stored(
+    tmp_path, monkeypatch
+):
     monkeypatch.setattr(workload, "LARGE_FILE_BYTES", 10)
     monkeypatch.setattr(workload, "LARGE_FILE_MAX_LINES", 3)
     path = tmp_path / "large.csv"
@@ -102,17 +105,18 @@ def test_large_recording_is_truncated_unless_whole_file_is_set(tmp_path, monkeyp
         "time,cpu,memory,network,storage\n"
         + "".join(f"{second},{second},5,5,5\n" for second in range(9))
     )
-    start, whole = (
+    start, *wholes = (
         plan_cluster(
             sim.load(
                 nodes=2,
                 duration="8 s",
                 workload={"kind": "trace", "path": path, "whole_file": choice},
+                **stored,
             )
         )
-        for choice in (False, True)
+        for choice, stored in [(False, EARLIER), (True, EARLIER), (False, {})]
     )
-    assert (start.series[0][:, 0].max(), whole.series[0][:, 0].max()) == (1, 8)
+    assert [plan.series[0][:, 0].max() for plan in (start, *wholes)] == [1, 8, 8]
     assert "first 3 lines" in start.notes[1]
 
 

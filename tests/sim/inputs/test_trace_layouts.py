@@ -4,8 +4,8 @@ import pytest
 
 import priomon_sim as sim
 from priomon_sim.inputs.trace import TraceError, read_trace
+from priomon_sim.inputs.trace_columns import Columns
 from priomon_sim.runner.building.replicas import plan_cluster
-from priomon_sim.scenario.workload import Columns
 
 ONLY_CPU = {name: {"enabled": False} for name in ("memory", "network", "storage")}
 SADF = "# hostname;interval;timestamp;CPU;%user;%idle\n"
@@ -21,7 +21,7 @@ def read(tmp_path):
     def read(*texts, column=None, metric="cpu", gaps="hold", **options):
         for number, text in enumerate(texts):
             (tmp_path / f"f{number}").write_text(text)
-        metrics = {metric: column and Columns(columns=column)}
+        metrics = {metric: column and Columns(columns=(column,))}
         trace = read_trace(
             tmp_path, metrics, time="time_s", gaps=gaps, needs_times=False, **options
         )
@@ -33,7 +33,7 @@ def read(tmp_path):
 def plan(path, **workload):
     trace = {"kind": "trace", "path": path, "every": "1 s"} | workload
     made = plan_cluster(sim.load(nodes=3, duration=2, metrics=ONLY_CPU, workload=trace))
-    return [rows[0, 0] for rows in made.series], " ".join(made.notes)
+    return [made.series[made.names.index(f"node{n}")][0, 0] for n in range(3)], " ".join(made.notes)
 
 
 @pytest.mark.parametrize(
@@ -61,10 +61,11 @@ def test_evidence_settles_the_layout(read, texts, options, values):
     assert read(*texts, **options) == (values, "")
 
 
-def test_run_warns_of_two_readings_until_the_setting_decides(tmp_path):
+def test_run_refuses_two_readings_until_the_setting_decides(tmp_path):
     (tmp_path / "a").write_text("7,5\n" * 3)
     columns = {"cpu": "column1"}
-    assert "could be 1 number (`workload.separator: none`)" in plan(tmp_path, columns=columns)[1]
+    with pytest.raises(TraceError, match=r"or 1 number \(`workload.separator: none`\)"):
+        plan(tmp_path, columns=columns)
     for separator, value in [("comma", 7), ("none", 7.5)]:
         values, notes = plan(tmp_path, columns=columns, separator=separator)
         assert values == [value] * 3 and "misread" not in notes
@@ -135,9 +136,14 @@ def test_clock_orders_the_rows_and_is_no_metric(read, text, column, values):
         ),
     ],
 )
-def test_doubtful_reading_gets_a_warning(read, texts, values, warning):
-    found, warnings = read(*texts)
+def test_doubtful_reading_is_refused_unless_a_stored_run_used_it(read, texts, values, warning):
+    found, warnings = read(*texts, may_guess=True)
     assert found == values and warning in warnings
+    if warning in ("jumps", "overlap", "summer time") or texts[0].startswith("when"):
+        assert read(*texts) == (found, warnings)  # these values are right, so a note will do
+    else:
+        with pytest.raises(TraceError, match=warning):
+            read(*texts)
 
 
 def test_daily_files_are_one_machine_per_host(tmp_path):

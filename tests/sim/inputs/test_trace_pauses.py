@@ -20,7 +20,8 @@ def replay(folder, hosts, seconds, nodes=2):
     trace = {"kind": "trace", "path": folder, "every": "recorded"}
     scenario = sim.load(nodes=nodes, duration=seconds, metrics=ONLY_NETWORK, workload=trace)
     plan = plan_cluster(scenario)
-    return [rows[:seconds].ravel().tolist() for rows in plan.series], " ".join(plan.notes)
+    series = [plan.series[plan.names.index(name)] for name in sorted(plan.names)]
+    return [rows[:seconds].ravel().tolist() for rows in series], " ".join(plan.notes)
 
 
 @pytest.mark.parametrize("apart", [3600, 30 * 86_400])

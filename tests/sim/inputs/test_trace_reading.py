@@ -3,7 +3,7 @@
 import pytest
 
 from priomon_sim.inputs.trace import BUILT_IN_UNITS, TraceError, read_trace
-from priomon_sim.scenario.workload import Columns
+from priomon_sim.inputs.trace_columns import Columns
 
 SADF = "# hostname;interval;timestamp;CPU;%user;%system;%idle"
 SADF_ROW = "web;10;2026-03-04 10:00:{}0 UTC;-1;35.00;5.00;60.00"
@@ -35,6 +35,10 @@ def read(tmp_path):
         ("time,network_mbps,cpu", "{}0,8,1", "network", [1e6]),
         ("time,received [kB/s],sent [MB/s]", "{}0,1,1", "network", [1_001_000]),
         ("time,used (GiB),total", "{}0,256,1 TiB", "storage", [25]),
+        ("Time,CPU %,MEM USAGE / LIMIT,MEM %", "{}0,1.5%,1GiB / 8GiB,12.5%", "memory", [12.5]),
+        ("Time,CPU,CPU %", "{}0,all,7", "cpu", [7]),
+        ("time,usage_idle", "{}0,90", "cpu", [10]),
+        ("time,host,cpu\n0,cafe\u0301,1", "{}0,caf\u00e9,1", "cpu", [1]),
         ("time,heap (MB)", "{}0,7", "heap", [7]),
         ("time,a,b", "{}0,1.5 s,20 ms", "delay", [1500, 20]),
         ("Time (ms),cpu", "{}0000,5", "cpu", [5]),
@@ -58,7 +62,7 @@ def test_trace_gives_its_true_values(read, header, row, metric, values):
 
 
 def test_scale_replaces_the_unit_in_the_header(read):
-    columns = Columns(columns="in (kB/s)", scale=1000.0)
+    columns = Columns(columns=("in (kB/s)",), scale=1000.0)
     assert read("time,in (kB/s)", "{},2", "network", columns).series[0][0] == 2000
 
 
@@ -66,8 +70,6 @@ def test_scale_replaces_the_unit_in_the_header(read):
     ("header", "row", "note"),
     [
         ("time,cpu,rack,load", "{},{}0,a,1", "(10 to 30%); unused columns: rack and load"),
-        ("time,cpu (millicores)", "{},5", "the unit 'millicores' of the column"),
-        ("time,cpu\ns,MHz", "{},5", "cannot be converted to %"),
         ("time,host,cpu", "{},web,1\n{},WEB,1", "differ only in case"),
         ("time,cpu\n0,1\n0.1,2", "{},5", "were skipped: 1"),
     ],
@@ -85,6 +87,12 @@ def test_note_names_what_was_left_out(read, header, row, note):
         ("time,cpu", "{}/4/26 10:00,1", "the day from the month"),
         ("time,cpu", "2026-03-04 10:0{} IST,1", "time zone"),
         ("time,cpu", "{},5 cores", "known unit"),
+        ("time,cpu (millicores)", "{},5", "the unit 'millicores' of the column .*scale"),
+        ("time,cpu\ns,MHz", "{},5", "cannot be converted to %"),
+        ("time,cpu", "{},1e999", "csv:2: .*finite"),
+        ("time,user,system", "{},1e308,1e308", "csv:2: .*finite"),
+        ("time,cpu\n0,1", "{}e999,1", "csv:3: .*finite"),
+        ("version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 9", "", "git lfs pull"),
         ('{"status":"success","data":[]}', "", "JSON"),
         ("Linux 6.1 (web) 03/04/26 _x86_64_ (2 CPU)", "10:00:0{} all 1.0", "sadf -d"),
     ],

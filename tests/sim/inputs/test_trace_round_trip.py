@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from priomon_sim.inputs.trace import TraceError, read_trace
-from priomon_sim.scenario.workload import Columns
+from priomon_sim.inputs.trace_columns import Columns
 
 HOSTS = ("db", "mail", "web")
 START, STEP = 1_773_360_000, 600  # 13 March 2026
@@ -74,7 +74,7 @@ def write_recording(folder, layout, separator, mark, random):
 def read(folder, layout, **options):
     column = {"bare pairs": "column1", "bare with times": "column2"}.get(layout)
     time = "column1" if layout == "bare with times" else "time_s"
-    metrics = {"cpu": column and Columns(columns=column)}
+    metrics = {"cpu": column and Columns(columns=(column,))}
     trace = read_trace(folder, metrics, time=time, needs_times=False, **options)
     return dict(
         zip(trace.nodes, (rows[:, 0].tolist() for rows in trace.series), strict=True)

@@ -457,10 +457,6 @@ start: {warm: 1}
             "3:31: workload.path: found 'no.csv', expected a file; there is none at",
         ),
         (
-            "workload: {kind: trace, path: t.csv, columns: {cpu: c}}",
-            "workload.columns.memory: found no column for the metric",
-        ),
-        (
             "workload: {kind: trace, path: t.csv, columns: {cpu: 3}}",
             "3:53: workload.columns.cpu: found 3, expected a list",
         ),
