@@ -5,15 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from priomon_core.errors import PriomonError
-from priomon_lab.orchestrator.records import (
-    Record,
-    RecordError,
-    find_records,
-    is_conclusive,
-    read_record,
-)
+from priomon_core.formatting import format_count
+from priomon_lab.orchestrator.records import Record, find_records, read_records, weigh_record
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.groups import (
     CompareError,
@@ -21,13 +17,16 @@ from priomon_results.comparison.groups import (
     label_groups,
     select_groups,
 )
-from priomon_results.comparison.live_runs import STRICT
+from priomon_results.comparison.live_runs import FOR_LIVE_RUN, STRICT
 from priomon_results.comparison.runs import Comparison
-from priomon_results.comparison.trade import Trade, weigh_change
+from priomon_results.comparison.trade import Trade
 from priomon_results.measure.headlines import Figure, Headline, read_leading_figures
 from priomon_results.schema import Run
 from priomon_results.slowdown import name_slowdown, read_slowdown
 from priomon_results.store import Store
+from priomon_results.sweep.live import compare_modes
+from priomon_results.sweep.store import MODE, Sweep, count_runs, list_sweeps
+from priomon_results.sweep.table import read_table
 
 # Only files of these types are served.
 MEDIA_TYPES = {
@@ -36,6 +35,13 @@ MEDIA_TYPES = {
     ".png": "image/png",
     ".yaml": "text/plain",
 }
+# The reports that a sweep can have, by the end of its database's name. The first match counts.
+SWEEP_REPORTS = {
+    "-lab-sweep.db": ("lab-sweep.html",),
+    "-sweep.db": ("sweep.html", "tournament.html"),
+    ".db": ("saving.html",),
+}
+SWEEP_RUNS = "-lab-runs.db"  # the runs in it belong to a live sweep
 
 
 class NotFoundError(PriomonError):
@@ -46,13 +52,19 @@ class NotFoundError(PriomonError):
 class LiveRunRow:
     """A live run with all of its seeds, and its `trade` against the previous conclusive one.
 
-    A run that did not finish, or that an earlier release stored, has no `record`.
+    A run that ended before its report has no `record`, and is not compared with other runs.
     """
 
     runs: Sequence[Run]
     record: Record | None
     figures: Mapping[Headline, Figure]
     trade: Trade | None
+
+    @property
+    def status(self) -> str:
+        """The state of a run without a record."""
+        status = self.runs[-1].status
+        return "unfinished" if status == "complete" else status
 
     @property
     def slowdown(self) -> str:
@@ -63,6 +75,25 @@ class LiveRunRow:
         """Return how a headline has changed since the previous run, or "" if unknown."""
         rows = self.trade.rows if self.trade else ()
         return next((row.effect for row in rows if row.headline == headline), "")
+
+
+class SweepRow(NamedTuple):
+    """The latest sweep in a database, a sentence about its outcome, and its reports' names."""
+
+    sweep: Sweep
+    verdict: str
+    reports: Sequence[str]
+
+
+def _describe_sweep(store: Store, sweep: Sweep) -> SweepRow:
+    counts = count_runs(store, sweep.id)
+    verdict = f"{counts['complete']:,} of {format_count(counts.total(), 'run')} complete"
+    verdict += f", {counts['failed']:,} failed." if counts["failed"] else "."
+    if MODE in sweep.units and counts["complete"]:
+        outcomes = compare_modes(store, read_table(store, sweep.id)).sentences[0]
+        verdict = f"{outcomes} The sweep is unfinished." if counts["pending"] else outcomes
+    reports = next(names for end, names in SWEEP_REPORTS.items() if store.path.name.endswith(end))
+    return SweepRow(sweep, verdict, reports)
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,39 +108,59 @@ class Results:
     files: frozenset[str]
     problem: str | None = None
     records: Sequence[Record] = ()
+    sweeps: Sequence[SweepRow] = ()
 
     def live_runs(self) -> list[LiveRunRow]:
         """Return one row for each live run, newest first."""
         recorded = {(run.id, run.started) for record in self.records for run in record.runs}
-        groups: list[tuple[Sequence[Run], Record | None]] = [
-            ([run], None)
+        rows = [
+            LiveRunRow([run], None, _read_figures([run]), None)
             for run in reversed(self.runs)
             if run.mode == "live" and (run.id, run.started) not in recorded
         ]
-        groups += [(record.runs, record) for record in self.records]
-        rows = []
-        previous: Sequence[Run] = ()
-        for runs, record in sorted(groups, key=lambda group: group[0][0].started):
-            figures, trade = {}, None
-            if runs[0].status == "complete":
-                figures = read_leading_figures([run.summary for run in runs])
-                trade = weigh_change(previous, runs, is_brief=True) if previous else None
-                if is_conclusive(runs):
-                    previous = runs
-            rows.append(LiveRunRow(runs, record, figures, trade))
-        return rows[::-1]
+        for index, record in enumerate(self.records):
+            trade, _ = weigh_record(record, reversed(self.records[:index]))
+            rows.append(LiveRunRow(record.runs, record, _read_figures(record.runs), trade))
+        return sorted(rows, key=lambda row: row.runs[0].started)[::-1]
+
+    @property
+    def has_own_report(self) -> bool:
+        """Whether the folder's report is not that of a record, but such as of a simulation."""
+        latest = next((run for run in self.runs if run.status == "complete"), None)
+        is_simulated = latest and latest.mode == "sim" and not latest.summary.get(FOR_LIVE_RUN)
+        return "report.html" in self.files and bool(is_simulated or not self.records)
+
+    def find_run(self, number: int) -> Run:
+        """Return the live run with this ID. Raises `NotFoundError`."""
+        for run in self.runs:
+            if (run.id, run.mode) == (number, "live"):
+                return run
+        raise NotFoundError(f"{self.name} has no live run {number}; see /runs")
 
     def comparison(self) -> Comparison | str:
-        """Compare the live and simulated runs, or return a message that says why this failed."""
-        source = f"the store of {self.name}"
+        """Compare the latest finished live run with its simulations, or say why this failed."""
+        source, runs = f"the store of {self.name}", self.runs[::-1]
+        if self.records:
+            live = self.records[-1].runs[-1]
+            runs = [
+                run
+                for run in runs
+                if (run.scenario_hash, run.code_version) == (live.scenario_hash, live.code_version)
+                and (run.id <= live.id or run.mode == "sim")
+            ]
         try:
-            a, b = select_groups(list(reversed(self.runs)), source)
+            a, b = select_groups(runs, source)
             check_comparable(a, b)
         except CompareError as error:
             return str(error)
         strict = bool(b[-1].summary.get(STRICT))
         names, rows = label_groups(a, b, (source, source)), compare_groups(a, b, strict)
         return Comparison(names, (Path(), Path()), (a, b), rows, (), strict)
+
+
+def _read_figures(runs: Sequence[Run]) -> Mapping[Headline, Figure]:
+    is_complete = runs[0].status == "complete"
+    return read_leading_figures([run.summary for run in runs]) if is_complete else {}
 
 
 class Archive:
@@ -135,25 +186,22 @@ class Archive:
         if not stores:
             raise NotFoundError(f"there are no results called {name!r}; see /runs")
         runs: list[Run] = []
-        problems = []
+        sweeps = []
+        records, problems = read_records(filter(self._is_inside, find_records(folder)))
         for path in stores:
             try:
                 with Store(path, readonly=True) as store:
-                    runs += reversed(store.runs())
+                    sweeps += [_describe_sweep(store, sweep) for sweep in list_sweeps(store)[-1:]]
+                    if not path.name.endswith(SWEEP_RUNS):
+                        runs += reversed(store.runs())
             except PriomonError as error:
-                problems.append(str(error))
-        records = []
-        for path in filter(self._is_inside, find_records(folder)):
-            try:
-                records.append(read_record(path))
-            except RecordError as error:
                 problems.append(str(error))
         files = {
             str(path.relative_to(folder))
             for path in folder.glob("**/*")
             if path.suffix in MEDIA_TYPES and self._is_inside(path)
         }
-        return Results(name, runs, frozenset(files), "; ".join(problems) or None, records)
+        return Results(name, runs, frozenset(files), "; ".join(problems) or None, records, sweeps)
 
     def file(self, name: str, path: str) -> tuple[Path, str]:
         """Return the path and media type of a file in the directory `name`.

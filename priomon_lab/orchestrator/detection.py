@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from priomon_core.config import SECOND
-from priomon_lab.orchestrator.script import Script
 from priomon_node.runtime.types import Json
 from priomon_results.measure.detection import DetectionTracker, FalsePositive
 from priomon_sim.engine.driver import MembershipEvent
@@ -57,26 +55,12 @@ class RevisableDispatcher(EventDispatcher):
         return self._observers.setdefault(slot, list(self._find_observers(slot)))
 
 
-def describe_stops(verdicts: DetectionTracker, script: Script, names: Sequence[str]) -> list[Json]:
+def describe_stops(verdicts: DetectionTracker, names: Sequence[str]) -> list[Json]:
     """Describe the latest crashes and leaves, for the summary's key `stops`.
 
-    `noticed` of the node's `peers` declared it dead. `seconds` is the time until all had, or None.
+    `noticed` of the node's `peers` declared it dead, within `seconds`.
     """
-    described = []
-    for stop in verdicts.detections()[-MAX_DESCRIBED_STOPS:]:
-        peers = stop.audience
-        if not stop.missed:  # the audience lacks the peers that saw the node come back first
-            known_at = stop.at + round((stop.t100 or 0) * SECOND)
-            absent = script.stopped_nodes(stop.at) | script.stopped_nodes(known_at)
-            peers = max(peers, len(names) - len(absent))
-        noticed = stop.audience - stop.missed
-        described.append(
-            {
-                "name": names[stop.node],
-                "at_seconds": stop.at / SECOND,
-                "peers": peers,
-                "noticed": noticed,
-                "seconds": stop.t100 if noticed == peers else None,
-            }
-        )
-    return described
+    return [
+        stop.describe(names) | {"is_back": verdicts.started_at.get(stop.node, 0) > stop.at}
+        for stop in verdicts.outcomes()[-MAX_DESCRIBED_STOPS:]
+    ]

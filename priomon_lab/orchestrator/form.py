@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -10,6 +11,7 @@ from priomon_core.metrics import Priority
 from priomon_lab.orchestrator.pool import Capacity, Overrides
 from priomon_lab.orchestrator.scenarios import find_scenario, list_scenarios
 from priomon_sim.scenario.document import Scenario, load
+from priomon_sim.scenario.errors import ScenarioError
 
 PREFIX = "set."  # a field's name is this, followed by the path of its setting
 DEFAULT_SCENARIO = "live-alarms"
@@ -69,6 +71,17 @@ def read_form(path: Path, fields: Mapping[str, str]) -> Overrides:
         if text and text != default:
             overrides.append((setting, f"{text}%" if setting == "network.loss" else text))
     return overrides
+
+
+def describe_error(error: ScenarioError) -> str:
+    """Describe the mistakes in a form's settings, without a file's lines or a command's options."""
+    lines = []
+    for problem in error.problems:
+        lines.append(f"{problem.path}: {problem.message}" if problem.path else str(problem))
+        for example in problem.example.splitlines():
+            if example.startswith("--set "):
+                lines.append(f"Try `{shlex.split(example)[1]}`.")
+    return "\n".join(lines)
 
 
 def _read_settings(scenario: Scenario) -> dict[str, str]:

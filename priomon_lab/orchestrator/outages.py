@@ -1,7 +1,9 @@
-"""Works out what happened to an agent that the orchestrator gave up, and that returned.
+"""Works out what happened to an agent that was silent for a while, and that returned.
 
-Its trace tells the cases apart. If its timers stood still, it was paused. If they ran, and its
-peers lost it too, it was cut off. Otherwise, only the orchestrator's link to it was down.
+The trace of an agent that the orchestrator gave up tells the cases apart. If its timers stood
+still, it was paused. If they ran, and its peers lost it too, it was cut off. Otherwise, only the
+orchestrator's link to it was down. An agent that was not given up was paused if its timers stood
+still for long, while those of another agent ran.
 
 Nothing else becomes a fault, or a run could explain away its false deaths and its overload.
 """
@@ -20,6 +22,7 @@ from priomon_node.runtime.types import Json
 from priomon_results.formatting import format_seconds
 
 MILLISECOND = SECOND // 1000  # times are rounded to it, because people read them in scenarios
+MIN_LONE_STALL_NS = 5 * SECOND
 
 
 class Outage(NamedTuple):
@@ -46,18 +49,19 @@ class _Absence:
     heard_at: list[int] = field(default_factory=list)  # when peers received updates from it
     until: int | None = None
     is_lost_by_peers: bool = False
-    stalls: list[tuple[int, int]] = field(default_factory=list)
 
     def covers(self, time: int) -> bool:
         return self.since <= time and (self.until is None or time <= self.until)
 
 
 class OutageFinder:
-    """Collects the evidence about the agents that were given up."""
+    """Collects the evidence about the agents that were given up, or that stood still."""
 
     def __init__(self) -> None:
         self._absences: dict[int, list[_Absence]] = defaultdict(list)  # by node
         self._last_heard: dict[int, int] = defaultdict(int)  # by node
+        self._stalls: dict[int, list[tuple[int, int]]] = defaultdict(list)  # by node
+        self._watched: set[int] = set()  # the seconds in which some agent's timers ran
 
     @property
     def has_returns(self) -> bool:
@@ -85,31 +89,33 @@ class OutageFinder:
                     for absence in self._absences[sender]:
                         if absence.covers(at):
                             absence.heard_at.append(at)
+                case ["look", at, _]:
+                    self._watched.add(at // SECOND)
                 case ["late", due, delay] if delay > MAX_STALL_NS:
-                    for absence in self._absences[node]:
-                        # Each timer that was due during a stall reports the rest of it.
-                        is_new = not absence.stalls or due > absence.stalls[-1][1]
-                        if is_new and absence.covers(due + delay // 2):
-                            absence.stalls.append((due, due + delay))
+                    # Each timer that was due during a stall reports the rest of it.
+                    stalls = self._stalls[node]
+                    if not stalls or due > stalls[-1][1]:
+                        stalls.append((due, due + delay))
 
     def list_outages(self) -> list[Outage]:
         """Return the outages that have ended, the latest last."""
-        outages = (
-            outage
-            for node, absences in self._absences.items()
-            for absence in absences
-            for outage in _explain(node, absence)
-        )
+        nodes = sorted({*self._absences, *self._stalls})
+        outages = (outage for node in nodes for outage in self._explain(node))
         return sorted(outages, key=lambda outage: outage.end)
 
-
-def _explain(node: int, absence: _Absence) -> Iterator[Outage]:
-    for stall in absence.stalls:
-        yield Outage(*_round_outwards(*stall), node, "pause")
-    if absence.until is not None and absence.is_lost_by_peers and not absence.stalls:
-        contacts = sorted([absence.since, *absence.heard_at, absence.until])
-        silence = max(pairwise(contacts), key=lambda gap: gap[1] - gap[0])
-        yield Outage(*_round_outwards(*silence), node, "partition")
+    def _explain(self, node: int) -> Iterator[Outage]:
+        unexplained = absences = self._absences[node]
+        for start, end in self._stalls[node]:
+            middle = (start + end) // 2
+            is_lone = end - start >= MIN_LONE_STALL_NS and middle // SECOND in self._watched
+            if is_lone or any(absence.covers(middle) for absence in absences):
+                yield Outage(*_round_outwards(start, end), node, "pause")
+                unexplained = [absence for absence in unexplained if not absence.covers(middle)]
+        for absence in unexplained:
+            if absence.until is not None and absence.is_lost_by_peers:
+                contacts = sorted([absence.since, *absence.heard_at, absence.until])
+                silence = max(pairwise(contacts), key=lambda gap: gap[1] - gap[0])
+                yield Outage(*_round_outwards(*silence), node, "partition")
 
 
 def _round_outwards(start: int, end: int) -> tuple[int, int]:

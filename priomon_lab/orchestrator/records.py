@@ -6,7 +6,7 @@ The database does not suffice, because there a repeated run replaces the earlier
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Literal
@@ -15,7 +15,7 @@ from pydantic import TypeAdapter, ValidationError
 
 from priomon_core.errors import PriomonError
 from priomon_results.comparison.runs import Comparison
-from priomon_results.comparison.trade import weigh_change
+from priomon_results.comparison.trade import Trade, weigh_change
 from priomon_results.comparison.verdict import Outcome, judge_live_runs
 from priomon_results.files import replace_file
 from priomon_results.measure.caveats import OVERLOADED
@@ -47,6 +47,11 @@ class Record:
     def report(self) -> str:
         """The path of the report, relative to the scenario's folder."""
         return f"runs/{self.number}/report.html"
+
+    @property
+    def scenario(self) -> str:
+        """The path of the scenario, relative to the scenario's folder."""
+        return f"runs/{self.number}/scenario.yaml"
 
 
 def find_records(folder: Path) -> list[Path]:
@@ -82,30 +87,36 @@ def read_record(path: Path) -> Record:
         raise RecordError(f"{path}: the file is damaged, or is from a later release") from None
 
 
-def is_conclusive(runs: Sequence[Run]) -> bool:
-    """Return whether a live run can be the baseline for later ones."""
-    return not any(OVERLOADED.applies(run.summary) for run in runs)
+def weigh_record(record: Record, earlier: Iterable[Record]) -> tuple[Trade | None, list[str]]:
+    """Compare a run with its baseline, which is the first conclusive one of the `earlier` runs.
+
+    Return the trade if there is a baseline, and a sentence for each run that was passed over.
+    """
+    skipped: list[str] = []
+    for previous in earlier:
+        if not any(OVERLOADED.applies(run.summary) for run in previous.runs):
+            return weigh_change(previous.runs, record.runs, is_brief=True), skipped
+        skipped.append(f"Run {previous.number} was inconclusive, so it is no baseline.")
+    return None, skipped
+
+
+def read_records(paths: Iterable[Path]) -> tuple[list[Record], list[str]]:
+    """Return the records that can be read, and the errors of the others."""
+    records, problems = [], []
+    for path in paths:
+        try:
+            records.append(read_record(path))
+        except RecordError as error:
+            problems.append(str(error))
+    return records, problems
 
 
 def describe_latest(folder: Path) -> dict[str, Any]:
-    """Return the latest run's summary for the live page, and its trade against a baseline.
-
-    The baseline is the previous conclusive run.
-    """
-    *earlier, latest = find_records(folder)
-    record = read_record(latest)
-    run, trade = record.runs[-1], None
-    effects: list[str] = []
-    try:
-        for previous in map(read_record, reversed(earlier)):
-            if is_conclusive(previous.runs):
-                found = weigh_change(previous.runs, record.runs, is_brief=True)
-                trade = found.section()._asdict()
-                effects += [*found.sentences(), *found.explain_traffic()]
-                break
-            effects.append(f"Run {previous.number} was inconclusive, so it is no baseline.")
-    except RecordError as error:
-        effects.append(str(error))
+    """Return the latest run's summary for the live page, and its trade against its baseline."""
+    *paths, latest = find_records(folder)
+    record, (earlier, effects) = read_record(latest), read_records(paths)
+    run, (trade, skipped) = record.runs[-1], weigh_record(record, reversed(earlier))
+    effects += skipped + ([*trade.sentences(), *trade.explain_traffic()] if trade else [])
     figures = {each.kind: str(figure) for each, figure in read_figures([run.summary]).items()}
     return {
         "number": record.number,
@@ -116,6 +127,6 @@ def describe_latest(folder: Path) -> dict[str, Any]:
         "groups": group_section(run)._asdict(),
         "metrics": metric_section(run)._asdict(),
         "notes": [*list_warnings(run), *describe_scope(run), *run.notes],
-        "trade": trade,
+        "trade": trade and trade.section()._asdict(),
         "effects": effects,
     }

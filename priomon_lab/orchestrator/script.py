@@ -44,7 +44,8 @@ class Script:
         workload: The true values of the nodes, or None if agents measure their machines.
         known_values: The workload, or else NaN apart from the spikes.
         lost: The last sign of life of each agent that has stopped responding, by node.
-        outages: The pauses and partitions from which such agents have returned.
+        outages: The pauses and partitions from which agents have returned.
+        has_user_actions: Whether a user has added an action or a spike.
     """
 
     def __init__(self, scenario: Scenario, plan: ClusterPlan) -> None:
@@ -60,6 +61,7 @@ class Script:
         )
         self.lost: Mapping[int, int] = {}
         self.outages: list[Outage] = []
+        self.has_user_actions = False
 
     def preview(self, at: int, action: StopNode | StartNode) -> list[TimedAction]:
         """Return the actions that the agents would carry out after `add`."""
@@ -67,13 +69,14 @@ class Script:
 
     def add(self, at: int, action: StopNode | StartNode) -> None:
         """Add an action, and adjust the later ones of its node."""
-        self._ordered = self.preview(at, action)
+        self._ordered, self.has_user_actions = self.preview(at, action), True
         self._update_actions()
 
     def add_spike(self, node: int, spike: Spike) -> None:
         """Add a spike that an agent has started."""
         self.known_values.spikes_of(node).add(spike)
         self.spikes.append((node, spike))
+        self.has_user_actions = True
 
     def set_lost(self, lost: Mapping[int, int], outages: Sequence[Outage] = ()) -> None:
         """Count exactly these agents as crashed from the given times, and these past outages."""

@@ -10,6 +10,7 @@
     POST /login               log in with the token
     GET  /runs                all results
     GET  /runs/{name}         the results in one directory
+    GET  /runs/{name}/{id}    the scenario of a live run in the database
     GET  /runs/{name}/{path}  a report or plot
     GET  /api/state           the state of the run as JSON
     GET  /api/events          server-sent `state` events, at most one per second
@@ -28,12 +29,20 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl
 
+import yaml
 from starlette.concurrency import run_in_threadpool
 from starlette.requests import Request
-from starlette.responses import FileResponse, JSONResponse, RedirectResponse, Response
+from starlette.responses import (
+    FileResponse,
+    JSONResponse,
+    PlainTextResponse,
+    RedirectResponse,
+    Response,
+)
 from starlette.routing import Route
 
 from priomon_core.errors import SettingError
+from priomon_core.yaml_text import Dumper
 from priomon_lab.orchestrator import form
 from priomon_lab.orchestrator.agents import AgentError
 from priomon_lab.orchestrator.archive import Archive, NotFoundError
@@ -170,7 +179,9 @@ class Site:
             self._entered[name] = form.remember_fields(path, fields, capacity)
         except ConflictError as error:
             return self._render_form(capacity, fields, 409, str(error))
-        except (ScenarioError, SettingError) as error:
+        except ScenarioError as error:
+            return self._render_form(capacity, fields, 400, form.describe_error(error))
+        except SettingError as error:
             return self._render_form(capacity, fields, 400, str(error))
         return RedirectResponse("/", 303)
 
@@ -231,6 +242,11 @@ class Site:
         return render_page(
             "results", results=results, comparison=results.comparison(), pictures=pictures
         )
+
+    def scenario(self, request: Request) -> Response:
+        results = self._archive.results(request.path_params["name"])
+        settings = dict(results.find_run(request.path_params["id"]).parameters)
+        return PlainTextResponse(yaml.dump(settings, Dumper=Dumper, sort_keys=False))
 
     def result(self, request: Request) -> Response:
         path, media_type = self._archive.file(
@@ -297,6 +313,7 @@ def create_app(
         Route("/stop", site.stop, methods=["POST"]),
         Route("/runs", site.runs),
         Route("/runs/{name}", site.results),
+        Route("/runs/{name}/{id:int}", site.scenario),
         Route("/runs/{name}/{path:path}", site.result),
         Route("/act", site.act, methods=["POST"]),
         Route("/login", site.login_form),

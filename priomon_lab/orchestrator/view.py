@@ -128,7 +128,10 @@ class ClusterView:
         }
 
     def describe_alarms(self) -> list[Json]:
-        """Return the latest alarms, oldest first, with when and from where each node got them."""
+        """Return the latest alarms, oldest first, with when and from where each node got them.
+
+        `awaited` has the nodes that lack an alarm, although they have been running since before it.
+        """
         return [
             {
                 "node": alarm.node,
@@ -138,6 +141,11 @@ class ClusterView:
                 "arrivals": [
                     {"node": node, "seconds": max(0, at - alarm.at) / SECOND, "sender": sender}
                     for node, (_, at, sender) in alarm.arrivals.items()
+                ],
+                "awaited": [
+                    node
+                    for node in sorted(self._snapshots.keys() - alarm.arrivals.keys())
+                    if self._started_at[node] <= alarm.at
                 ],
             }
             for alarm in sorted(self._alarms, key=lambda alarm: alarm.at)

@@ -30,13 +30,34 @@ class SettingChange(NamedTuple):
     after: Any
 
     def __str__(self) -> str:
+        if self.path == "faults":
+            return f"faults ({_describe_fault_changes(self.before or [], self.after or [])})"
         if isinstance(self.before, list) or isinstance(self.after, list):
-            return self.path  # such as the faults, which are too long to print
+            return self.path  # the values are too long to print
         before, after = (
             "none" if value is None else str(value).replace(" %", "%")
             for value in (self.before, self.after)
         )
         return f"{self.path} from {before} to {after}"
+
+
+def _describe_fault_changes(before: Sequence[Any], after: Sequence[Any]) -> str:
+    """Name the faults that were added or removed, or else those that were edited."""
+    old, new = (
+        {
+            " at ".join(str(each[key]) for key in ("kind", "at") if key in each): each
+            for each in faults
+        }
+        for faults in (before, after)
+    )
+    parts = {
+        "added": [name for name in new if name not in old],
+        "removed": [name for name in old if name not in new],
+    }
+    if not any(parts.values()):
+        parts = {"edited": [name for name in new if new[name] != old[name]]}
+    phrases = [f"{verb} {format_names(names)}" for verb, names in parts.items() if names]
+    return "; ".join(phrases) or f"{len(after)} instead of {len(before)}"
 
 
 class OtherChange(NamedTuple):

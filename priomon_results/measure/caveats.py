@@ -43,6 +43,8 @@ def _loses_most_updates(summary: Summary) -> bool:
         return False
     delivery, coverage = summary.get("delivery") or {}, summary.get("coverage_final")
     has_no_median = bool(delivery.get("count")) and delivery["p50"] is None
+    if coverage == 0 and summary.get("convergence_seconds") is not None:
+        return has_no_median  # no pair of nodes was left at the end
     return has_no_median or (coverage is not None and coverage < MIN_COVERAGE)
 
 

@@ -41,14 +41,14 @@ def test_every_page_and_form(empty_folder, visitor):
         templates = "".join(file.read_text("utf-8") for file in TEMPLATES.glob("*.html"))
         submitted = visitor.evaluate("return Object.keys(sessionStorage)")
         assert set(submitted) == set(re.findall(r'<form [^>]*action="(.*?)"', templates))
-        assert {"/start", "/runs", "/runs/live-alarms/play.html"} < follow_every_link(visitor)
+        assert {"/start", "/runs", "/runs/live-alarms/runs/1/play.html"} < follow_every_link(visitor)
 
 
 def log_in(visitor):
     visitor.open("/login")
     visitor.driver.find_element(By.ID, "token").send_keys(TOKEN)
     visitor.press("Log in")
-    visitor.until("h1", "Nothing has run yet")
+    visitor.until("h1", "Nothing is running")
     visitor.keep("empty")
 
 

@@ -114,6 +114,33 @@ def test_player_can_follow_one_node(page: Visitor) -> None:
     assert page.complaints() == []
 
 
+def test_followed_node_keeps_its_crash(page: Visitor, recording: bytes) -> None:
+    [crash] = [fault for fault in unpack(recording)[0]["faults"] if fault["kind"] == "crash"]
+    open_page(page, "reduce")
+    page.driver.execute_script(f"player.follow({crash['nodes'][0]})")
+    assert page.read("#chapters li:last-child").endswith(" down")
+
+
+def test_delivery_time_stops_when_all_have_the_update(page: Visitor) -> None:
+    open_page(page, "reduce")
+    script = """player.follow(3);
+      const [scene] = player.story.scenes.slice(1);
+      player.story.scenes = [scene];
+      return [scene.until + 1, 39.9].map((time) => {
+        player.seek(time);
+        return document.getElementById("progress").textContent;
+      });"""
+    early, late = page.driver.execute_script(script)
+    assert early == late and early.startswith("All 20 machines have the update after ")
+
+
+def test_space_pauses_after_a_click_on_an_event(page: Visitor) -> None:
+    open_page(page, "reduce")
+    page.click("#chapters li:nth-child(2) button")
+    page.strike(" ")
+    assert page.driver.execute_script("return player.isPlaying") is False
+
+
 @pytest.mark.parametrize("colours", ["light", "dark"])
 def test_player_starts_paused_and_legible_with_reduced_motion(page: Visitor, colours: str) -> None:
     open_page(page, "reduce", colours)

@@ -21,6 +21,9 @@ function formatSeconds(time) {
   return `${time.toFixed(0)} s`;
 }
 
+// Format a time with the three digits that a report has.
+const formatResult = (time) => `${Number(time.toPrecision(3))} s`;
+
 // Format a metric's value with its unit, using only the digits that its error bound justifies.
 function formatValue(value, metric) {
   const { unit, bound, scale, floor } = metric;

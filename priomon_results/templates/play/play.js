@@ -28,6 +28,11 @@ function sceneLabel(recording, scene) {
   if (isStop(scene.kind)) return "down";
   if (scene.kind === "return") return "back";
   if (isJoin(recording, scene)) return "joins";
+  if (scene.kind === "alarm") {
+    const metric = recording.metrics[scene.metric];
+    const level = recording.publishedLevel(scene.track, scene.version, scene.metric);
+    return `${metric.name} alarm, ${formatLevel(recording, level, metric)}`;
+  }
   return describeUpdate(recording, scene.track, scene.version).text;
 }
 
@@ -79,29 +84,44 @@ function sceneHeadline(recording, scene) {
   }
 }
 
-// Return the `share` of the running nodes that a scene has reached at `time`, and a `text` for it.
-function sceneProgress(recording, scene, time) {
-  const { states } = recording.faultsAt(time);
-  let running = 0;
-  let reached = 0;
-  scene.arrivalTimes.forEach((arrival, node) => {
-    if (states[node]) return;
-    running++;
-    if (arrival <= time) reached++;
-  });
-  const elapsed = formatSeconds(Math.max(time - scene.at, 0));
-  if (isStop(scene.kind) && !reached)
-    return { share: 0, text: `No machine has noticed after ${elapsed}.` };
+// Say how many of `total` machines a scene has reached.
+function formatReached(count, total) {
+  if (count < total) return `${count.toLocaleString("en")} of ${formatCount(total, "machine")}`;
+  return total === 2 ? "Both machines" : `${total === 1 ? "" : "All "}${formatCount(total, "machine")}`;
+}
 
-  let text = `${reached.toLocaleString("en")} of ${formatCount(running, "machine")}`;
-  if (reached === running)
-    text = running === 2 ? "Both machines" : `All ${formatCount(running, "machine")}`;
-  if (isStop(scene.kind)) text += " noticed";
-  else if (scene.partition) text += ` have the update from ${recording.names[scene.node]}`;
-  else text += " have the update";
+// Return the `share` of its peers that have noticed a stop at `time`, and a `text` for it.
+function stopProgress(recording, scene, time) {
+  const { at, peers, noticed, seconds } = scene;
+  if (!recording.detects) return { share: 0, text: "Failure detection is off." };
+  if (!noticed) return { share: 0, text: "No machine notices." };
+  const isOver = time >= at + seconds;
+  const reached = scene.arrivalTimes.filter((arrival) => arrival <= time).length;
+  const count = isOver ? noticed : Math.min(reached, noticed - 1);
+  const elapsed = isOver ? formatResult(seconds) : formatSeconds(Math.max(time - at, 0));
+  if (!count) return { share: 0, text: `No machine has noticed after ${elapsed}.` };
+  const which = scene.nodes.length > 1 ? ` ${recording.names[scene.node]}` : "";
+  return {
+    share: count / peers,
+    text: `${formatReached(count, peers)} noticed${which} after ${elapsed}.`,
+  };
+}
+
+// Return the `share` of the nodes that a scene has reached at `time`, and a `text` for it. An
+// update is not awaited at a node that has been absent since its publication.
+function sceneProgress(recording, scene, time) {
+  if (isStop(scene.kind)) return stopProgress(recording, scene, time);
+  const awaited = scene.arrivalTimes.filter(
+    (arrival, node) => node === scene.node || Math.min(arrival, time) < scene.absences[node],
+  );
+  const reached = awaited.filter((arrival) => arrival <= time);
+  const end = reached.length === awaited.length ? Math.max(...reached) : time;
+  let text = formatReached(reached.length, awaited.length);
+  text += awaited.length === 1 ? " has the update" : " have the update";
+  if (scene.partition) text += ` from ${recording.names[scene.node]}`;
   // After a partition, the time since the publication says nothing about the protocol.
-  if (scene.kind !== "healing") text += ` after ${elapsed}`;
-  return { share: reached / Math.max(running, 1), text: `${text}.` };
+  if (scene.kind !== "healing") text += ` after ${formatSeconds(Math.max(end - scene.at, 0))}`;
+  return { share: reached.length / awaited.length, text: `${text}.` };
 }
 
 class Player {
@@ -112,6 +132,7 @@ class Player {
     this.chart = recording.tracks.length ? new ValueChart(byId("chart"), recording) : null;
     this.time = 0;
     this.isPlaying = false;
+    this.chosen = null; // the chapter that the user went to
     this.hoveredNode = -1;
     this.lastFrameMs = null;
     this.lastCaptionMs = 0;
@@ -148,6 +169,7 @@ class Player {
     if (node < 0 || isTracked) {
       byId("follow").value = node < 0 ? "" : node;
       this.story = new Story(this.recording, node < 0 ? null : node);
+      this.chosen = null;
       this.#listChapters();
     }
     if (node >= 0) {
@@ -163,7 +185,7 @@ class Player {
     this.lastFrameMs = now;
     const chosenSpeed = byId("speed").value;
     const speed =
-      chosenSpeed === "guided" ? this.story.segmentAt(this.time).speed : Number(chosenSpeed);
+      chosenSpeed === "guided" ? this.#currentSegment().speed : Number(chosenSpeed);
     if (this.isPlaying) {
       this.time = Math.min(this.time + elapsed * speed, this.recording.duration);
       const hasEnded = this.time === this.recording.duration;
@@ -257,7 +279,7 @@ class Player {
       const button = document.createElement("button");
       button.append(time, title);
       button.onclick = () => {
-        this.seek(startOf(scene));
+        this.#openChapter(scene);
         this.play(true);
       };
       const item = document.createElement("li");
@@ -294,7 +316,6 @@ class Player {
 
   #onKeyDown(event) {
     if (event.ctrlKey || event.metaKey || event.altKey || event.target.matches("select")) return;
-    if (event.key === " " && event.target.matches("button")) return; // Space presses the button
     const step = this.recording.duration / 100;
     const actions = {
       " ": () => this.play(!this.isPlaying),
@@ -317,17 +338,37 @@ class Player {
 
   #skipChapters(offset) {
     const { chapters } = this.story;
-    const current = chapters.findLastIndex((scene) => startOf(scene) <= this.time + 1e-6);
-    const next = chapters[clamp(current + offset, 0, chapters.length - 1)];
-    if (next) this.seek(startOf(next));
+    const next = chapters[clamp(this.#currentChapter() + offset, 0, chapters.length - 1)];
+    if (next) this.#openChapter(next);
+  }
+
+  #openChapter(scene) {
+    this.chosen = scene;
+    this.seek(startOf(scene));
+  }
+
+  // Return the index of the chosen chapter while it lasts, or else of the last that has started.
+  #currentChapter() {
+    const { story, chosen, time } = this;
+    if (chosen && story.sceneAt(time, chosen) === chosen) return story.chapters.indexOf(chosen);
+    return story.chapters.findLastIndex(({ from }) => from <= time);
+  }
+
+  // Return the segment of guided playback. A chosen chapter is never rushed through.
+  #currentSegment() {
+    const { story, chosen, time } = this;
+    const segment = story.segmentAt(time);
+    const isChosen = chosen && chosen.from <= time && time <= chosen.until;
+    if (!isChosen || !segment.isGap) return segment;
+    return { speed: (chosen.until - chosen.from) / CHAPTER_SCREEN_SECONDS, isGap: false };
   }
 
   // Return the scene to show, or null while guided playback fast-forwards to the next chapter.
   #currentScene() {
-    const { speed, isGap } = this.story.segmentAt(this.time);
+    const { speed, isGap } = this.#currentSegment();
     const isFastForwarding =
       this.isPlaying && byId("speed").value === "guided" && isGap && speed > 1;
-    return isFastForwarding ? null : this.story.sceneAt(this.time);
+    return isFastForwarding ? null : this.story.sceneAt(this.time, this.chosen);
   }
 
   // Return the `headline`, the `text` below it, and the `share` of the progress bar.
@@ -381,7 +422,7 @@ class Player {
     );
     setText(byId("clock"), formatSeconds(time));
     byId("timeline").style.setProperty("--position", time / recording.duration);
-    const current = this.story.chapters.findLastIndex(({ from }) => from <= time);
+    const current = this.#currentChapter();
     [...byId("chapters").children].forEach((item, i) =>
       item.classList.toggle("now", i === current),
     );

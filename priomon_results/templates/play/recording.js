@@ -13,6 +13,7 @@ const NEWLINE = 10;
 
 // Return whether a kind of fault or scene stops a node.
 const isStop = (kind) => kind === "crash" || kind === "leave";
+const isAbsent = (kind) => isStop(kind) || kind === "join";
 const clamp = (value, low, high) => Math.min(Math.max(value, low), high);
 const ascending = (a, b) => a - b;
 
@@ -166,16 +167,54 @@ class Recording {
     return { arrivalTimes, senders };
   }
 
-  // Return when each node first declared `subject` dead after `since`, in the form of arrivalsOf().
+  // Return how many of the `peers` of a node `noticed` its stop at `since`, and within how many
+  // `seconds`. Also return when each one did, in the form of arrivalsOf().
   detectionsOf(subject, since) {
+    const stops = this.faults.filter(({ kind, nodes }) => isStop(kind) && nodes.includes(subject));
+    const next = Math.min(...stops.map(({ from }) => from).filter((from) => from > since));
+    const name = this.names[subject];
+    const known = this.stops?.find((stop) => stop.name === name && stop.at_seconds === since);
+    const limit = known ? since + (known.seconds ?? -Infinity) : next;
     const arrivalTimes = new Float32Array(this.nodeCount).fill(Infinity);
     const [ticks, observers, subjects, isDead] = splitIntoFourRows(this.columns.verdicts);
-    for (let i = 0; i < ticks.length; i++) {
-      const time = ticks[i] * this.tick;
-      if (subjects[i] !== subject || !isDead[i] || time < since - this.tick) continue;
-      if (arrivalTimes[observers[i]] === Infinity) arrivalTimes[observers[i]] = time;
+    const first = lastIndexUpTo(ticks, since / this.tick - 1) + 1;
+    for (let i = first; ticks[i] * this.tick <= limit + this.tick / 2; i++) {
+      if (subjects[i] !== subject || !isDead[i]) continue;
+      arrivalTimes[observers[i]] = Math.min(arrivalTimes[observers[i]], ticks[i] * this.tick);
     }
-    return { arrivalTimes, senders: new Uint16Array(this.nodeCount).fill(UNKNOWN) };
+    const times = arrivalTimes.filter(Number.isFinite).sort();
+    // Releases before 0.14.0 recorded no `stops`.
+    const { peers, noticed, seconds } = known ?? {
+      peers: this.faultsAt(since).states.filter((state) => !isAbsent(state)).length,
+      noticed: times.length,
+      seconds: times.length ? times.at(-1) - since : null,
+    };
+    const senders = new Uint16Array(this.nodeCount).fill(UNKNOWN);
+    return { arrivalTimes, senders, peers, noticed, seconds, firstDetection: times[0] };
+  }
+
+  // Return the updates in which a metric rose to its threshold, as { track, version, metric }.
+  listAlarms() {
+    const alarms = [];
+    for (const track of this.tracks) {
+      this.metrics.forEach(({ alarm }, metric) => {
+        if (alarm === null) return;
+        const isAbove = (version) => this.publishedLevel(track, version, metric) >= alarm;
+        for (let version = 2; version <= track.publishTicks.length; version++)
+          if (isAbove(version) && !isAbove(version - 1)) alarms.push({ track, version, metric });
+      });
+    }
+    return alarms;
+  }
+
+  // Return when each node was first absent from `time` on, or Infinity if it stayed.
+  absencesFrom(time) {
+    const times = new Array(this.nodeCount).fill(Infinity);
+    for (const { kind, nodes, from, until } of this.faults) {
+      if (!isAbsent(kind) || (until ?? Infinity) <= time + this.tick) continue;
+      for (const node of nodes) times[node] = Math.min(times[node], Math.max(from, time));
+    }
+    return times;
   }
 
   // Return the updates of `node` that `observer` received, as [time, track, version] in time order.

@@ -2,15 +2,16 @@
 //
 // A scene follows one update or failure as it spreads. It has a `kind`, the `node` that it is about,
 // the time `at` which the event happened, the interval `from` to `until` in which it is shown, and
-// the `arrivalTimes` and `senders` of all nodes. The most interesting scenes are chapters: they are
-// listed on the page and played slowly.
+// the `arrivalTimes` and `senders` of all nodes. All faults and alarms, and the most interesting other
+// updates, are chapters: they are listed on the page and played slowly.
 
 const CHAPTER_SCREEN_SECONDS = 6; // how long a chapter takes to watch
 const GAP_SCREEN_SECONDS = 1.6; // how long the gap between two chapters takes
 const MIN_SPEED = 0.04; // seconds of the run per second on screen
 const MAX_SPEED = 8;
 const FIRST_CHAPTER_CANDIDATES = 3; // the first chapter is one of this many earliest updates
-const MAX_STOP_CANDIDATES = 100; // when many nodes stop at once, one of this many is shown
+const MAX_SLOW_ALARMS = 5; // guided playback does not slow down for later alarms
+const UNNOTICED_SECONDS = 2; // the length of the scene of a stop that no node noticed
 const COMPLETE_SHARE = 0.97; // a scene ends when this share of the reachable nodes is informed
 
 const byStart = (a, b) => a.from - b.from;
@@ -40,21 +41,30 @@ function nextStart(scenes, time) {
 }
 
 class Story {
-  // Build the scenes for the whole cluster, or for the updates of `onlyNode`.
+  // Build the scenes for the whole cluster, or for `onlyNode`.
   constructor(recording, onlyNode = null) {
     this.recording = recording;
     this.onlyNode = onlyNode;
     this.scenes = [];
-    if (onlyNode === null) this.#addFaultScenes();
+    this.#addFaultScenes();
+    this.#addAlarmScenes();
     this.#addUpdateScenes();
     this.scenes.sort(byStart);
     this.chapters = this.#selectChapters();
     this.segments = this.#planSpeeds();
   }
 
-  // Return the last scene that has started at `time`, or null.
-  sceneAt(time) {
-    return this.scenes.findLast(({ from }) => from <= time) ?? null;
+  // Return the scene to show at `time`, or null. Scenes may overlap. The `chosen` one comes first,
+  // and a stop is not interrupted by other nodes' alarms.
+  sceneAt(time, chosen) {
+    const isOn = (scene) => scene.from <= time && time <= scene.until;
+    if (chosen && isOn(chosen)) return chosen;
+    const isFault = ({ kind }) => kind !== "update" && kind !== "alarm";
+    return (
+      this.chapters.findLast((scene) => isFault(scene) && isOn(scene)) ??
+      this.scenes.findLast(({ from }) => from <= time) ??
+      null
+    );
   }
 
   // Return the guided playback `speed` at `time`, and `isGap`, which is true between chapters.
@@ -67,9 +77,11 @@ class Story {
     const { arrivalTimes, senders } = this.recording.arrivalsOf(track, version);
     const at = arrivalTimes[track.node];
     const from = start ?? at - 0.05;
-    const { states } = this.recording.faultsAt(at);
-    const awaited = arrivalTimes.filter((_, node) => states[node] !== "join");
-    const reached = sortedTimesBefore(awaited, Infinity);
+    const absences = this.recording.absencesFrom(at);
+    const reached = sortedTimesBefore(
+      arrivalTimes.filter((arrival, node) => node === track.node || arrival < absences[node]),
+      Infinity,
+    );
     const complete =
       reached[Math.min(reached.length - 1, Math.floor(reached.length * COMPLETE_SHARE))];
     return {
@@ -82,13 +94,13 @@ class Story {
       until: Math.max(complete, from + 0.3),
       arrivalTimes,
       senders,
+      absences,
       reachedCount: reached.length,
     };
   }
 
-  // Return whether no scene overlaps the interval.
-  #isFree(from, until) {
-    return this.scenes.every((scene) => scene.until <= from || scene.from >= until);
+  #isShown(node) {
+    return this.onlyNode === null || node === this.onlyNode;
   }
 
   // Return the first update that a node accepted by `accept` published between two times, or null.
@@ -117,30 +129,37 @@ class Story {
     return last;
   }
 
-  // Add partitions first, then stops, then restarts: later kinds only take time that is still free.
   #addFaultScenes() {
-    const faults = groupFaults(this.recording);
-    for (const fault of faults) {
-      if (fault.kind === "partition") this.#addPartitionScenes(fault);
-    }
-    for (const fault of faults) {
-      if (isStop(fault.kind)) this.#addStopScene(fault);
-      if (fault.kind === "join") this.#addStartScene("join", fault.from, fault.nodes);
-    }
     const restarts = new Map(); // time -> nodes
+    for (const fault of groupFaults(this.recording)) {
+      if (fault.kind === "partition" && this.onlyNode === null) this.#addPartitionScenes(fault);
+      const nodes = fault.nodes.filter((node) => this.#isShown(node));
+      if (isStop(fault.kind) && nodes.length) this.#addStopScene({ ...fault, nodes });
+      if (fault.kind === "join") this.#addStartScene("join", fault.from, nodes);
+    }
     for (const { kind, nodes, until } of this.recording.faults) {
-      if (isStop(kind) && until !== null)
+      if (isStop(kind) && until !== null && this.#isShown(nodes[0]))
         restarts.set(until, [...(restarts.get(until) ?? []), ...nodes]);
     }
     for (const [time, nodes] of restarts) this.#addStartScene("return", time, nodes);
   }
 
   #addStartScene(kind, time, nodes) {
-    const after = kind === "join" ? 0 : time; // a new node publishes at the very time of its start
+    // A node publishes at the very time of its start.
+    const after = time - 1.5 * this.recording.tick;
     const update = this.#firstUpdate(after, time + 5, (node) => nodes.includes(node));
-    if (!update || !this.#isFree(time - 0.2, update.at + 1)) return;
+    if (!update) return;
     const scene = this.#updateScene(update, time - 0.2);
     this.scenes.push({ ...scene, kind, nodes, until: Math.min(scene.until, time + 15) });
+  }
+
+  #addAlarmScenes() {
+    for (const alarm of this.recording.listAlarms()) {
+      if (!this.#isShown(alarm.track.node)) continue;
+      const scene = this.#updateScene(alarm);
+      const until = Math.min(scene.until, scene.at + 20);
+      this.scenes.push({ ...scene, kind: "alarm", metric: alarm.metric, until });
+    }
   }
 
   // Add one scene for the start of a partition and one for its end.
@@ -173,37 +192,27 @@ class Story {
     });
   }
 
-  // Add a scene for nodes that stop together. It follows the stop that is detected soonest.
-  #addStopScene({ kind, nodes, from, until }) {
-    if (!this.recording.detects || !this.#isFree(from - 0.2, from + 1)) return;
-    const candidates = nodes.slice(0, MAX_STOP_CANDIDATES).map((node) => {
-      const detections = this.recording.detectionsOf(node, from);
-      const times = sortedTimesBefore(
-        detections.arrivalTimes,
-        Math.min(until ?? Infinity, from + 30),
-      );
-      const complete = times[Math.floor((times.length - 1) * COMPLETE_SHARE)] ?? Infinity;
-      return { node, ...detections, firstDetection: times[0], complete };
-    });
-    const soonest = candidates.reduce((best, other) =>
-      other.complete < best.complete ? other : best,
+  // Add a scene for nodes that stop together. Like a report, it follows the least noticed stop,
+  // or else the one that was noticed last.
+  #addStopScene({ kind, nodes, from }) {
+    const missed = ({ peers, noticed }) => peers - noticed;
+    const [worst] = nodes
+      .map((node) => ({ node, ...this.recording.detectionsOf(node, from) }))
+      .sort((a, b) => missed(b) - missed(a) || b.seconds - a.seconds);
+    const until = Math.min(
+      from + (worst.seconds ?? UNNOTICED_SECONDS) + 0.4,
+      this.recording.duration,
     );
-    if (soonest.complete === Infinity) return;
-    const end = Math.min(soonest.complete + 0.4, nextStart(this.scenes, from));
-    this.scenes.push({ ...soonest, kind, nodes, at: from, from: from - 0.2, until: end });
+    this.scenes.push({ ...worst, kind, nodes, at: from, from: from - 0.2, until });
   }
 
   // Fill the time between the fault scenes with updates, one after another.
   #addUpdateScenes() {
-    const { recording, onlyNode } = this;
+    const { recording } = this;
     const faultScenes = [...this.scenes].sort(byStart);
     let time = recording.start === "known" ? 0.2 : -1;
     while (time < recording.duration) {
-      const update = this.#firstUpdate(
-        time,
-        recording.duration,
-        (node) => onlyNode === null || node === onlyNode,
-      );
+      const update = this.#firstUpdate(time, recording.duration, (node) => this.#isShown(node));
       if (!update) return;
       const overlapping = faultScenes.find(
         ({ from, until }) => from < update.at + 0.5 && until > update.at,
@@ -225,7 +234,7 @@ class Story {
     return this.recording.metrics[metric].scale === "linear" ? change : change / 10;
   }
 
-  // Return all fault scenes, and the most interesting update from each of a few equal parts.
+  // Return all faults and alarms, and the most interesting update from each of a few equal parts.
   #selectChapters() {
     const chapters = this.scenes.filter(({ kind }) => kind !== "update");
     const updates = this.scenes.filter(({ kind }) => kind === "update");
@@ -255,7 +264,10 @@ class Story {
       });
     };
     let time = 0;
+    let alarms = 0;
     for (const chapter of this.chapters) {
+      if (chapter.kind === "alarm" && ++alarms > MAX_SLOW_ALARMS) continue;
+      if (chapter.until <= time) continue;
       if (chapter.from > time) addSegment(time, chapter.from, GAP_SCREEN_SECONDS, true);
       // Nothing is visible between a crash and its first detection, so play that part faster.
       const start = Math.max(

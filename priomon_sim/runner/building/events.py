@@ -136,7 +136,7 @@ class EventDispatcher:
             case Refuted():
                 self.verdicts.on_declared_alive(observer, subject)
             case Restarted():
-                self.verdicts.on_newer_generation(observer, subject, at)
+                self.verdicts.on_newer_generation(observer, subject)
 
 
 def max_suspicion_time(settings: DetectionSettings, nodes: int, period: int) -> int:

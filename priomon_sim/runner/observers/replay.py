@@ -13,6 +13,7 @@ import simpy
 from numpy.typing import NDArray
 
 from priomon_core.config import NEVER, SECOND
+from priomon_results.measure.built_in import BYTES_KEY
 from priomon_results.measure.intervals import (
     LOG_OBSERVER,
     LOG_TRACK,
@@ -121,7 +122,7 @@ class ReplayRecorder(RunObserver):
 
     def finish(self, simulation: Simulation, prober: Prober, summary: Summary) -> None:
         if isinstance(prober, probes.ReplicaProber):
-            self.recording = self._feed.finish(prober.positions, prober.tables)
+            self.recording = self._feed.finish(prober.positions, prober.tables, summary)
             prober.tables.keep(self.recording)
             del self._feed
 
@@ -190,15 +191,16 @@ class _Feed:
                 return True
         return since <= 0
 
-    def finish(self, positions: Sequence[tuple[float, float]], tables: Tables) -> bytes:
+    def finish(
+        self, positions: Sequence[tuple[float, float]], tables: Tables, summary: Summary
+    ) -> bytes:
         """Return the recording for the layout `positions`, and store the followed nodes' values."""
         simulation = self._simulation
         scenario, plan, driver = simulation.scenario, simulation.plan, simulation.driver
         self._log.flush()
         names, code = driver.generations.names, code_version()
         header = replay_header(scenario, "sim", names, plan.timeline.actions, driver.now, code)
-        bytes_per_node = sum(driver.traffic.bytes_sent) / scenario.nodes
-        header["cost"] = bytes_per_node / max(1, driver.now) * 1e9
+        header |= quote_results(summary, simulation.dispatcher, names)
         publications = publications_of(driver.publications, self.recorder.tracks)
         run = collect_values(
             self.recorder,
@@ -251,6 +253,14 @@ def replay_header(
         "groups": describe_groups(scenario.create_fleet()),
         "faults": replay_faults(actions, now, len(names)),
     }
+
+
+def quote_results(
+    summary: Summary, dispatcher: EventDispatcher, names: Sequence[str]
+) -> dict[str, Any]:
+    """Return the results that the player shows. It computes none that a report has too."""
+    stops = [stop.describe(names) for stop in dispatcher.verdicts.outcomes()]
+    return {"cost": summary[BYTES_KEY], "stops": stops}
 
 
 def replay_faults(actions: Sequence[TimedAction], now: int, count: int) -> list[dict[str, Any]]:

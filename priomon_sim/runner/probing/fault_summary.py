@@ -195,7 +195,9 @@ def _describe_detection(
     incomplete = sum(stop.is_incomplete for stop in stops)
     times = [stop.seconds for stop in stops if stop.seconds is not None]
     return {
-        "declared": sum(stop.is_declared for stop in stops),
+        "declared": sum(stop.noticed > 0 for stop in stops),
+        "peers": sum(stop.peers for stop in stops),
+        "noticed": sum(stop.noticed for stop in stops),
         "incomplete": incomplete,
         "pending": incomplete > 0 and all(stop.at > recent for stop in stops if stop.is_incomplete),
         "parted": any(stop.is_parted for stop in stops),

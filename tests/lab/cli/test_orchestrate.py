@@ -117,11 +117,11 @@ def test_startup_errors_are_reported(
     assert (result.exit_code, message in result.output) == (code, True), result.output
 
 
-def test_port_in_use_is_reported(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(folder)
+def test_port_in_use_is_reported_before_anything_is_stored(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
     with socket.create_server(("127.0.0.1", 0)) as taken:
-        result = CliRunner().invoke(
-            main, ["orchestrate", "--http", f"127.0.0.1:{taken.getsockname()[1]}"]
-        )
+        address = f"127.0.0.1:{taken.getsockname()[1]}"
+        result = CliRunner().invoke(main, ["orchestrate", "scenarios/live10.yaml", "--http", address])
     assert result.exit_code == 1
-    assert "cannot serve HTTP at 127.0.0.1" in result.output
+    assert "cannot serve HTTP at 127.0.0.1" in result.output and "off" not in result.output
+    assert not [*tmp_path.iterdir()]

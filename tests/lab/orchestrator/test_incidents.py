@@ -60,6 +60,17 @@ def test_verdicts_of_peers_alone_remain_false_deaths(store):
     assert live.summary["faults"] == 0 < live.summary["detection"]["false_deaths"]["healthy"]
 
 
+@pytest.mark.parametrize(("frozen", "faults"), [([NODE2], 1), (range(4), 0)])
+def test_long_freeze_is_a_fault_without_any_verdict_unless_all_stand_still(store, frozen, faults):
+    troubles = [Trouble(node, 4.4, 14.4, "process http") for node in frozen]
+    scenario = sim.load(**CLUSTER | {"detection": {"detector": "none"}})
+    live, twin = play_with_twin(scenario, store, troubles)
+    assert live.summary["faults"] == twin.summary["faults"] == faults
+    assert is_overloaded(live.summary["timers"]) == (not faults)
+    assert live.summary["examination"]["finding"] is None
+    assert "actions" not in " ".join(live.notes)
+
+
 def test_other_late_timers_remain_an_overload(store):
     troubles = [Trouble(NODE2, *span, "process http") for span in [(2.5, 16), (21.5, 25)]]
     live, _ = play_with_twin(bare.load(**CLUSTER), store, troubles)

@@ -191,7 +191,10 @@ def test_inconclusive_live_run_is_no_baseline(vary, tmp_path):
     summaries = [{TRAFFIC: 100}, {TRAFFIC: 900, "timers": late}, {TRAFFIC: 200}]
     runs = [vary(each, mode="live", id=n, started=str(n)) for n, each in enumerate(summaries, 1)]
     assert set(effects(weigh_change(runs[1:2], runs[2:])).values()) == {"not comparable"}
-    latest = Results("site", runs[::-1], frozenset()).live_runs()[0]
+    stopped = vary({TRAFFIC: 900}, mode="live", id=9, started="2.5")  # before its report
+    records = [Record(run.id, [run], "agrees", "") for run in runs]
+    latest, unfinished, *_ = Results("site", [*runs, stopped], frozenset(), None, records).live_runs()
+    assert (unfinished.status, unfinished.trade) == ("unfinished", None)
     assert effects(latest.trade)["traffic"] == "worse"
     for run in runs:
         path = tmp_path / f"runs/{run.id}/run.json"

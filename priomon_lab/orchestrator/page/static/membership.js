@@ -28,6 +28,7 @@ export class MembershipMatrix {
   #draw() {
     const nodes = this.#nodes;
     const { canvas } = this;
+    if (!canvas.clientWidth) return; // it is hidden
     canvas.width = canvas.clientWidth * devicePixelRatio;
     canvas.height = canvas.clientHeight * devicePixelRatio;
     const context = canvas.getContext("2d");

@@ -66,7 +66,7 @@ function showLinks(state) {
   const targets = [];
   if (state.result) targets.push([`${folder}/${state.result.report}`, "Report", "button"]);
   if (!state.running) targets.push(["/start", "Change settings", "button plain"]);
-  const key = `${state.number} ${targets.length}`;
+  const key = targets.join();
   if (links.dataset.shown === key) return;
   links.dataset.shown = key;
   links.replaceChildren(

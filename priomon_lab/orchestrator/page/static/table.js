@@ -70,7 +70,9 @@ class Row {
     setText(this.power, node.stopped ? "Bring back" : "Crash");
     this.power.disabled = state.phase !== "live" || node.lost || Boolean(node.joins_at);
     this.power.title = node.lost ? "Its agent does not respond" : "";
-    this.alarm.disabled = this.power.disabled || node.stopped;
+    const hasThreshold = state.metrics.some(({ alarm }) => alarm != null);
+    this.alarm.disabled = this.power.disabled || node.stopped || !hasThreshold;
+    this.alarm.title = hasThreshold ? "" : "No metric has an alarm threshold";
     for (const button of [this.alarm, this.power])
       button.ariaLabel = `${button.textContent} ${node.name}`;
   }

@@ -116,9 +116,8 @@ export class TreeView {
     return settled.at(-1);
   }
 
-  #countMissing({ arrivals }) {
-    const reached = new Set(arrivals.map(({ node }) => node));
-    return this.#state.nodes.filter(({ stopped }, node) => !stopped && !reached.has(node)).length;
+  #countMissing({ awaited }) {
+    return awaited.filter((node) => !this.#state.nodes[node].stopped).length;
   }
 
   // If there is a tree, its `neighbours` limit the paths to the links that still exist.
