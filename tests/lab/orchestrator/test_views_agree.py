@@ -67,7 +67,7 @@ def read_counts(text):
 @pytest.mark.browser
 def test_every_view_of_random_crashes_matches_the_tables(visitor, tmp_path):
     visitor.site, kinds = f"file://{tmp_path}/", set()
-    for seed in range(6):
+    for seed in (0, 6, 11):  # in the last two, a node returns while its peers notice
         crashes = draw_crashes(seed)
         scenario = sim.load(**CLUSTER, seed=seed, faults=[ALARM, *crashes])
         with Store(tmp_path / f"{seed}.db") as store:
