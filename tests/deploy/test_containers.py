@@ -308,14 +308,14 @@ def raise_an_alarm(visitor: Visitor) -> None:
 
 def kill_a_container(visitor: Visitor, command: str) -> None:
     run(*command.replace("ID", visitor.read("#nodes tr:nth-child(3) .agent")).split())
-    visitor.until("#stops", "node2 stopped; all peers knew after")
+    visitor.until("#stops", "node2 stopped; all peers knew within")
     visitor.until("#nodes .dead .state", "stopped, 5 of 5 know")
     visitor.keep("compose-live")
 
 
 def crash_a_node_and_bring_it_back(visitor: Visitor) -> None:
     visitor.click("[aria-label='Crash node1']")
-    visitor.until("#stops", "node1 stopped; all peers knew after")
+    visitor.until("#stops", "node1 stopped; all peers knew within")
     visitor.click("[aria-label='Bring back node1']")
     visitor.until("#nodes tr:nth-child(2) .state", "running")
 
@@ -325,7 +325,7 @@ def read_the_report(project: Project, visitor: Visitor) -> None:
     assert (second["phase"], second["problem"]) == ("complete", None), second["log"]
     visitor.press("Report")
     until(lambda: "No running, reachable node was declared dead" in visitor.read("body"))
-    assert re.search(r"node2 stopped; all peers knew after [\d.]+ s", visitor.read("body"))
+    assert re.search(r"node2 stopped; all peers knew within [\d.]+ s", visitor.read("body"))
     assert visitor.complaints() == []
 
     faults = yaml.safe_load((project.results / "scenario.yaml").read_text())["faults"]
