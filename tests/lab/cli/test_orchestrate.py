@@ -121,7 +121,9 @@ def test_port_in_use_is_reported_before_anything_is_stored(tmp_path, monkeypatch
     monkeypatch.chdir(tmp_path)
     with socket.create_server(("127.0.0.1", 0)) as taken:
         address = f"127.0.0.1:{taken.getsockname()[1]}"
-        result = CliRunner().invoke(main, ["orchestrate", "scenarios/live10.yaml", "--http", address])
+        result = CliRunner().invoke(
+            main, ["orchestrate", "scenarios/live10.yaml", "--http", address]
+        )
     assert result.exit_code == 1
     assert "cannot serve HTTP at 127.0.0.1" in result.output and "off" not in result.output
     assert not [*tmp_path.iterdir()]

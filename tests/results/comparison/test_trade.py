@@ -11,6 +11,7 @@ import priomon_sim as sim
 from priomon_lab.orchestrator.archive import Results
 from priomon_lab.orchestrator.records import Record, describe_latest
 from priomon_results.comparison.agreement import compare_groups
+from priomon_results.comparison.changes import SettingChange
 from priomon_results.comparison.runs import Comparison
 from priomon_results.comparison.trade import weigh_change
 from priomon_results.measure.headlines import read_figures
@@ -186,6 +187,15 @@ def test_warnings_of_the_runs_reach_their_comparison(vary):
     assert "In the run after the change, the time without faults was too" in " ".join(trade.notes)
 
 
+def test_changed_faults_are_named():
+    crash, spike = {"kind": "crash", "at": "4 s"}, {"kind": "spike", "at": "6 s"}
+    for after, text in [
+        ([spike], "added spike at 6 s; removed crash at 4 s"),
+        ([crash | {"nodes": 2}], "edited crash at 4 s"),
+    ]:
+        assert str(SettingChange("faults", [crash], after)) == f"faults ({text})"
+
+
 def test_inconclusive_live_run_is_no_baseline(vary, tmp_path):
     late = {"late_share": 0.5, "longest_delay_seconds": 1, "late_after_seconds": 0.02}
     summaries = [{TRAFFIC: 100}, {TRAFFIC: 900, "timers": late}, {TRAFFIC: 200}]
@@ -193,7 +203,9 @@ def test_inconclusive_live_run_is_no_baseline(vary, tmp_path):
     assert set(effects(weigh_change(runs[1:2], runs[2:])).values()) == {"not comparable"}
     stopped = vary({TRAFFIC: 900}, mode="live", id=9, started="2.5")  # before its report
     records = [Record(run.id, [run], "agrees", "") for run in runs]
-    latest, unfinished, *_ = Results("site", [*runs, stopped], frozenset(), None, records).live_runs()
+    latest, unfinished, *_ = Results(
+        "site", [*runs, stopped], frozenset(), None, records
+    ).live_runs()
     assert (unfinished.status, unfinished.trade) == ("unfinished", None)
     assert effects(latest.trade)["traffic"] == "worse"
     for run in runs:
