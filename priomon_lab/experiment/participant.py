@@ -82,6 +82,7 @@ if TYPE_CHECKING:
 Sampler = Callable[[int], Sequence[float]]
 # A snapshot delayed by more than this is late. It is roughly the live scenarios' network latency.
 LATE_NS = 20_000_000
+EARLY_NS = 1_000  # a timer may be this early, because the event loop rounds its times
 PAUSE_STEP_SECONDS = 0.1  # a signal does not end a sleep, so a pause consists of short ones
 
 
@@ -343,6 +344,10 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         self._probe_timer = self.clock.call_at(due, self._probe, due)
 
     def _probe(self, due: int) -> None:
+        if self.now() < due - EARLY_NS:
+            # The clock was corrected meanwhile. The snapshot would lack updates from before `due`.
+            self._schedule_probe()
+            return
         assignment = self.assignment
         agent = self._find_running()
         if due > assignment.duration:
@@ -355,7 +360,8 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
             self.trace.append(["late", due, delay])
         if delay > MAX_STALL_NS:
             self._suspended_until = due + delay
-        if delay < min(assignment.follow_every, assignment.probe_every):
+        is_awake = due > self._suspended_until  # else the probe would date from within a pause
+        if is_awake and delay < min(assignment.follow_every, assignment.probe_every):
             state: dict[str, Any] | None
             if agent is None:
                 state = None
@@ -364,7 +370,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
             else:
                 state = {"held": agent.known_versions()} if assignment.lists_versions else {}
             self.trace.append(["look", due, state])
-        elif due > self._suspended_until:
+        elif is_awake:
             generation = self._scheduled_generation(due)
             if generation is not None:
                 self.trace.append(["skipped", due, generation])

@@ -10,6 +10,7 @@ from typing import Any, Literal, NamedTuple
 
 from priomon_core.formatting import format_names
 from priomon_results.comparison.live_runs import FOR_LIVE_RUN
+from priomon_results.formatting import format_moment
 from priomon_results.schema import Run, RunHeader
 from priomon_results.settings import flatten_settings
 from priomon_results.slowdown import read_slowdown
@@ -41,15 +42,17 @@ class SettingChange(NamedTuple):
         return f"{self.path} from {before} to {after}"
 
 
+def _name_fault(fault: Mapping[str, Any]) -> str:
+    moment = str(fault.get("at", ""))
+    number, _, unit = moment.partition(" ")
+    if per_second := {"ms": 1e3, "us": 1e6, "ns": 1e9}.get(unit):  # as a user's actions have
+        moment = format_moment(float(number) / per_second)
+    return f"{fault['kind']} at {moment}" if moment else str(fault["kind"])
+
+
 def _describe_fault_changes(before: Sequence[Any], after: Sequence[Any]) -> str:
     """Name the faults that were added or removed, or else those that were edited."""
-    old, new = (
-        {
-            " at ".join(str(each[key]) for key in ("kind", "at") if key in each): each
-            for each in faults
-        }
-        for faults in (before, after)
-    )
+    old, new = ({_name_fault(each): each for each in faults} for faults in (before, after))
     parts = {
         "added": [name for name in new if name not in old],
         "removed": [name for name in old if name not in new],

@@ -41,7 +41,9 @@ def test_every_page_and_form(empty_folder, visitor):
         templates = "".join(file.read_text("utf-8") for file in TEMPLATES.glob("*.html"))
         submitted = visitor.evaluate("return Object.keys(sessionStorage)")
         assert set(submitted) == set(re.findall(r'<form [^>]*action="(.*?)"', templates))
-        assert {"/start", "/runs", "/runs/live-alarms/runs/1/play.html"} < follow_every_link(visitor)
+        assert {"/start", "/runs", "/runs/live-alarms/runs/1/play.html"} < follow_every_link(
+            visitor
+        )
 
 
 def log_in(visitor):

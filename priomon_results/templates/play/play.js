@@ -273,7 +273,7 @@ class Player {
   #listChapters() {
     const items = this.story.chapters.map((scene) => {
       const time = document.createElement("time");
-      time.textContent = formatSeconds(startOf(scene));
+      time.textContent = formatSeconds(scene.partition ? startOf(scene) : scene.at);
       const title = document.createElement("span");
       title.textContent = sceneTitle(this.recording, scene);
       const button = document.createElement("button");

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND
+from priomon_lab.experiment.participant import EARLY_NS, Participant
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.live import LiveError, LiveRun
 from priomon_results.measure.summary import Summary
@@ -90,6 +91,13 @@ def test_brief_stall_keeps_nodes_live(
     assert summary["timers"]["skipped_snapshots"] == 3 * skipped_per_agent
 
 
+def test_snapshot_that_was_due_just_before_the_end_of_a_long_stall_is_left_out(
+    virtual_loop, tmp_path
+):
+    _, live = run_with_stall(virtual_loop, tmp_path, stall=3.5, duration=5.4)
+    assert (live[5.0], live[5.2]) == (0, 3)
+
+
 def test_long_stall_counts_as_down_from_start_to_end(virtual_loop: Any, tmp_path: Path) -> None:
     summary, live = run_with_stall(virtual_loop, tmp_path, stall=3.6, duration=5.4)
     assert {count for time, count in live.items() if 1.6 <= time <= 5.0} == {0}
@@ -112,6 +120,19 @@ def test_faults_count_as_down_during_a_stall(
 ) -> None:
     _, live = run_with_stall(virtual_loop, tmp_path, stall=0.83, duration=3, faults=f"[{fault}]")
     assert [live[time] for time in (1.6, 1.8, 2.0, 2.2)] == expected
+
+
+def test_no_snapshot_is_early_while_the_clock_is_corrected(virtual_loop, tmp_path, monkeypatch):
+    early, schedule = [], Participant._schedule_probe
+
+    def schedule_probe(self):
+        early.append(self._last_probe_at - max(0, self.now()))
+        self.clock.correct(self.clock._wanted_start + SECOND)
+        schedule(self)
+
+    monkeypatch.setattr(Participant, "_schedule_probe", schedule_probe)
+    run_with_stall(virtual_loop, tmp_path, stall=0, duration=2)
+    assert len(early) > 30 and max(early) <= EARLY_NS
 
 
 def test_run_fails_if_an_agent_cannot_carry_out_a_fault(virtual_loop, tmp_path, monkeypatch):

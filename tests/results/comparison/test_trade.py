@@ -188,9 +188,9 @@ def test_warnings_of_the_runs_reach_their_comparison(vary):
 
 
 def test_changed_faults_are_named():
-    crash, spike = {"kind": "crash", "at": "4 s"}, {"kind": "spike", "at": "6 s"}
+    crash, spike = {"kind": "crash", "at": "4 s"}, {"kind": "spike", "at": "6512345678 ns"}
     for after, text in [
-        ([spike], "added spike at 6 s; removed crash at 4 s"),
+        ([spike], "added spike at 6.5 s; removed crash at 4 s"),
         ([crash | {"nodes": 2}], "edited crash at 4 s"),
     ]:
         assert str(SettingChange("faults", [crash], after)) == f"faults ({text})"
