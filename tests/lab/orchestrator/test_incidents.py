@@ -63,7 +63,7 @@ def test_verdicts_of_peers_alone_remain_false_deaths(store):
 @pytest.mark.parametrize(("frozen", "faults"), [([NODE2], 1), (range(4), 0)])
 def test_long_freeze_is_a_fault_without_any_verdict_unless_all_stand_still(store, frozen, faults):
     troubles = [Trouble(node, 4.4, 14.4, "process http") for node in frozen]
-    scenario = sim.load(**CLUSTER | {"detection": {"detector": "none"}})
+    scenario = bare.load(**CLUSTER | {"detection": {"detector": "none"}})
     live, twin = play_with_twin(scenario, store, troubles)
     assert live.summary["faults"] == twin.summary["faults"] == faults
     assert is_overloaded(live.summary["timers"]) == (not faults)
