@@ -23,7 +23,10 @@ HOURS = str(OWN_SCENARIOS / "hours.yaml")
 EARLY_CRASH = "--set=faults=[{kind: crash, at: 60 s, nodes: 1}]"
 CASES = {
     "million": [MILLION],
-    "churn": [MILLION, "--set=faults=[{kind: churn, at: 0, per_minute: 600000, down: 5 s}]"],
+    "churn": [
+        MILLION,
+        "--set=faults=[{kind: churn, at: 0, per_minute: 600000, down: 5 s, steady: false}]",
+    ],
     "ten-million": [MILLION, "--set=nodes=10000000"],
     "lean": [
         MILLION,

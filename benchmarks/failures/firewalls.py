@@ -38,7 +38,7 @@ class Figures(NamedTuple):
 
 def measure(nodes: int, period: int, hubs: int, loss: str, seed: int, is_open: bool) -> Figures:
     """Run a cluster in which three shops raise an alarm, one crashes, and one reads."""
-    spike = {"kind": "spike", "metric": "memory", "value": 99.9}
+    spike = {"kind": "spike", "metric": "memory", "value": 99.9, "exact": False}
     faults: list[dict[str, Any]] = [
         spike | {"at": (WARM_UP + 15.3 * shop) * period, "nodes": f"shops-{shop}"}
         for shop in (1, 2, 3)

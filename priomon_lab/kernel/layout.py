@@ -92,7 +92,7 @@ class Layout:
         self._partitions = {each.cut: each for each in plan.network.list_firewall_cuts()}
         self.delays = self._find_delays()
         self.timeline = {0: self._find_conditions()}
-        for when, action in plan.timeline.actions:
+        for when, action in plan.list_live_actions():
             if hasattr(action, "node"):  # the node's agent applies it
                 continue
             if isinstance(action, CutLinks):

@@ -9,6 +9,7 @@ from priomon_results.measure.detection import DetectionTracker, FalsePositive
 from priomon_sim.engine.driver import MembershipEvent
 from priomon_sim.engine.generations import Generations
 from priomon_sim.faults.actions import TimedAction
+from priomon_sim.planning.network_plan import NetworkPlan
 from priomon_sim.runner.building.events import EventDispatcher, ObserversOf
 
 MAX_DESCRIBED_STOPS = 5
@@ -21,9 +22,13 @@ class RevisableDispatcher(EventDispatcher):
     """
 
     def __init__(
-        self, actions: Sequence[TimedAction], generations: Generations, grace: int
+        self,
+        actions: Sequence[TimedAction],
+        generations: Generations,
+        grace: int,
+        network: NetworkPlan | None = None,
     ) -> None:
-        super().__init__(list(actions), generations, grace)
+        super().__init__(list(actions), generations, grace, network)
         self._grace = grace
         self._now = -1
         self._events: list[MembershipEvent] = []
@@ -45,7 +50,7 @@ class RevisableDispatcher(EventDispatcher):
         if actions == self._actions:
             return
         recorder = self.recorder  # it must not get the events twice
-        super().__init__(list(actions), self._generations, self._grace)
+        super().__init__(list(actions), self._generations, self._grace, self._network)
         super().dispatch_until(self._now, self._events, self._observers_at_stop)
         self.recorder = recorder
         found = self.verdicts.false_positives

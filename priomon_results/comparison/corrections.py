@@ -88,6 +88,14 @@ CORRECTIONS = (
     VARYING_WAIT,
     Correction(
         "0.14.0",
+        "a `degrade` with 100% loss did not count as a cut, so its verdicts were false deaths",
+        lambda summary: (
+            any(group["kind"] == "degrade" for group in summary.get("fault_groups", ()))
+            and any((summary.get("detection") or {}).get("false_deaths", {}).values())
+        ),
+    ),
+    Correction(
+        "0.14.0",
         "probes could be in step with the rounds, which biased the age, the lags of single nodes "
         "and the error against the samples",
         lambda summary: summary.get("trace_hash") and summary.get("age_seconds"),

@@ -7,7 +7,7 @@ only if its observer still reaches at least half of the running nodes, including
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence, Set
+from collections.abc import Callable, Sequence, Set
 from dataclasses import dataclass, field
 
 from priomon_core.config import NEVER
@@ -15,15 +15,21 @@ from priomon_core.config import NEVER
 
 @dataclass(slots=True, eq=False)
 class Partition:
-    """A one-way partition from `sources` to `targets`. `until` is the time at which it healed."""
+    """A one-way partition from `sources` to `targets`. `until` is the time at which it healed.
+
+    If it separates only some of their pairs, `blocks` says which.
+    """
 
     sources: frozenset[int]
     targets: frozenset[int]
     since: int = 0
     until: int | None = None
+    blocks: Callable[[int, int], bool] | None = None
 
     def separates(self, a: int, b: int) -> bool:
         """Return whether the partition blocks either direction between two nodes."""
+        if self.blocks:
+            return self.blocks(a, b)
         a_to_b = a in self.sources and b in self.targets
         b_to_a = b in self.sources and a in self.targets
         return a_to_b or b_to_a
@@ -85,10 +91,14 @@ class CalledDead:
         if (observer, moment) not in self._reaches:
             reached = set(self._running)
             for cut in recent:
-                if cut.since < moment <= (cut.until or NEVER):
-                    if observer in cut.sources:
-                        reached -= cut.targets
-                    if observer in cut.targets:
-                        reached -= cut.sources
+                if not cut.since < moment <= (cut.until or NEVER):
+                    continue
+                if cut.blocks:
+                    reached -= {node for node in reached - {observer} if cut.blocks(observer, node)}
+                    continue
+                if observer in cut.sources:
+                    reached -= cut.targets
+                if observer in cut.targets:
+                    reached -= cut.sources
             self._reaches[observer, moment] = 2 * len(reached) >= len(self._running)
         return self._reaches[observer, moment]

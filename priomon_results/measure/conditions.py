@@ -19,6 +19,12 @@ def has_fault(scenario: Settings, kind: str) -> bool:
     return any(fault["kind"] == kind for fault in scenario["faults"])
 
 
+def _may_be_cut(scenario: Settings) -> bool:
+    """Return whether a partition, total loss or a stopped router may separate running nodes."""
+    has_routers = scenario["faults"] and scenario["topology"]["role"] == "underlay"
+    return bool(has_routers) or has_fault(scenario, "partition") or has_fault(scenario, "degrade")
+
+
 def has_priority(scenario: Settings, priority: str) -> bool:
     """Return whether a scenario's updates can have this priority. Alarms are critical."""
     if priority == "critical" and _has_thresholds(scenario):
@@ -69,15 +75,13 @@ TRUE_THRESHOLDS = Condition(
     _has_thresholds,
     has_events=lambda run: run["truth"]["alarms"]["count"],
 )
-HEALED_PARTITION = Condition(
-    lambda run: run.get("recovery"), lambda scenario: has_fault(scenario, "partition")
-)
+HEALED_PARTITION = Condition(lambda run: run.get("recovery"), _may_be_cut)
 PARTITION_WITH_DETECTOR = Condition(
     # Before 0.11.0, only its recovery showed that a run had a partition.
     lambda run: (
         run.get("detection") and run["detection"].get("cut_off_deaths", run.get("recovery"))
     ),
-    lambda scenario: DETECTOR.to_scenario(scenario) and has_fault(scenario, "partition"),
+    lambda scenario: DETECTOR.to_scenario(scenario) and _may_be_cut(scenario),
 )
 FAULTS = Condition(
     lambda run: run.get("agreement"),

@@ -1,7 +1,7 @@
 """The periods in which a metric has a fixed value, for simulated nodes and real agents alike.
 
-By default, some sample always has a spike's full value. An *exact* spike is read like the same
-values in a trace: a sample can miss it, or average it with the values around it.
+An *exact* spike is read like the same values in a trace: a sample can miss it, or average it with
+the values around it. Of any other spike, some sample always has the full value.
 """
 
 from __future__ import annotations

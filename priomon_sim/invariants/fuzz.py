@@ -205,7 +205,7 @@ def random_scenario(seed: int) -> ScenarioData:
     # The prototype's strategy (demon) sends up to 3 Mbit/s and has no congestion control.
     if data["gossip"]["strategy"] == "demon" and "bandwidth" in data["network"]:
         data["network"]["bandwidth"] = "100 Mbit/s"
-    if overlay or random.random() < 0.5:  # otherwise the overlay may stay disconnected
+    if topology["kind"] != "complete" or random.random() < 0.5:  # or the graph may stay split
         data["faults"].append(
             {"kind": "restart", "at": _duration(WARMUP_SECONDS + fault_seconds), "nodes": "down"}
         )
@@ -530,6 +530,7 @@ def _random_fault(random: Random, fault_seconds: float) -> ScenarioData:
                 "nodes": "all",
                 "per_minute": random.choice([6, 30, 120]),
                 "leave": random.choice(["0%", "50%"]),
+                "steady": False,
             }
             return (
                 fault | churn | {"lasts": lasts, "down": _duration(random.choice([1.0, 5.0, 15.0]))}

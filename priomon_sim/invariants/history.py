@@ -175,7 +175,7 @@ class FaultState:
 
     `nat_groups` gives each node's NAT group, or 0 for a public node. Nodes in different groups
     reach each other only through public nodes. In an underlay, `hops` returns the length of the
-    path between two nodes.
+    path between two nodes, and `routers` forward traffic only while they run.
     """
 
     def __init__(
@@ -184,8 +184,10 @@ class FaultState:
         generations: Generations,
         nat_groups: Sequence[int] | None = None,
         hops: Callable[[int, int], int] | None = None,
+        routers: Iterable[int] = (),
     ) -> None:
         count = len(generations.slots)
+        self._routers = [*routers]
         self._hops: NDArray[np.int64] | None = None
         if hops is not None:
             self._hops = np.array([[hops(a, b) for b in range(count)] for a in range(count)])
@@ -221,7 +223,8 @@ class FaultState:
             self._apply(action, when)
             self.healthy_since[before | self._affected_pairs()] = when
             has_active_fault = self._paused or self._cuts or self._degradations
-            self.fault_free_since = None if has_active_fault else when
+            is_faulty = has_active_fault or self._find_stopped_routers()
+            self.fault_free_since = None if is_faulty else when
             self._update_slots()
         self.healthy_since[self._affected_pairs()] = now
 
@@ -261,6 +264,9 @@ class FaultState:
             case RestoreLinks(change):
                 del self._degradations[change]
 
+    def _find_stopped_routers(self) -> set[int]:
+        return {node for node in self._routers if not self._running[node]}
+
     def _affected_pairs(self) -> NDArray[np.bool_]:
         """Return the pairs of nodes that cannot communicate normally."""
         down = ~self._running
@@ -268,7 +274,8 @@ class FaultState:
             down[list(nodes)] = True
         pairs = down[:, None] | down
         if self._hops is not None:  # a node's edges also carry the traffic that it only forwards
-            for node in {node for change in self._degradations.values() for node in change.nodes}:
+            degraded = {node for change in self._degradations.values() for node in change.nodes}
+            for node in degraded | self._find_stopped_routers():
                 pairs |= self._hops[:, node, None] + self._hops[node] == self._hops
         for cut in self._cuts.values():
             pairs[np.ix_(list(cut.sources), list(cut.targets))] = True

@@ -22,6 +22,7 @@ cdef class MessageCounter:
     cdef _grow(self)
 
 cdef class Links:
+    cdef public object routers
     cdef readonly dict lost
     cdef readonly object queued_time
     cdef readonly bint is_simple, is_direct, limited

@@ -51,6 +51,7 @@ UNREACHABLE = 65535  # the hop count of two nodes without a path between them
 # one for an established flow.
 NAT_TIMEOUT_NS = 30_000_000_000
 MAX_USABLE_LOSS = 0.5  # two nodes that lose more in one direction do not count as connected
+FIRST_ROUTER = -2  # the IDs of the changes that stop routers count down from here
 MIN_TABLE_ENTRIES = 1 << 10  # a power of 2
 _HASH_MULTIPLIER = 0x2545F491  # odd; only the low 63 bits of its product with a link ID are used
 _MTU = MTU  # a private copy, which becomes a C integer when this module is compiled
@@ -125,6 +126,7 @@ class Links:
     Attributes:
 
     - `lost`: the number of lost datagrams, by cause. TCP segments are retransmitted instead.
+    - `routers`: the outgoing edges of the nodes that forward traffic only while they run.
     - `queued_time`: the sum of the times (ns) that packets have spent in queues.
     - `is_simple`: whether all links have only the default's latency and independent loss.
     - `is_direct`: the same, but these two may depend on the regions of a link's ends.
@@ -155,6 +157,7 @@ class Links:
                     f"expected nodes from 0 to {nodes - 1}"
                 )
         self.lost = {"loss": 0, "queue": 0, "unreachable": 0}
+        self.routers: Mapping[int, Set[Pair]] = {}
         self.queued_time = 0
         self._seed = seed & 0xFFFFFFFFFFFFFFFF
         self._default = default
@@ -203,6 +206,13 @@ class Links:
         """Undo a `degrade` or a `degrade_edges`."""
         self.routes.remove_fault(number)
         self._update_flags()
+
+    def set_running(self, node: int, is_running: bool) -> None:
+        """Let a node stop or resume forwarding, if it is one of the `routers`."""
+        if node in self.routers and is_running:
+            self.restore(FIRST_ROUTER - node)
+        elif node in self.routers:
+            self.degrade_edges(FIRST_ROUTER - node, self.routers[node], None)
 
     def _update_flags(self) -> None:
         """Work out whether datagrams can take the fast path, or must be moved step by step."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
@@ -11,10 +10,6 @@ from typing import NamedTuple
 from priomon_sim.faults.actions import Action, StopNode
 from priomon_sim.planning.array_churn import ChurnBatch
 from priomon_sim.scenario.faults import Churn
-
-# A number of departures gets a note if it differs from the expected one by both of these.
-NOTED_SHARE = 0.25
-NOTED_STANDARD_DEVIATIONS = 3
 
 
 class ChurnStart(NamedTuple):
@@ -60,18 +55,6 @@ class Departures:
             }
             for index, found, expected, minutes in self._count(now)
         ]
-
-    def describe_unsettled(self, now: int) -> Iterator[str]:
-        """Yield a note for each fault whose lifetimes have not given their long-run rate."""
-        for index, found, expected, _ in self._count(now):
-            fault = self._starts[index].fault
-            allowed = max(NOTED_SHARE * expected, NOTED_STANDARD_DEVIATIONS * math.sqrt(expected))
-            if fault.lifetime and not fault.steady and abs(found - expected) > allowed:
-                yield (
-                    f"faults[{index}] caused {'more' if found > expected else 'fewer'} departures "
-                    "than its mean lifetime gives in the long run; all lifetimes begin together "
-                    "unless you set steady: true"
-                )
 
     def _count(self, now: int) -> Iterator[tuple[int, int, float, float]]:
         """Yield each churn's index, its real and expected departures, and its minutes so far."""

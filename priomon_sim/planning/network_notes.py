@@ -13,9 +13,7 @@ from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
 from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkModel
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.network.routes import ActiveFault, Pair
-from priomon_sim.planning.crash_notes import note_forwarding_vertices
 from priomon_sim.planning.gateway_notes import note_metered_gateways
-from priomon_sim.planning.join_notes import note_leftover_nodes
 from priomon_sim.planning.network_plan import NetworkPlan, Rule
 from priomon_sim.planning.sampling import note_frequent_refreshes, note_idle_checks
 from priomon_sim.planning.timeline import Timeline
@@ -42,9 +40,14 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *_note_idle_suspicion_unit(scenario),
         *_note_missing_ticks(scenario),
         *_note_idle_faults(scenario, timeline),
-        *note_leftover_nodes(scenario, network.names, timeline),
-        *note_forwarding_vertices(network, timeline),
+        *_note_stopped_routers(scenario, network),
     ]
+
+
+def _note_stopped_routers(scenario: Scenario, network: NetworkPlan) -> Iterator[str]:
+    stops = any(fault.kind in ("crash", "leave", "churn", "join") for fault in scenario.faults)
+    if scenario.is_earlier_copy and stops and network.routers:
+        yield "a node that is down forwards no traffic; when this scenario was stored, it still did"
 
 
 def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Iterator[str]:

@@ -6,17 +6,26 @@ of `network.links`. Each changes only the keys that it names. Faults go on top d
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
 from priomon_core.errors import SettingError
-from priomon_sim.faults.actions import CutLinks, change_links
+from priomon_sim.faults.actions import (
+    CutLinks,
+    DegradeEdges,
+    RestoreLinks,
+    StartNode,
+    StopNode,
+    TimedAction,
+    change_links,
+    find_joins,
+)
 from priomon_sim.faults.targets import match_nodes
 from priomon_sim.network.conditions import QUEUE_KEYS, LinkChange, LinkModel, Loss
 from priomon_sim.network.latency import CONSTANT
-from priomon_sim.network.links import Links
+from priomon_sim.network.links import FIRST_ROUTER, Links
 from priomon_sim.network.rng import delay_quantile
 from priomon_sim.network.routes import Pair
 from priomon_sim.network.topology import Graph, hop_counts
@@ -87,6 +96,31 @@ class NetworkPlan:
         """A function that returns the length of a path in an underlay; None in an overlay."""
         return hop_counts(self.graph).item if self.is_underlay else None
 
+    @cached_property
+    def routers(self) -> dict[int, frozenset[Pair]]:
+        """The nodes that forward traffic only while they run, each with its outgoing edges."""
+        if not self.is_underlay or self._scenario.topology.kind in ("sites", "complete"):
+            return {}  # a site's switch is a device of its own
+        rows = enumerate(self.graph.neighbours)
+        return {a: frozenset((a, b) for b in row) for a, row in rows if len(row) > 1}
+
+    def may_cross(self, nodes: Set[int], source: int, target: int) -> bool:
+        """Return whether one of `nodes` is on a shortest path between two nodes, or at its end."""
+        if (hops := self.hops) is None:
+            return source in nodes or target in nodes
+        return any(hops(source, via) + hops(via, target) == hops(source, target) for via in nodes)
+
+    def list_router_actions(self, actions: Sequence[TimedAction]) -> list[TimedAction]:
+        """Return what `Links.set_running` does, as actions for a network of real agents."""
+        changes: list[TimedAction] = []
+        for at, action in [*((0, StopNode(node)) for node in find_joins(actions)), *actions]:
+            if isinstance(action, StopNode | StartNode) and action.node in self.routers:
+                number, edges = FIRST_ROUTER - action.node, self.routers[action.node]
+                sides = frozenset([action.node]), frozenset(b for _, b in edges)
+                cut = DegradeEdges(number, edges, None, sides)
+                changes.append((at, cut if isinstance(action, StopNode) else RestoreLinks(number)))
+        return changes
+
     def model(self, pair: Pair) -> LinkModel:
         """Return the conditions of a link in an overlay, or of an edge in an underlay."""
         return self.overrides.get(pair, self.regions.model(*pair) if self.regions else self.default)
@@ -142,6 +176,7 @@ class NetworkPlan:
             paths=self.paths,
             regions=self.regions,
         )
+        links.routers = self.routers
         if self.blocked:  # a fault that sets the loss must not open them
             links.degrade_edges(ONE_WAY_EDGES, self.blocked, None)
         for cut in self.list_firewall_cuts():

@@ -45,30 +45,7 @@ def _find_common_step(lengths: Sequence[int]) -> int:
     return max(gcd(*lengths), min(lengths) // MAX_SUBDIVISIONS, MIN_STEP_NS)
 
 
-def note_inexact_spikes(
-    scenario: Scenario, timeline: Timeline, row_lengths: Sequence[int]
-) -> Iterator[str]:
-    """Yield a note if samples show more of a spike than they would of a real load."""
-    faults = [fault for fault, _, _ in timeline.spikes if not fault.exact]
-    short = [fault for fault in faults if (fault.lasts or NEVER) < scenario.sample_interval]
-    averaged = {length for length in {*row_lengths} if plan_averaging(scenario, length)}
-    diluted = short + [
-        fault
-        for fault, node, _ in timeline.spikes
-        if not fault.exact and row_lengths[node] in averaged
-    ]
-    effects = ["lengthened to the next sample"] if short else []
-    if any(scenario.metrics[fault.metric].average for fault in diluted):
-        effects.append("not averaged")
-    if effects:
-        yield (
-            f"unlike a real load, a {'short ' if short else ''}spike is {' and '.join(effects)}; "
-            "give it `exact: true`"
-        )
-    yield from _note_early_spikes(scenario, timeline, row_lengths)
-
-
-def _note_early_spikes(
+def note_early_spikes(
     scenario: Scenario, timeline: Timeline, row_lengths: Sequence[int]
 ) -> Iterator[str]:
     """Yield a note if a mean has so few rows that an exact spike fills much of it at once."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from dataclasses import replace
 from functools import partial
 from heapq import heappop, heappush
 from itertools import chain, compress, count, islice
@@ -184,6 +185,7 @@ class _Expansion:
         self._names = names
         self._running = bytearray([True]) * len(names)
         self._absent: set[int] = set()  # the nodes that have yet to join
+        self._joined_by_share: dict[frozenset[int], float] = defaultdict(float)  # by their pool
         self._paused_until: dict[int, int] = defaultdict(lambda: NOT_PAUSED)
         self._model = model
         self._find_edge = find_edge
@@ -310,7 +312,13 @@ class _Expansion:
 
     def _hold_back(self, fault: Join, random: Random) -> None:
         """Keep the nodes of a join out of the cluster until its time."""
-        nodes = self._choose(fault.nodes, random)
+        selector = parse_targets(str(fault.nodes))
+        if selector.share is not None:  # rounding the sum lets four quarters add up to all
+            pool = selector.match(self._names)
+            before = self._joined_by_share[key := frozenset(pool)]
+            after = self._joined_by_share[key] = before + selector.share * len(pool)
+            selector = replace(selector, share=None, count=round(after) - round(before))
+        nodes = selector.choose(self._names, self._running, random)
         if twice := self._absent.intersection(nodes):
             name = min(self._names[node] for node in twice)
             raise SettingError(f"{name} can join only once; to bring it back, use kind: restart")

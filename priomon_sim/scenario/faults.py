@@ -83,6 +83,10 @@ class Join(Fault):
     kind: Literal["join"]
     at: PositiveDuration
     """The time at which the nodes start. No default."""
+    nodes: Targets
+    """The new nodes, selected as in other faults. A share refers to all nodes, including those of
+    other joins. No default.
+    """
 
 
 class Restart(Fault):
@@ -271,11 +275,11 @@ class Churn(TimedFault):
 
     Default: 30 s.
     """
-    steady: bool = False
+    steady: bool = True
     """Whether to start as if the churn had always gone on: some nodes go down at once, and the
     others are partway through their lifetimes. Otherwise, all lifetimes begin together.
 
-    Default: false.
+    Default: true.
     """
 
     def steady_rate(self, nodes: int) -> float:
@@ -324,11 +328,11 @@ class Spike(TimedFault):
     """The name of the metric. No default."""
     value: float
     """The value, in the metric's unit. No default."""
-    exact: bool = False
+    exact: bool = True
     """Whether the spike behaves like the same values in a trace, so that samples can miss it or
     average it. Otherwise, a short spike lasts until the next sample, and no spike is averaged.
 
-    Default: false.
+    Default: true.
     """
 
 

@@ -66,7 +66,8 @@ def describe_fault(kind, lasts):
         "deaf": {"kind": "partition", "lasts": lasts, "direction": "in"},
         "mute": {"kind": "partition", "lasts": lasts, "direction": "out"},
         "degrade": {"kind": "degrade", "lasts": lasts, "conditions": {"loss": "60%"}},
-        "churn": {"kind": "churn", "lasts": lasts, "lifetime": max(120, lasts // 8), "down": 5},
+        "churn": {"kind": "churn", "lasts": lasts, "lifetime": max(120, lasts // 8), "down": 5}
+        | {"steady": False},
         "skew": {"kind": "skew", "rate": 0.8},
     }[kind]
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
+from functools import partial
 from math import log10
 
 from priomon_core.config import DetectionSettings
@@ -24,9 +25,12 @@ from priomon_sim.faults.actions import (
     StartNode,
     StopNode,
     TimedAction,
+    drops_everything,
     find_joins,
 )
 from priomon_sim.faults.intervals import StartingAction, distinct_faults, fault_intervals
+from priomon_sim.network.links import FIRST_ROUTER
+from priomon_sim.planning.network_plan import NetworkPlan
 
 MAX_LISTED_NODES = 3  # for more nodes, the fault table shows their number instead of names
 
@@ -47,16 +51,25 @@ class EventDispatcher:
     """
 
     def __init__(
-        self, actions: Sequence[TimedAction], generations: Generations, grace: int
+        self,
+        actions: Sequence[TimedAction],
+        generations: Generations,
+        grace: int,
+        network: NetworkPlan | None = None,
     ) -> None:
         first_slots = [slots[0] for slots in generations.slots]
         self.verdicts = DetectionTracker(generations.node, first_slots, grace)
+        self._network = network
+        self._routers = network.routers if network else {}
+        self._nodes = frozenset(range(len(first_slots)))
         for node in find_joins(actions):
             self.verdicts.on_absent(node)
+            if node in self._routers:
+                self._cut_off(FIRST_ROUTER - node, frozenset([node]), 0)
         self.recorder: Recorder | None = None
         self._actions = actions
         self._next_action = 0
-        self._failed_edges: set[int] = set()  # the IDs of the changes that cut an edge
+        self._total_losses: set[int] = set()  # the IDs of the changes that drop everything
         self._pending: list[MembershipEvent] = []
         self._generations = generations
         self._slots = {identity.key: slot for slot, identity in enumerate(generations.origins)}
@@ -106,8 +119,12 @@ class EventDispatcher:
             case StopNode(node, announced):
                 observers = observers_of(verdicts.current_instance(node))
                 verdicts.on_stop(node, when, announced=announced, knowing=observers)
+                if node in self._routers:
+                    self._cut_off(FIRST_ROUTER - node, frozenset([node]), when)
             case StartNode(node, generation):
                 verdicts.on_start(self._generations.slots[node][generation - 1], when)
+                if node in self._routers:
+                    verdicts.on_heal(FIRST_ROUTER - node, when)
             case PauseNode(node):
                 verdicts.on_pause(node)
             case ResumeNode(node):
@@ -116,11 +133,20 @@ class EventDispatcher:
                 verdicts.on_partition(cut, sources, targets, when)
             case HealLinks(cut):
                 verdicts.on_heal(cut, when)
-            case DegradeEdges(change, _, None, (sources, targets)):
-                self._failed_edges.add(change)
+            case DegradeLinks(change, nodes) if drops_everything(action):
+                self._total_losses.add(change)
+                self._cut_off(change, nodes, when)
+            case DegradeEdges(change, _, _, (sources, targets)) if drops_everything(action):
+                self._total_losses.add(change)
                 verdicts.on_partition(change, sources, targets, when)
-            case RestoreLinks(change) if change in self._failed_edges:
+            case RestoreLinks(change) if change in self._total_losses:
                 verdicts.on_heal(change, when)
+
+    def _cut_off(self, number: int, nodes: frozenset[int], when: int) -> None:
+        """Record that no traffic passes from, to or through some nodes."""
+        network = self._network
+        blocks = partial(network.may_cross, nodes) if network and network.is_underlay else None
+        self.verdicts.on_partition(number, nodes, self._nodes, when, blocks)
 
     def _dispatch_event(self, at: int, observer: int, event: Event) -> None:
         subject = self._slots[event.before if isinstance(event, Restarted) else event.key]

@@ -43,7 +43,7 @@ from priomon_sim.planning.default_notes import note_undelayed_metrics
 from priomon_sim.planning.plan import Plan, create_plan
 from priomon_sim.planning.sampling import plan_averaging
 from priomon_sim.planning.seed_node import choose_seed_node
-from priomon_sim.planning.spikes import expand_spikes, note_inexact_spikes
+from priomon_sim.planning.spikes import expand_spikes, note_early_spikes
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.building.events import EventDispatcher, max_suspicion_time
 from priomon_sim.runner.interfaces import Simulation
@@ -198,7 +198,7 @@ def plan_cluster(
         )
 
     plan.notes[:0] = notes
-    plan.notes.extend(note_inexact_spikes(scenario, plan.timeline, row_lengths))
+    plan.notes.extend(note_early_spikes(scenario, plan.timeline, row_lengths))
     plan.notes.extend(note_undelayed_metrics(scenario))
 
     phases = draw_fleet_phases(scenario, row_lengths)
@@ -322,7 +322,7 @@ def create_dispatcher(
 ) -> EventDispatcher:
     """Create the dispatcher that feeds a run's faults and membership events to its measurements."""
     grace = max_suspicion_time(scenario.detection.settings(), scenario.nodes, plan.gossip.period)
-    return EventDispatcher(plan.timeline.actions, generations, grace)
+    return EventDispatcher(plan.timeline.actions, generations, grace, plan.network)
 
 
 def schedule_faults(driver: EventDriver | ArrayDriver, timeline: Timeline) -> None:
