@@ -88,6 +88,7 @@ class Layout:
         self.paths: dict[int, dict[int, list[int]]] = dict(nx.all_pairs_shortest_path(self.graph))
 
         links = plan.network.create_links()
+        links.routers = {}  # the actions have their faults
         self._routes = links.routes
         self._partitions = {each.cut: each for each in plan.network.list_firewall_cuts()}
         self.delays = self._find_delays()

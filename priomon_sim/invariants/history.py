@@ -8,7 +8,7 @@ injected faults, during which some invariants need not hold.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 
 import numpy as np
@@ -32,6 +32,7 @@ from priomon_sim.faults.actions import (
     TimedAction,
     find_joins,
 )
+from priomon_sim.network.links import find_cut_edges
 
 UNKNOWN = -1  # in `Snapshot.states`, in addition to the values of `State`
 
@@ -184,10 +185,10 @@ class FaultState:
         generations: Generations,
         nat_groups: Sequence[int] | None = None,
         hops: Callable[[int, int], int] | None = None,
-        routers: Iterable[int] = (),
+        routers: Mapping[int, Set[tuple[int, int]]] | None = None,
     ) -> None:
         count = len(generations.slots)
-        self._routers = [*routers]
+        self._routers = routers or {}
         self._hops: NDArray[np.int64] | None = None
         if hops is not None:
             self._hops = np.array([[hops(a, b) for b in range(count)] for a in range(count)])
@@ -279,6 +280,9 @@ class FaultState:
                 pairs |= self._hops[:, node, None] + self._hops[node] == self._hops
         for cut in self._cuts.values():
             pairs[np.ix_(list(cut.sources), list(cut.targets))] = True
+            if self._hops is not None:
+                for a, b in find_cut_edges(self._routers, cut.sources, cut.targets):
+                    pairs |= self._hops[:, a, None] + 1 + self._hops[b] == self._hops
         if pairs[self._is_public].any():
             pairs |= self._needs_relay
         return pairs | pairs.T

@@ -182,11 +182,14 @@ class Links:
     def cut(self, number: int, sources: Set[int], targets: Set[int]) -> None:
         """Drop all traffic from `sources` to `targets` until `heal(number)` is called."""
         self._cuts[number] = sources, targets
+        if edges := find_cut_edges(self.routers, sources, targets):
+            self.degrade_edges(number, edges, None)
         self._update_flags()
 
     def heal(self, number: int) -> None:
         """Undo a `cut`."""
-        del self._cuts[number]
+        if find_cut_edges(self.routers, *self._cuts.pop(number)):
+            self.restore(number)
         self._update_flags()
 
     def degrade(self, number: int, nodes: Set[int], model: LinkModel | LinkChange) -> None:
@@ -490,6 +493,14 @@ class Links:
             if self._burst_schedules[address].in_burst(now):
                 survival *= 1 - loss.heavy
         return survival
+
+
+def find_cut_edges(
+    routers: Mapping[int, Set[Pair]], sources: Set[int], targets: Set[int]
+) -> frozenset[Pair]:
+    """Return the edges at `routers` that lead from one side of a partition to the other."""
+    edges = [edge for own in routers.values() for a, b in own for edge in ((a, b), (b, a))]
+    return frozenset([(a, b) for a, b in edges if a in sources and b in targets])
 
 
 def count_packets(size: int) -> int:

@@ -45,9 +45,10 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
 
 
 def _note_stopped_routers(scenario: Scenario, network: NetworkPlan) -> Iterator[str]:
-    stops = any(fault.kind in ("crash", "leave", "churn", "join") for fault in scenario.faults)
+    kinds = {"crash", "leave", "churn", "join", "partition"}
+    stops = any(fault.kind in kinds and fault.nodes for fault in scenario.faults)
     if scenario.is_earlier_copy and stops and network.routers:
-        yield "a node that is down forwards no traffic; when this scenario was stored, it still did"
+        yield "a node that is down or cut off forwards nothing, unlike when this file was stored"
 
 
 def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Iterator[str]:

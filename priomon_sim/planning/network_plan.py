@@ -15,6 +15,7 @@ from priomon_core.errors import SettingError
 from priomon_sim.faults.actions import (
     CutLinks,
     DegradeEdges,
+    HealLinks,
     RestoreLinks,
     StartNode,
     StopNode,
@@ -25,7 +26,7 @@ from priomon_sim.faults.actions import (
 from priomon_sim.faults.targets import match_nodes
 from priomon_sim.network.conditions import QUEUE_KEYS, LinkChange, LinkModel, Loss
 from priomon_sim.network.latency import CONSTANT
-from priomon_sim.network.links import FIRST_ROUTER, Links
+from priomon_sim.network.links import FIRST_ROUTER, Links, find_cut_edges
 from priomon_sim.network.rng import delay_quantile
 from priomon_sim.network.routes import Pair
 from priomon_sim.network.topology import Graph, hop_counts
@@ -110,16 +111,27 @@ class NetworkPlan:
             return source in nodes or target in nodes
         return any(hops(source, via) + hops(via, target) == hops(source, target) for via in nodes)
 
-    def list_router_actions(self, actions: Sequence[TimedAction]) -> list[TimedAction]:
-        """Return what `Links.set_running` does, as actions for a network of real agents."""
-        changes: list[TimedAction] = []
+    def may_use(self, edges: Set[Pair], source: int, target: int) -> bool:
+        """Return whether one of an underlay's `edges` is on a shortest path between two nodes."""
+        hops = self.hops
+        assert hops is not None
+        return any(hops(source, a) + 1 + hops(b, target) == hops(source, target) for a, b in edges)
+
+    def list_router_actions(self, actions: Sequence[TimedAction]) -> Iterator[TimedAction]:
+        """Yield what `Links` does to the `routers`, as actions for a network of real agents."""
+        cuts = set()
         for at, action in [*((0, StopNode(node)) for node in find_joins(actions)), *actions]:
-            if isinstance(action, StopNode | StartNode) and action.node in self.routers:
-                number, edges = FIRST_ROUTER - action.node, self.routers[action.node]
-                sides = frozenset([action.node]), frozenset(b for _, b in edges)
-                cut = DegradeEdges(number, edges, None, sides)
-                changes.append((at, cut if isinstance(action, StopNode) else RestoreLinks(number)))
-        return changes
+            match action:
+                case StopNode(node) if edges := self.routers.get(node):
+                    sides = frozenset([node]), frozenset(b for _, b in edges)
+                    yield at, DegradeEdges(FIRST_ROUTER - node, edges, None, sides)
+                case StartNode(node) if node in self.routers:
+                    yield at, RestoreLinks(FIRST_ROUTER - node)
+                case CutLinks(cut, one, other) if edges := find_cut_edges(self.routers, one, other):
+                    cuts.add(cut)
+                    yield at, DegradeEdges(cut, edges, None, (one, other))
+                case HealLinks(cut) if cut in cuts:
+                    yield at, RestoreLinks(cut)
 
     def model(self, pair: Pair) -> LinkModel:
         """Return the conditions of a link in an overlay, or of an edge in an underlay."""

@@ -98,7 +98,7 @@ def test_crashed_nodes_are_silent_until_they_restart():
 
 
 def test_churn_in_a_large_cluster_keeps_the_expected_share_down():
-    churn = {"kind": "churn", "at": "0 s", "per_minute": 60_000, "down": "500 ms"}
+    churn = {"kind": "churn", "steady": False, "at": "0 s", "per_minute": 60_000, "down": "500 ms"}
     result = run(Push, nodes=20_000, faults=[churn])
     assert 20_000 - [*result.db["sample"].rows][-1]["live"] == pytest.approx(500, abs=80)
     assert result.faults == 1
@@ -149,7 +149,7 @@ def test_seed_determines_the_run():
         (
             {
                 "protocol": sim.ArrayProtocol,
-                "faults": [{"kind": "churn", "at": 0, "per_minute": 6000}],
+                "faults": [{"kind": "churn", "steady": False, "at": 0, "per_minute": 6000}],
             },
             "define restarted",
         ),

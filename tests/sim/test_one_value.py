@@ -88,7 +88,15 @@ def test_every_measure_has_one_value_in_all_views(seed):
 
 
 JOIN = {"kind": "join", "at": 6, "nodes": "node3"}
-SPIKE = {"kind": "spike", "at": 8, "lasts": 3, "nodes": "node1", "metric": "cpu", "value": 98}
+SPIKE = {
+    "kind": "spike",
+    "exact": False,
+    "at": 8,
+    "lasts": 3,
+    "nodes": "node1",
+    "metric": "cpu",
+    "value": 98,
+}
 BLIP = SPIKE | {"at": 5, "lasts": "1 ms", "nodes": "node2", "exact": True}
 EVENTS = {"joined": "Join time", "rose": "Spike time", "crashed": "Crash detected by all"}
 LOSSY = {"network": {"loss": "10%", "latency": "30 ms"}, "duration": 20}

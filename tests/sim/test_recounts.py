@@ -126,7 +126,9 @@ class Beacon(sim.Protocol):
 OUTAGE = {"kind": "crash", "at": 10, "nodes": "all", "back_after": 40}
 
 
-@pytest.mark.parametrize("fault", [OUTAGE, {"kind": "churn", "at": 5, "lifetime": 10, "down": 10}])
+@pytest.mark.parametrize(
+    "fault", [OUTAGE, {"kind": "churn", "steady": False, "at": 5, "lifetime": 10, "down": 10}]
+)
 def test_busiest_node_of_equal_nodes_has_their_rate(fault):
     result = run(nodes=4, duration=60, gossip={"strategy": Beacon, "period": 0.1}, faults=[fault])
     assert result.busiest_node_bytes_per_second == pytest.approx(1000, rel=0.03)
@@ -143,7 +145,15 @@ def test_busiest_node_counts_its_own_uptime():
 
 @pytest.mark.parametrize("at", [1, 15, 60])
 def test_early_fault_keeps_the_warmup_but_is_never_part_of_it(at):
-    spike = {"kind": "spike", "at": at, "lasts": 2, "nodes": 1, "metric": "cpu", "value": 98}
+    spike = {
+        "kind": "spike",
+        "exact": False,
+        "at": at,
+        "lasts": 2,
+        "nodes": 1,
+        "metric": "cpu",
+        "value": 98,
+    }
     slow = {"gossip": {"period": 10}, "network": {"latency": 0.2}}
     result = run(nodes=6, duration=90, defaults="agent", faults=[spike], **slow)
     if at == 1:

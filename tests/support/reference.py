@@ -25,8 +25,8 @@ def random_scenario(seed):
         {"kind": "crash", "nodes": "node1"},
         {"kind": "partition", "nodes": 2, "lasts": 6},
         {"kind": "degrade", "nodes": 2, "lasts": 8, "conditions": {"latency": "900 ms"}},
-        {"kind": "churn", "nodes": "node[23]", "per_minute": 15, "down": 2},
-        {"kind": "spike", "nodes": 2, "metric": "cpu", "value": 100, "lasts": 5},
+        {"kind": "churn", "steady": False, "nodes": "node[23]", "per_minute": 15, "down": 2},
+        {"kind": "spike", "exact": False, "nodes": 2, "metric": "cpu", "value": 100, "lasts": 5},
         {"kind": "skew", "nodes": "node4", "rate": 1.3},
     ]
     return {

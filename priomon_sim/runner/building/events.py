@@ -29,7 +29,7 @@ from priomon_sim.faults.actions import (
     find_joins,
 )
 from priomon_sim.faults.intervals import StartingAction, distinct_faults, fault_intervals
-from priomon_sim.network.links import FIRST_ROUTER
+from priomon_sim.network.links import FIRST_ROUTER, find_cut_edges
 from priomon_sim.planning.network_plan import NetworkPlan
 
 MAX_LISTED_NODES = 3  # for more nodes, the fault table shows their number instead of names
@@ -130,7 +130,7 @@ class EventDispatcher:
             case ResumeNode(node):
                 verdicts.on_resume(node, when)
             case CutLinks(cut, sources, targets):
-                verdicts.on_partition(cut, sources, targets, when)
+                self._part(cut, sources, targets, when)
             case HealLinks(cut):
                 verdicts.on_heal(cut, when)
             case DegradeLinks(change, nodes) if drops_everything(action):
@@ -141,6 +141,18 @@ class EventDispatcher:
                 verdicts.on_partition(change, sources, targets, when)
             case RestoreLinks(change) if change in self._total_losses:
                 verdicts.on_heal(change, when)
+
+    def _part(self, number: int, one: frozenset[int], other: frozenset[int], when: int) -> None:
+        """Record a partition, which also blocks the traffic that routers would pass across it."""
+        network, edges = self._network, find_cut_edges(self._routers, one, other)
+
+        def blocks(a: int, b: int) -> bool:
+            return network is not None and any(
+                (source in one and target in other) or network.may_use(edges, source, target)
+                for source, target in ((a, b), (b, a))
+            )
+
+        self.verdicts.on_partition(number, one, other, when, blocks if edges else None)
 
     def _cut_off(self, number: int, nodes: frozenset[int], when: int) -> None:
         """Record that no traffic passes from, to or through some nodes."""

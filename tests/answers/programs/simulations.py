@@ -22,7 +22,7 @@ LINKS = {"from": "node1", "to": "*"}
 DEGRADE = {"kind": "degrade", "at": 2, "nodes": "all"}
 CRASH = {"kind": "crash", "at": 3, "nodes": 2}
 SKEW = {"kind": "skew", "at": 2, "nodes": "all", "rate": 0.6}
-CHURN = {"kind": "churn", "at": 1, "nodes": "50%", "per_minute": 30, "down": 2}
+CHURN = {"kind": "churn", "steady": False, "at": 1, "nodes": "50%", "per_minute": 30, "down": 2}
 EACH_SECOND = {"kind": "synthetic", "every": "1 s"}
 MEANS = {"cpu": {"average": True}, "network": {"average": True}}
 LONG_PERIOD = {
@@ -179,7 +179,15 @@ def describe_faults(faults, **settings):
 
 
 def follow_spike(exact):
-    spike = {"kind": "spike", "at": 12, "lasts": 3, "nodes": "node2", "metric": "cpu", "value": 98}
+    spike = {
+        "kind": "spike",
+        "exact": False,
+        "at": 12,
+        "lasts": 3,
+        "nodes": "node2",
+        "metric": "cpu",
+        "value": 98,
+    }
     result = run(
         "scuttlebutt",
         nodes=4,

@@ -22,6 +22,7 @@ SETTINGS = {
     "faults": [
         {
             "kind": "spike",
+            "exact": False,
             "at": "5 s",
             "lasts": "3 s",
             "nodes": "node2",

@@ -11,7 +11,15 @@ from priomon_results.schema import TABLES, VIEWS
 from priomon_results.store import Store
 from tests.support.sim_cli import invoke
 
-SPIKE = {"kind": "spike", "at": 5, "lasts": 3, "nodes": "node3", "metric": "cpu", "value": 99}
+SPIKE = {
+    "kind": "spike",
+    "exact": False,
+    "at": 5,
+    "lasts": 3,
+    "nodes": "node3",
+    "metric": "cpu",
+    "value": 99,
+}
 SETTINGS = {
     "name": "it",
     "nodes": 5,

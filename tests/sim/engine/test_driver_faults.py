@@ -157,7 +157,9 @@ def test_degraded_links_are_restored_afterwards(run: Callable[..., Driver]) -> N
 
 
 def test_counters_include_activity_from_before_a_restart(run: Callable[..., Driver]) -> None:
-    driver = run("{kind: churn, at: 1 s, per_minute: 40, down: 2 s}", duration="40 s")
+    driver = run(
+        "{kind: churn, steady: false, at: 1 s, per_minute: 40, down: 2 s}", duration="40 s"
+    )
     before = driver.sample_counts()
     delivered = driver.updates_delivered()
     down = 0  # node-seconds
@@ -209,7 +211,7 @@ def test_each_node_counts_fewer_live_peers_after_crashes(run: Callable[..., Driv
 
 def test_run_with_faults_is_deterministic_for_a_seed(run: Callable[..., Driver]) -> None:
     faults = (
-        "{kind: churn, at: 1 s, per_minute: 30, down: 3 s}",
+        "{kind: churn, steady: false, at: 1 s, per_minute: 30, down: 3 s}",
         "{kind: starve, at: 5 s, nodes: 2, blocked: 2 s, running: 1 s}",
     )
     hashes = [advance(run(*faults, seed=seed), 40).traffic.trace_hash() for seed in ("1", "1", "2")]

@@ -68,6 +68,7 @@ FAULTS = {
     "churn": [
         {
             "kind": "churn",
+            "steady": False,
             "nodes": "all",
             "lifetime": {"kind": "exponential", "mean": "2 s"},
             "down": "500 ms",

@@ -129,7 +129,11 @@ def test_times_that_end_at_a_probe_say_at_most():
 @pytest.mark.parametrize(
     ("fault", "row", "text"),
     [
-        ({"kind": "churn", "at": 9, "per_minute": 30, "down": 8}, "Agreement time", "not yet"),
+        (
+            {"kind": "churn", "steady": False, "at": 9, "per_minute": 30, "down": 8},
+            "Agreement time",
+            "not yet",
+        ),
         ({"kind": "crash", "at": 9, "nodes": 1, "back_after": 2}, "Detection time", "- nothing"),
         ({"kind": "crash", "at": 29, "nodes": 1}, "Detection time", "not yet"),
         (PARTITION | {"lasts": 25.999}, "Recovery", "not yet"),

@@ -78,7 +78,7 @@ def test_other_faults_leave_an_absent_node_alone() -> None:
     faults = [
         {"kind": "crash", "at": 1, "nodes": "all", "back_after": 1},
         {"kind": "restart", "at": 3, "nodes": "down"},
-        {"kind": "churn", "at": 4, "lasts": 3, "lifetime": 1, "down": 0.1},
+        {"kind": "churn", "steady": False, "at": 4, "lasts": 3, "lifetime": 1, "down": 0.1},
         {"kind": "join", "at": 20, "nodes": 2},
         {"kind": "join", "at": 25, "nodes": 2},
     ]

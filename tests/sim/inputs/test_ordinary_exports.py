@@ -79,7 +79,15 @@ def test_rows_that_outlast_many_samples_get_a_note(tmp_path, step, every, notes)
 
 @pytest.mark.parametrize(("every", "is_early"), [("1 s", True), ("50 ms", False)])
 def test_exact_spike_is_known_as_late_as_a_real_load_or_gets_a_note(every, is_early):
-    spike = {"kind": "spike", "at": 25, "lasts": 3, "nodes": "node1", "metric": "cpu", "value": 98}
+    spike = {
+        "kind": "spike",
+        "exact": False,
+        "at": 25,
+        "lasts": 3,
+        "nodes": "node1",
+        "metric": "cpu",
+        "value": 98,
+    }
     run = sim.run(
         nodes=2,
         duration=30,

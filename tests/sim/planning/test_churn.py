@@ -8,16 +8,14 @@ import numpy as np
 import pytest
 
 import priomon_sim as sim
-from priomon_core.config import SECOND
 from priomon_sim.faults.actions import StopNode
 from priomon_sim.planning.array_churn import ChurnBatch
-from priomon_sim.planning.departures import ChurnStart, Departures
 from priomon_sim.planning.fault_plan import plan_faults
 from priomon_sim.protocols import PushSum, PushSumNode
 from tests.support import bare
 
 LEVELS = pytest.mark.parametrize("protocol", ["tree", PushSumNode, PushSum])
-CHURN = {"kind": "churn", "at": 0, "down": 1}
+CHURN = {"kind": "churn", "at": 0, "down": 1, "steady": False}
 
 
 def changes(protocol, *faults, nodes=1000, duration=10, **settings):
@@ -154,22 +152,12 @@ def test_summary_has_the_departures_until_the_run_stops(protocol, steady):
     assert f"{stops} departures, or {20 * stops} per minute; its long-run rate is 240." in str(run)
 
 
-@pytest.mark.parametrize("steady", [False, True])
-def test_rate_that_has_not_settled_gets_a_note(steady):
-    fault = CHURN | {"lifetime": {"kind": "pareto", "mean": 10, "shape": 2}, "steady": steady}
-    run = bare.run(nodes=500, duration=2, gossip={"strategy": PushSum}, faults=[fault], quiet=True)
-    assert ("caused fewer departures" in str(run)) != steady
-
-
-@pytest.mark.parametrize(
-    ("expected", "found", "is_noted"), [(4, 8, False), (1000, 1200, False), (1000, 1300, True)]
-)
-def test_note_needs_a_difference_that_is_large_and_no_chance(expected, found, is_noted):
-    (fault,) = sim.load(nodes=2, duration=10, faults=[CHURN | {"lifetime": 9}]).faults
-    departures = Departures({0: ChurnStart(fault, nodes=expected, down=0)})
-    for _ in range(found):
-        departures.add_streamed(0, StopNode(0))
-    assert any(departures.describe_unsettled(10 * SECOND)) == is_noted
+def test_churn_has_its_long_run_rate_from_the_start():
+    fault = {"kind": "churn", "at": 0, "down": 1}
+    fault["lifetime"] = {"kind": "pareto", "mean": 10, "shape": 2}
+    run = bare.run(nodes=2000, duration=2, gossip={"strategy": PushSum}, faults=[fault], quiet=True)
+    [churn] = run.churn
+    assert churn["per_minute"] == pytest.approx(churn["steady_per_minute"], rel=0.15)
 
 
 def test_fault_seed_gives_all_seeds_the_same_faults():

@@ -166,7 +166,7 @@ def test_members_keep_values_and_faults_when_the_seed_deals_anew(
         "fault_seed": 5,
         "faults": [
             {"kind": "crash", "at": 1, "nodes": "2 of shops"},
-            {"kind": "churn", "at": 2, "lifetime": "4 s", "down": "1 s"},
+            {"kind": "churn", "steady": False, "at": 2, "lifetime": "4 s", "down": "1 s"},
         ],
     }
     first, second = (plan_fleet(OFFICE_AND_SHOPS, seed=seed, **settings) for seed in (1, 2))

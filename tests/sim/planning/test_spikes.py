@@ -40,8 +40,11 @@ def test_spike_replaces_the_samples_within_its_time(tmp_path, lasts, end):
     assert spiking == [time for time in times if 2 * SECOND <= time < end * SECOND] != []
 
 
-def test_short_spike_lasts_until_the_next_sample(tmp_path):
-    times, spiking = spiking_samples(load_with(tmp_path, "faults.0.lasts", "1 ms"))
+def test_short_spike_is_missed_unless_it_is_inexact(tmp_path):
+    scenario = load_with(tmp_path, "faults.0.lasts", "1 ms")
+    assert spiking_samples(scenario)[1] == []
+    settings = [("faults.0.lasts", "1 ms"), ("faults.0.exact", "false")]
+    times, spiking = spiking_samples(load(tmp_path / "spike.yaml", settings))
     assert spiking == [min(time for time in times if time >= 2 * SECOND)]
 
 
@@ -113,18 +116,3 @@ def test_means_keep_the_area_of_an_exact_spike_that_does_not_fit_the_rows(period
     workload = TrueValues(np.zeros((2, 1, 4)), plan.step, spikes=plan.spikes)
     samples = [workload.sample(0, time * SECOND)[0] for time in range(0, 60, period)]
     assert sum(samples) * period == pytest.approx(98 * lasts, rel=0.01)
-
-
-@pytest.mark.parametrize(
-    ("metric", "lasts", "period", "effect"),
-    [
-        ("cpu", 1, 10, "short spike is lengthened to the next sample and not averaged;"),
-        ("memory", 1, 10, "short spike is lengthened to the next sample;"),
-        ("cpu", 30, 10, "a spike is not averaged;"),
-        ("memory", 10, 10, None),
-        ("cpu", 6, 1, None),
-    ],
-)
-def test_note_says_how_a_spike_differs_from_a_real_load(metric, lasts, period, effect):
-    notes = " ".join(plan_with([{"at": 5, "lasts": lasts, "metric": metric}], period).notes)
-    assert effect in notes if effect else "spike" not in notes

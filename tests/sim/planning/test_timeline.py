@@ -99,7 +99,7 @@ def test_random_targets_are_picked_from_nodes_running_at_that_time() -> None:
 @given(st.integers(0, 2**63 - 1))
 def test_timeline_is_deterministic_for_a_seed(seed: int) -> None:
     faults = (
-        {"kind": "churn", "at": 0, "per_minute": 30},
+        {"kind": "churn", "steady": False, "at": 0, "per_minute": 30},
         {"kind": "starve", "at": 0, "nodes": 3, "blocked": "2 s", "running": "1 s"},
     )
     assert timeline(*faults, seed=seed).actions == timeline(*faults, seed=seed).actions
@@ -195,6 +195,7 @@ def test_starve_fault_pauses_a_node_for_the_expected_fraction_of_time() -> None:
 def test_churn_stops_nodes_at_the_configured_rate() -> None:
     fault = {
         "kind": "churn",
+        "steady": False,
         "at": "10 s",
         "lasts": "60 s",
         "nodes": "not node0",
@@ -217,7 +218,7 @@ def test_churn_stops_nodes_at_the_configured_rate() -> None:
 
 
 def test_churn_restarts_nodes_after_the_mean_downtime() -> None:
-    fault = {"kind": "churn", "at": 0, "per_minute": 6, "down": "4 s"}
+    fault = {"kind": "churn", "steady": False, "at": 0, "per_minute": 6, "down": "4 s"}
     downtimes = []
     for seed in range(60):
         down: dict[int, float] = {}
@@ -252,7 +253,7 @@ def test_clock_skew_fault_emits_one_action_per_node() -> None:
             "no node is called 'nodex'; did you mean 'node",
         ),
         (
-            {"kind": "churn", "at": "1 s", "nodes": "host*", "per_minute": 0.001},
+            {"kind": "churn", "steady": False, "at": "1 s", "nodes": "host*", "per_minute": 0.001},
             "no node is called 'host*'; names go from node0 to node9",
         ),
         (
@@ -293,7 +294,7 @@ def test_all_impossible_faults_are_reported_together() -> None:
 @pytest.mark.parametrize(
     "fault",
     [
-        {"kind": "churn", "per_minute": 620_000},
+        {"kind": "churn", "steady": False, "per_minute": 620_000},
         {"kind": "starve", "nodes": "all", "running": "0.5 ms", "blocked": "0.48 ms"},
     ],
 )

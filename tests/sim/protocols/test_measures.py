@@ -13,7 +13,7 @@ RING = {"nodes": 10, "topology": {"kind": "ring"}}
 @pytest.mark.parametrize("protocol", [Flood, Plumtree, GossipSub, HyParView])
 def test_broadcast_results_do_not_depend_on_the_probes(protocol, seed):
     faults = [
-        {"kind": "churn", "at": 0, "lifetime": 8, "down": 1, "leave": "50%"},
+        {"kind": "churn", "steady": False, "at": 0, "lifetime": 8, "down": 1, "leave": "50%"},
         {"kind": "partition", "at": 7, "lasts": 4, "nodes": "30%"},
         {"kind": "pause", "at": 9, "lasts": 3, "nodes": "30%"},
         {"kind": "crash", "at": 14, "nodes": 2},

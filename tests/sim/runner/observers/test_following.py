@@ -15,7 +15,7 @@ from tests.support import bare
 
 METRICS = ("cpu", "memory", "network", "storage")
 POLL_SECONDS = 0.0201
-SPIKE = {"kind": "spike", "at": "1 s", "lasts": "1 s", "metric": "cpu", "value": 98}
+SPIKE = {"kind": "spike", "exact": False, "at": "1 s", "lasts": "1 s", "metric": "cpu", "value": 98}
 
 
 def read(run, name, metric, *stages):

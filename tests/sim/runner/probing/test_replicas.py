@@ -271,7 +271,7 @@ def test_faults_and_their_detection_are_stored(
 def test_traffic_and_samples_of_stopped_generations_stay_counted(
     run_with: Callable[..., ProbedRun],
 ) -> None:
-    churn = "[{kind: churn, at: 1 s, lasts: 50 s, per_minute: 30, down: 3 s}]"
+    churn = "[{kind: churn, steady: false, at: 1 s, lasts: 50 s, per_minute: 30, down: 3 s}]"
     run = run_with(*FAULTY, f"faults={churn}")
     assert len(run.simulation.driver.generations.origins) > 20
     sample = run.rows("sample")
