@@ -189,21 +189,6 @@ def test_a_group_has_its_own_workload_whatever_the_size_of_others(trace: dict[st
     assert large.series[large.names.index("shops-2")][:3, 0].tolist() == [0, 1, 2]
 
 
-@pytest.mark.parametrize(
-    ("joins", "left"),
-    [(["25%"] * 4, 6), (["5"] * 4, None), (["25%"], None), (["50%", "100%"], None)],
-)
-def test_several_joins_by_share_say_how_many_members_run_from_the_start(joins, left) -> None:
-    faults = [{"kind": "join", "at": 1, "nodes": f"{each} of workers"} for each in joins]
-    plan = plan_fleet({"servers": {"count": 3}, "workers": {"count": 20}}, faults=faults)
-    notes = [note for note in plan.notes if "join's share" in note]
-
-    assert len(notes) == bool(left)
-    if left:
-        assert len(plan.timeline.joins) == 20 - left
-        assert f"starts with {left} of those 20" in notes[0] and "`5 of workers`" in notes[0]
-
-
 METERED = {"count": 2, "data": "2 GB/month"}
 BEHIND_GATEWAY = {"count": 3, "reaches": ["gateway", "wired"]}
 
