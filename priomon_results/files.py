@@ -5,12 +5,13 @@ from __future__ import annotations
 import csv
 import json
 import sys
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from importlib import import_module
 from io import StringIO
+from itertools import islice
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, BinaryIO, Literal
 
 from numpy.typing import ArrayLike
 
@@ -26,7 +27,14 @@ class OutputError(PriomonError):
 
 
 def replace_file(path: Path, content: bytes) -> None:
-    """Replace a file atomically, so that a reader never sees part of it. Raises `OutputError`.
+    """Replace a file atomically, so that a reader never sees part of it. Raises `OutputError`."""
+    with _open_replacement(path) as file:
+        file.write(content)
+
+
+@contextmanager
+def _open_replacement(path: Path) -> Iterator[BinaryIO]:
+    """Yield a file that replaces `path` once it is complete.
 
     A device or pipe cannot be replaced, so it is written to directly.
     """
@@ -37,10 +45,9 @@ def replace_file(path: Path, content: bytes) -> None:
         path.with_name(f".{path.name}.draft") if path.is_file() or not path.exists() else None
     )
     try:
-        if temporary is None:
-            path.write_bytes(content)
-        else:
-            temporary.write_bytes(content)
+        with (temporary or path).open("wb") as file:
+            yield file
+        if temporary is not None:
             temporary.replace(path)
     except OSError as error:
         raise OutputError(
@@ -60,6 +67,8 @@ NODE_COLUMNS = frozenset(
 
 Format = Literal["csv", "json", "parquet"]
 Columns = dict[str, list[Any]]
+Batches = Callable[[], Iterable[Columns]]  # yields a table's parts, at least one, at each call
+BATCH_ROWS = 10_000
 Frame = Any  # a data frame of whichever library is installed
 
 
@@ -76,28 +85,39 @@ def export_table(store: Store, run: int, table: str, form: Format, target: str) 
             f"{store.path}: there is no table {table!r}; tables are {', '.join(TABLES)}; "
             f"views are {', '.join(VIEWS)}"
         )
-    order = ", ".join(store.db.table(table).pks) if table in TABLES else None
-    rows = store.select(table, "run = ?", run_id, order_by=order)
-    names = [column.name for column in store.db[table].columns if column.name != "run"]
-    columns = {name: [row[name] for row in rows] for name in names}
-    write_columns(columns | _name_nodes(store, run_id, table, columns), form, target)
-    return len(rows)
+    types = {name: kind for name, kind in store.db[table].columns_dict.items() if name != "run"}
+    numbered = _list_node_columns(types)
+    nodes = (
+        dict(store.query("SELECT node, name FROM node WHERE run = ?", run_id)) if numbered else {}
+    )
+    selected = ", ".join('"' + name.replace('"', '""') + '"' for name in types)
+    order = f" ORDER BY {', '.join(store.db.table(table).pks)}" if table in TABLES else ""
+    count = 0
+
+    def read_batches() -> Iterator[Columns]:
+        nonlocal count
+        rows, count = store.each(f"SELECT {selected} FROM {table} WHERE run = ?{order}", run_id), 0
+        while (batch := [*islice(rows, BATCH_ROWS)]) or not count:
+            columns = {name: [row[index] for row in batch] for index, name in enumerate(types)}
+            yield columns | {f"{name}_name": [*map(nodes.get, columns[name])] for name in numbered}
+            if not batch:
+                return
+            count += len(batch)
+
+    _write_batches(read_batches, form, target)
+    return count
 
 
-def _name_nodes(store: Store, run: int, table: str, columns: Columns) -> Columns:
-    """Return a column of names for each column of node numbers that has none beside it."""
-    types = store.db[table].columns_dict  # `node_values` has a name in its `peer`
-    numbered = [
+def _list_node_columns(types: Mapping[str, Any]) -> list[str]:
+    """Return the columns of node numbers that have no column of names beside them."""
+    return [
         column
-        for column in columns
+        for column in types
         if column in NODE_COLUMNS
-        and types[column] is not str
-        and f"{column}_name" not in columns
-        and not (column == "node" and "name" in columns)
+        and types[column] is not str  # `node_values` has a name in its `peer`
+        and f"{column}_name" not in types
+        and not (column == "node" and "name" in types)
     ]
-    query = "SELECT node, name FROM node WHERE run = ?"
-    names = dict(store.query(query, run)) if numbered else {}
-    return {f"{column}_name": [*map(names.get, columns[column])] for column in numbered}
 
 
 def write_columns(columns: Columns, form: Format, target: str) -> None:
@@ -105,12 +125,16 @@ def write_columns(columns: Columns, form: Format, target: str) -> None:
 
     Raises `OutputError`.
     """
-    content = _WRITERS[form](columns)
+    _write_batches(lambda: [columns], form, target)
+
+
+def _write_batches(batches: Batches, form: Format, target: str) -> None:
     if target == "-":
-        sys.stdout.buffer.write(content)
+        _WRITERS[form](batches, sys.stdout.buffer)
         sys.stdout.buffer.flush()
     else:
-        replace_file(Path(target), content)
+        with _open_replacement(Path(target)) as file:
+            _WRITERS[form](batches, file)
 
 
 def to_data_frame(columns: Mapping[str, ArrayLike]) -> Frame:
@@ -123,22 +147,28 @@ def to_data_frame(columns: Mapping[str, ArrayLike]) -> Frame:
     return dict(columns)
 
 
-def _to_csv(columns: Columns) -> bytes:
-    text = StringIO(newline="")
-    writer = csv.writer(text, lineterminator="\n")
-    writer.writerow(escape_csv_row(columns))
-    writer.writerows(map(escape_csv_row, zip(*columns.values(), strict=True)))
-    return text.getvalue().encode()
+def _write_csv(batches: Batches, file: BinaryIO) -> None:
+    for number, columns in enumerate(batches()):
+        text = StringIO(newline="")
+        writer = csv.writer(text, lineterminator="\n")
+        if not number:
+            writer.writerow(escape_csv_row(columns))
+        writer.writerows(map(escape_csv_row, zip(*columns.values(), strict=True)))
+        file.write(text.getvalue().encode())
 
 
-def _to_json(columns: Columns) -> bytes:
-    rows = [
-        dict(zip(columns, values, strict=True)) for values in zip(*columns.values(), strict=True)
-    ]
-    return (json.dumps(rows, ensure_ascii=False, indent=1) + "\n").encode()
+def _write_json(batches: Batches, file: BinaryIO) -> None:
+    start = "["
+    for columns in batches():
+        rows = [dict(zip(columns, row, strict=True)) for row in zip(*columns.values(), strict=True)]
+        if rows:
+            items = json.dumps(rows, ensure_ascii=False, indent=1)[1:].removesuffix("\n]")
+            file.write((start + items).encode())
+            start = ","
+    file.write(b"[]\n" if start == "[" else b"\n]\n")
 
 
-def _to_parquet(columns: Columns) -> bytes:
+def _write_parquet(batches: Batches, file: BinaryIO) -> None:
     try:
         arrow = import_module("pyarrow")
         parquet = import_module("pyarrow.parquet")
@@ -147,13 +177,16 @@ def _to_parquet(columns: Columns) -> bytes:
             "pyarrow is not installed; export CSV, or in a clone of PrioMon: "
             "pip install '.[parquet]'"
         ) from error
-    sink = arrow.BufferOutputStream()
-    parquet.write_table(arrow.table(columns), sink)
-    return bytes(sink.getvalue().to_pybytes())
+    # A column's type is known only after all of its values, because the first may be missing.
+    schemas = [arrow.table(columns).schema for columns in batches()]
+    schema = arrow.unify_schemas(schemas, promote_options="permissive")
+    with parquet.ParquetWriter(file, schema) as writer:
+        for columns in batches():
+            writer.write_table(arrow.table(columns, schema=schema))
 
 
-_WRITERS: dict[Format, Callable[[Columns], bytes]] = {
-    "csv": _to_csv,
-    "json": _to_json,
-    "parquet": _to_parquet,
+_WRITERS: dict[Format, Callable[[Batches, BinaryIO], None]] = {
+    "csv": _write_csv,
+    "json": _write_json,
+    "parquet": _write_parquet,
 }

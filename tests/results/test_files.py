@@ -7,11 +7,11 @@ import json
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from types import ModuleType
-from typing import Any
 
 import pytest
+from pyarrow import parquet
 
+from priomon_results import files
 from priomon_results.files import OutputError, export_table, write_columns
 from priomon_results.schema import VIEWS, RunHeader
 from priomon_results.store import Store, StoreError
@@ -66,24 +66,21 @@ def test_parquet_without_pyarrow_says_what_to_install(
 def test_parquet_export_has_null_for_missing_values(
     store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    arrow, parquet = ModuleType("pyarrow"), ModuleType("pyarrow.parquet")
-    written: list[Any] = []
-
-    class Sink:
-        def getvalue(self) -> Sink:
-            return self
-
-        def to_pybytes(self) -> bytes:
-            return b"PAR1"
-
-    vars(arrow).update(BufferOutputStream=Sink, table=dict)
-    vars(parquet).update(write_table=lambda table, sink: written.append(table))
-    monkeypatch.setitem(sys.modules, "pyarrow", arrow)
-    monkeypatch.setitem(sys.modules, "pyarrow.parquet", parquet)
+    monkeypatch.setattr(files, "BATCH_ROWS", 1)  # the first batch does not show the column's type
     path = tmp_path / "node.parquet"
     assert export_table(store, 1, "node", "parquet", str(path)) == 2
-    assert written[0]["reached_t"] == [None, 2.5]
-    assert path.read_bytes() == b"PAR1"
+    assert parquet.read_table(path)["reached_t"].to_pylist() == [None, 2.5]
+
+
+@pytest.mark.parametrize("form", ["csv", "json"])
+@pytest.mark.parametrize("table", ["node", "edge"])
+def test_export_in_batches_gives_the_same_file(store, tmp_path, monkeypatch, form, table):
+    count = export_table(store, 1, table, form, str(tmp_path / "whole"))
+    monkeypatch.setattr(files, "BATCH_ROWS", 1)
+    assert export_table(store, 1, table, form, str(tmp_path / "parts")) == count
+    assert (tmp_path / "parts").read_text() == (tmp_path / "whole").read_text()
+    if form == "json":
+        assert len(json.loads((tmp_path / "parts").read_text())) == count
 
 
 def test_failed_export_leaves_no_temporary_file(store: Store, tmp_path: Path) -> None:
