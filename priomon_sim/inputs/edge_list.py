@@ -41,13 +41,15 @@ COLUMN_NAMES = (
     ("id1", "id2"),
     ("u", "v"),
 )
-WORD = re.compile(r'"[^"]*"|\(.*?\)(?!\S)|\S+')  # networkx writes a vertex such as (0, 1) unquoted
+# networkx writes a vertex such as (0, 1) unquoted. Without a longest one, the search is quadratic.
+WORD = re.compile(r'"[^"]*"|\(.{0,100}?\)(?!\S)|\S+')
 NUMBER_START = re.compile(r"[-+.]?\d")
 ATTRIBUTES = re.compile(r'((?:[^"{]|"[^"]*")*)(\{.*)')  # a brace outside of quotes
-CSV_COMMENT = re.compile(r'\s+#(?:\s[^"]*)?$')  # the space after it tells it from "Room #1"
+CSV_COMMENT = re.compile(r'(?<!\s)\s+#(?:\s[^"]*)?$')  # the space after it tells it from "Room #1"
 # Two names and a number whose comma or space separates no cells, as in a|b|1,5 ms.
 BARS_WITH_NUMBER = re.compile(r"(\s*[^|,;\s]+\s*\|){2}\s*[-+]?[\d.,]*\d( ?(m?s|%))?\s*")
 MAX_TITLE_LINES = 5
+MAX_LINE_CHARS = 100_000
 
 
 class Line(NamedTuple):
@@ -67,7 +69,7 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
     is_directed = re.match(r"#\s*Directed graph", text)  # the first line of a SNAP data set
     graph = nx.DiGraph() if is_directed else nx.Graph()
     graph.graph["replaced"] = replaced = Counter[str]()
-    lines = _drop_title(_read_lines(text))
+    lines = _drop_title(_read_lines(path, text))
     separator, rows = _read_cells(path, lines)
     ends = _find_header(rows)
     header = rows[0] if ends else None
@@ -88,7 +90,8 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
             continue
         where = f"{path}:{line.number}"
         if len(cells) <= max(source, target) or not cells[source] or not cells[target]:
-            raise TopologyError(f"{where}: expected the names of two nodes, or a # comment")
+            cause = "an edge has an empty end; " * (len(cells) > max(source, target))
+            raise TopologyError(f"{where}: {cause}expected the names of two nodes, or a # comment")
         if header is None and any(cells[2:]) and not NUMBER_START.match(cells[2]):
             raise TopologyError(
                 f"{where}: found {len(cells)} words, expected the names of two nodes and at most "
@@ -102,7 +105,7 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
         if line.attributes:
             try:
                 attributes.update(ast.literal_eval(line.attributes))
-            except (ValueError, SyntaxError, TypeError):
+            except (ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
                 raise TopologyError(
                     f"{where}: expected edge attributes such as {{'latency': '20 ms'}}"
                 ) from None
@@ -140,12 +143,17 @@ def _standardise(cell: str, column_mark: str, separator: str) -> str:
     return cell
 
 
-def _read_lines(text: str) -> list[Line]:
+def _read_lines(path: Path, text: str) -> list[Line]:
     """Return the lines that are neither empty nor comments."""
     lines = []
     for number, line in enumerate(text.splitlines(), 1):
         content = line.lstrip(SEPARATORS + ' "')
         if content and not line.lstrip().startswith(("#", "%", "sep=")):
+            if len(line) > MAX_LINE_CHARS:
+                raise TopologyError(
+                    f"{path}:{number}: found a line of more than {MAX_LINE_CHARS:,} characters, "
+                    "which is the limit; expected each edge on one line"
+                )
             line = CSV_COMMENT.sub("", line)
             match = ATTRIBUTES.fullmatch(line) if "{" in line else None
             lines.append(Line(number, *match.groups()) if match else Line(number, line, ""))

@@ -7,16 +7,18 @@ import re
 import zlib
 from io import BytesIO
 from pathlib import Path
-from xml.etree.ElementTree import ParseError, fromstring
+from xml.etree.ElementTree import Element, ParseError, fromstring
 
 import networkx as nx
 
 from priomon_core.text_files import NOT_UNICODE
 from priomon_sim.inputs.copies import choose_decoding
+from priomon_sim.inputs.csv_file import LFS_POINTER, LFS_START
 from priomon_sim.inputs.edge_list import parse_edge_list
 from priomon_sim.network.topology import TopologyError
 
 MAX_FILE_BYTES = 50_000_000
+NAME_BOTH_ENDS = "give it a source and a target, or remove it"
 GENERATED_ID = re.compile(r"n?\d+")
 
 
@@ -27,16 +29,22 @@ def read_graph_file(path: Path) -> nx.Graph:
     """
     content = _read_bytes(path)
     name = path.name.lower().removesuffix(".gz")
-    if name.endswith(".graphml"):
-        return _apply_labels(_parse_graphml(path, content))
-    if name.endswith(".gml"):
-        return _apply_labels(_parse_gml(path, content))
+    try:
+        if name.endswith(".graphml"):
+            return _apply_labels(_parse_graphml(path, content))
+        if name.endswith(".gml"):
+            return _apply_labels(_parse_gml(path, content))
+    except RecursionError:
+        raise TopologyError(f"{path}: nested too deeply; expected nodes and edges") from None
     return parse_edge_list(path, _decode(path, content))
 
 
 def _read_bytes(path: Path) -> bytes:
     opener = gzip.open if path.suffix.lower() == ".gz" else open
     try:
+        with path.open("rb") as raw:
+            if raw.read(len(LFS_START)) == LFS_START:
+                raise TopologyError(f"{path}: {LFS_POINTER}")
         with opener(path, "rb") as file:
             content: bytes = file.read(MAX_FILE_BYTES + 1)
     except (EOFError, gzip.BadGzipFile, zlib.error) as error:
@@ -64,8 +72,9 @@ def _decode(path: Path, content: bytes) -> str:
 
 def _parse_graphml(path: Path, content: bytes) -> nx.Graph:
     try:
+        root = fromstring(content)
         graph = nx.read_graphml(BytesIO(content))
-        _apply_defaults(graph, content)
+        _apply_defaults(graph, root)
     except ParseError as error:
         _decode(path, content)  # names the encoding, if that is the cause
         raise TopologyError(
@@ -78,14 +87,17 @@ def _parse_graphml(path: Path, content: bytes) -> nx.Graph:
                 'attribute `directed` from the edges, and set edgedefault="undirected"'
             ) from error
         raise TopologyError(f"{path}: not GraphML; expected node and edge elements") from error
+    for number, edge in enumerate(root.iterfind(".//{*}edge"), 1):
+        if not (edge.get("source", "").strip() and edge.get("target", "").strip()):
+            raise TopologyError(f"{path}: edge {number} has an empty end; {NAME_BOTH_ENDS}")
     return graph
 
 
-def _apply_defaults(graph: nx.Graph, content: bytes) -> None:
+def _apply_defaults(graph: nx.Graph, root: Element) -> None:
     """Give each vertex and edge the default values of a GraphML file, which networkx leaves out."""
     types = nx.GraphMLReader().python_type
     holders = {"node": graph.nodes, "edge": graph.edges}
-    for key in fromstring(content).iterfind("{*}key"):
+    for key in root.iterfind("{*}key"):
         name, text = key.get("attr.name"), key.findtext("{*}default", "").strip()
         # A shared label or position would not tell the vertices apart.
         if not text or name in (None, "label", "x", "y"):
@@ -101,6 +113,9 @@ def _apply_defaults(graph: nx.Graph, content: bytes) -> None:
 
 def _parse_gml(path: Path, content: bytes) -> nx.Graph:
     text = _decode(path, content)
+    if empty := re.search(r'\bedge\s*\[[^][]*\b(source|target)\s+"\s*"', text):
+        line = text.count("\n", 0, empty.end()) + 1
+        raise TopologyError(f"{path}:{line}: an edge has an empty end; {NAME_BOTH_ENDS}")
     # The Topology Zoo has parallel edges in files that do not declare them.
     if not re.search(r"\bmultigraph\s+1", text):
         text = re.sub(r"\bgraph\s*\[", "graph [ multigraph 1 ", text, count=1)

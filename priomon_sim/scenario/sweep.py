@@ -36,6 +36,7 @@ FIXED_KEYS = {
     "shared_state": "it applies to all runs",
     "name": "it does not affect the results",
 }
+MAX_SEEDS = 10_000
 MAX_POINTS = 1_000_000  # the limit for one range or one random sample
 
 
@@ -321,7 +322,7 @@ class Space(Settings):
 class Sweep(Space):
     """A parameter sweep: a set of points, and the settings for running them."""
 
-    seeds: int = Field(default=6, ge=1, le=10_000)
+    seeds: int = Field(default=6, ge=1, le=MAX_SEEDS)
     """The number of runs per point.
 
     All points use the same consecutive seeds, starting with the scenario's. With six or more,

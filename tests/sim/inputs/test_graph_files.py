@@ -97,3 +97,27 @@ def test_graphml_default_does_not_place_the_vertices(tmp_path, default):
     )
     source = graph_files.read_graph_file(tmp_path / "g.graphml")
     assert import_graph(source, 2, "graph", {}, False).positions is None
+
+
+GRAPHML = '<graphml xmlns="http://graphml.graphdrawing.org/xmlns"><graph>{}</graph></graphml>'
+POINTER = "version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 9\n"
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "cause"),
+    [
+        ("g.graphml", GRAPHML.format('<edge source="a" target=""/>'), "edge 1 has an empty end"),
+        ("g.graphml", GRAPHML.format('<edge source="a"/>'), "edge 1 has an empty end"),
+        ("g.gml", 'graph [\nnode [ id "a" ] edge [ source "a" target "" ] ]', "2: .* empty end"),
+        ("g.csv", "a,b\nb,c\na,\n", "3: an edge has an empty end"),
+        ("g.gml", "graph [ " + "a [ " * 5000 + "]" * 5001, "nested too deeply"),
+        ("g.txt", "a b " + "( " * 60_000, "1: found a line of more than 100,000"),
+        ("g.txt", POINTER, "git lfs pull"),
+        ("g.gml.gz", POINTER, "git lfs pull"),
+    ],
+    ids=range(8),
+)
+def test_refusal_names_the_cause(tmp_path, name, text, cause):
+    (tmp_path / name).write_text(text)
+    with pytest.raises(PriomonError, match=cause):
+        graph_files.read_graph_file(tmp_path / name)

@@ -31,3 +31,10 @@ def test_other_tables_of_numbers_are_refused(tmp_path, text, cause):
     (tmp_path / "m").write_text(text)
     with pytest.raises(TraceError, match=cause):
         LatencyMatrix(tmp_path / "m")
+
+
+@pytest.mark.parametrize("text", ["0,1,2\n" * 5001, "0," * 5002 + "\n"], ids=["rows", "columns"])
+def test_regions_are_limited(tmp_path, text):
+    (tmp_path / "m").write_text(text)
+    with pytest.raises(TraceError, match="more than 5,000 regions"):
+        LatencyMatrix(tmp_path / "m")

@@ -186,7 +186,23 @@ def test_invalid_yaml_is_rejected_with_its_location(
 def test_exponential_aliases_are_rejected(tmp_path: Path) -> None:
     levels = "".join(f"l{n}: &l{n} [{', '.join([f'*l{n - 1}'] * 10)}]\n" for n in range(1, 9))
     (problem,) = problems_of(tmp_path, f"l0: &l0 [1]\n{levels}")
-    assert "found more than 100000 values" in problem
+    assert "found more than 500,000 keys and values" in problem
+
+
+@pytest.mark.verify
+def test_long_list_of_faults_is_ordinary_and_a_far_longer_list_is_rejected(tmp_path: Path) -> None:
+    faults = "".join(
+        f"- {{kind: crash, at: {n} s, nodes: node1, for: 1 s}}\n" for n in range(13_000)
+    )
+    assert len(source(tmp_path, "faults:\n" + faults).data["faults"]) == 13_000
+    (problem,) = problems_of(tmp_path, "a: [" + "1," * 1_900_000 + "]")
+    assert problem.endswith("found more than 500,000 keys and values, which is the limit")
+
+
+def test_nesting_is_limited_also_through_aliases(tmp_path: Path) -> None:
+    assert source(tmp_path, "a: " + "[" * 49 + "]" * 49)
+    (problem,) = problems_of(tmp_path, f"a: &a {'[' * 49}{']' * 49}\nb: [*a]")
+    assert "more than 50 levels of nesting" in problem
 
 
 def test_oversized_file_is_rejected(tmp_path: Path) -> None:
