@@ -569,6 +569,10 @@ MIGRATIONS += ((*_TRAFFIC_BY_PURPOSE, *_TREE, *_GROUPS),)
 
 # Schema 16, of 0.14.0. After its statements, `stored_settings.convert_parameters` runs.
 _SCHEMA_16 = (
+    """CREATE TABLE equal_error (
+        sweep INTEGER NOT NULL REFERENCES sweep ON DELETE CASCADE, plot TEXT NOT NULL, measure TEXT NOT NULL,
+        curve TEXT NOT NULL, reference TEXT NOT NULL, settings TEXT NOT NULL,
+        factor REAL, ci95_low REAL, ci95_high REAL, error_low REAL, error_high REAL, reason TEXT NOT NULL)""",
     "DROP INDEX run_key",  # a repeated run may have other results
     "CREATE INDEX run_key ON run (mode, scenario_hash, seed, code_version)",
 )

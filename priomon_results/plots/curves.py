@@ -1,4 +1,4 @@
-"""Draws the time series or the distribution of a measure, as its median over several seeds."""
+"""Draws the time series or the distribution of a measure, over several seeds."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from priomon_results.measure.catalog import resolve_measure_name
 from priomon_results.measure.curves import MeasureCurve
 from priomon_results.plots.chart import Axis, Floats, Panel, format_percent_tick
 from priomon_results.plots.colours import assign_colours
-from priomon_results.stats.quantiles import interval_name, median_interval, quantiles
+from priomon_results.stats.estimates import Statistic, mean_interval, name_interval
+from priomon_results.stats.quantiles import median_interval, quantiles
 
 MAX_HISTOGRAM_SPAN = 200  # integers that span more than this are drawn as a CDF
 LOG_AXIS_FACTOR = 300  # a time series whose values differ by more than this gets a log axis
@@ -39,12 +40,15 @@ def resolve_curve_name(text: str, view: str, groups: CurveGroups) -> str:
         raise SettingError(f"cannot plot a {shape}: {error}") from None
 
 
-def describe_bands(seeds: int) -> str:
+def describe_bands(seeds: int, statistic: Statistic = "median") -> str:
     """Return the caption that explains the lines and bands."""
-    return f"line: median of the seeds, band: {interval_name(seeds)}" if seeds > 1 else ""
+    text = f"line: {statistic} of the seeds, band: {name_interval(seeds, statistic)}"
+    return text if seeds > 1 else ""
 
 
-def curve_panel(measure: str, view: str, groups: CurveGroups) -> Panel:
+def curve_panel(
+    measure: str, view: str, groups: CurveGroups, statistic: Statistic = "median"
+) -> Panel:
     """Draw a line and a band for each group. `view` is one of `spec.VIEWS`."""
     curves = {
         label: [_curves_in_view(view, run).get(measure) for run in runs]
@@ -54,9 +58,9 @@ def curve_panel(measure: str, view: str, groups: CurveGroups) -> Panel:
     if not present:
         return Panel(notes=[(0.0, 0.5, f"no run has recorded {measure}")])
     if view == "time":
-        return _series_panel(present[0], curves)
+        return _series_panel(present[0], curves, statistic)
     values = np.concatenate([curve.x for curve in present])
-    return _distribution_panel(present[0], values, curves, cumulative=view == "cdf")
+    return _distribution_panel(present[0], values, curves, view == "cdf", statistic)
 
 
 def _curves_in_view(view: str, curves: Iterable[MeasureCurve]) -> dict[str, MeasureCurve]:
@@ -69,7 +73,7 @@ def _all_curves(view: str, groups: CurveGroups) -> dict[str, MeasureCurve]:
 
 
 def _series_panel(
-    example: MeasureCurve, groups: Mapping[str, Sequence[MeasureCurve | None]]
+    example: MeasureCurve, groups: Mapping[str, Sequence[MeasureCurve | None]], statistic: Statistic
 ) -> Panel:
     """Draw values over time. A run ranks as "never" until its first value, and keeps its last."""
     panel = Panel(Axis("time (s)", is_time=True), Axis(with_unit(example.measure, example.unit)))
@@ -82,7 +86,8 @@ def _series_panel(
         times = np.unique(np.concatenate([curve.x for curve in curves]))
         values = [np.interp(times, curve.x, curve.y, left=np.nan) for curve in curves]
         finished = sum(is_counter or curve is not missing for curve in curves)
-        _draw_band(panel, times, values, colour, with_finished_runs(label, finished, len(curves)))
+        legend = with_finished_runs(label, finished, len(curves))
+        _draw_band(panel, times, values, colour, legend, statistic)
 
     if any(shape.marker for shape in panel.shapes):  # the border would cut a marker in half
         panel.x.fit(panel.finite_values("x"))
@@ -97,6 +102,7 @@ def _distribution_panel(
     values: Floats,
     groups: Mapping[str, Sequence[MeasureCurve | None]],
     cumulative: bool,
+    statistic: Statistic,
 ) -> Panel:
     """Draw a histogram if all `values` are integers in a small range, and otherwise a CDF."""
     cumulative = cumulative or bool(np.any(values % 1) or np.ptp(values) > MAX_HISTOGRAM_SPAN)
@@ -117,7 +123,7 @@ def _distribution_panel(
             shares = [np.pad(np.diff(_cumulative_shares(each, x)).repeat(2), 1) for each in curves]
             x = np.append(x - 0.5, x[-1] + 0.5).repeat(2)
         legend = with_finished_runs(label, len(curves), len(groups[label]))
-        _draw_band(panel, x, shares, colour, legend)
+        _draw_band(panel, x, shares, colour, legend, statistic)
     panel.x.fit(panel.finite_values("x"))
     return panel
 
@@ -128,17 +134,20 @@ def _cumulative_shares(curve: MeasureCurve, limits: Floats) -> Floats:
     return np.append(0.0, shares[np.searchsorted(curve.x, limits, side="right")])
 
 
-def _draw_band(panel: Panel, x: Floats, runs: Sequence[Floats], colour: str, label: str) -> None:
-    """Draw the median of the runs' values at each `x`, with its interval."""
+def _draw_band(
+    panel: Panel, x: Floats, runs: Sequence[Floats], colour: str, label: str, statistic: Statistic
+) -> None:
+    """Draw a statistic of the runs' values at each `x`, with its interval."""
     values = np.reshape(runs, (len(runs), len(x)))
-    (median,) = quantiles(values, [0.5])
-    known = np.isfinite(median)
-    x, median = x[known], median[known]
-    low, high = np.reshape([median_interval(column) for column in values.T[known]], (-1, 2)).T
+    middle = quantiles(values, [0.5])[0] if statistic == "median" or not runs else values.mean(0)
+    known = np.isfinite(middle)
+    x, middle = x[known], middle[known]
+    find_interval = median_interval if statistic == "median" else mean_interval
+    low, high = np.reshape([find_interval(column) for column in values.T[known]], (-1, 2)).T
     if len(x) <= 1:
-        panel.markers(x, median, colour, label)
+        panel.markers(x, middle, colour, label)
         panel.line(np.column_stack([x, x]), np.column_stack([low, high]), colour)
         return
     if len(runs) > 1:
         panel.area(x, low, high, colour)
-    panel.series(x, median, colour, label)
+    panel.series(x, middle, colour, label)

@@ -21,6 +21,7 @@ from priomon_results.plots.faults import mark_faults
 from priomon_results.plots.groups import Groups, make_chart
 from priomon_results.plots.spec import VIEWS, PlotSpec, save_plots, scenario_plots
 from priomon_results.schema import RunRows
+from priomon_results.stats.estimates import Statistic
 
 MAX_PANELS = 6
 
@@ -51,8 +52,9 @@ def plot_runs(groups: Groups, spec: PlotSpec) -> Chart:
     curves = _read_curves(groups, all_curves)
     view = spec.x or default_view(spec.y, curves)
     measure = resolve_curve_name(spec.y, view, curves)
-    panel = _draw(measure, view, groups, curves)
-    return spec.restyle(make_chart(measure, groups, [panel], seeds_note=_describe_bands(groups)))
+    panel = _draw(measure, view, groups, curves, spec.statistic)
+    note = _describe_bands(groups, spec.statistic)
+    return spec.restyle(make_chart(measure, groups, [panel], seeds_note=note))
 
 
 def run_plots(run: RunRows) -> dict[str, PlotSpec]:
@@ -74,12 +76,14 @@ def _read_curves(groups: Groups, extract: Callable[..., list[MeasureCurve]]) -> 
     }
 
 
-def _draw(measure: str, view: str, groups: Groups, curves: CurveGroups) -> Panel:
-    panel = curve_panel(measure, view, curves)
+def _draw(
+    measure: str, view: str, groups: Groups, curves: CurveGroups, statistic: Statistic = "median"
+) -> Panel:
+    panel = curve_panel(measure, view, curves, statistic)
     if view == "time" and panel.shapes:
         mark_faults(panel, [*chain(*groups.values())])
     return panel
 
 
-def _describe_bands(groups: Groups) -> str:
-    return describe_bands(max(map(len, groups.values())))
+def _describe_bands(groups: Groups, statistic: Statistic = "median") -> str:
+    return describe_bands(max(map(len, groups.values())), statistic)

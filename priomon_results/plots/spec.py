@@ -8,13 +8,14 @@ import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Literal, SupportsFloat
+from typing import Any, Literal, SupportsFloat, get_args
 
 from priomon_core.errors import PriomonError, SettingError
 from priomon_results.formatting import short_class_name, with_unit
 from priomon_results.measure.names import FORMER_LABELS, measure_identifier, measure_label
 from priomon_results.plots.chart import Axis, Chart, Floats, Panel, share_axes
 from priomon_results.plots.render import save_chart
+from priomon_results.stats.estimates import Statistic
 
 VIEWS = ("time", "distribution", "cdf")  # the values of `x` that are not settings
 SCALES = ("auto", "linear", "log")
@@ -30,6 +31,7 @@ class PlotSpec:
     x: str = ""
     by: str = ""
     beside: Sequence[str] = ()
+    statistic: Statistic = "median"
     title: str = ""
     x_label: str = ""
     y_label: str = ""
@@ -46,6 +48,8 @@ class PlotSpec:
         for scale in (self.x_scale, self.y_scale):
             if scale not in SCALES:
                 raise SettingError(f"found the scale {scale!r}, expected {', '.join(SCALES)}")
+        if self.statistic not in get_args(Statistic):
+            raise SettingError(f"statistic: found {self.statistic!r}, expected median or mean")
         if isinstance(self.beside, str):
             raise SettingError(f"beside: found {self.beside!r}, expected a list of measures")
         if self.beside and self.x in ("", *VIEWS):

@@ -38,6 +38,7 @@ def plot_sweep(
     store: Store, table: SweepTable, spec: PlotSpec, theory: Callable[[float], float] | None = None
 ) -> Chart:
     """Draw the plot that `spec` describes. Raises `SweepError` and `SettingError`."""
+    table = table.with_statistic(spec.statistic)
     chart = _plot_one_measure(store, table, spec, theory)
     for measure in spec.beside:
         other = replace(spec, y=measure, y_label="", y_scale="auto", y_min="auto", y_max="auto")
@@ -102,10 +103,10 @@ def _plot_curves(store: Store, table: SweepTable, spec: PlotSpec) -> Chart:
     labels: CurveGroups = {label: [] for groups in lines.values() for label in groups}
     panels = []
     for title, groups in lines.items():
-        panels.append(curve_panel(measure, view, {**labels, **groups}))
+        panels.append(curve_panel(measure, view, {**labels, **groups}, table.statistic))
         panels[-1].title = title
     share_axes(panels)
-    return sweep_chart(table, panels, describe_bands(table.seeds))
+    return sweep_chart(table, panels, describe_bands(table.seeds, table.statistic))
 
 
 def _complete_runs(store: Store, table: SweepTable) -> list[Point]:

@@ -33,7 +33,7 @@ PlotName = Annotated[str, AfterValidator(_check_name)]
 
 
 class Plot(Settings):
-    """A plot of one measure. With several seeds, it shows their median and its interval."""
+    """A plot of one measure. With several seeds, it shows their median or mean and its interval."""
 
     y: str
     """The measure, such as `lag p99` or the name of a custom measure. No default."""
@@ -53,6 +53,11 @@ class Plot(Settings):
     needs a setting or a measure as x. The keys that start with y_ apply only to y.
 
     Default: none.
+    """
+    statistic: Literal["median", "mean"] = "median"
+    """The statistic over the seeds. The mean suits rare events, whose median is 0.
+
+    Default: median.
     """
     title: str = ""
     """The title. Default: automatic."""

@@ -30,6 +30,7 @@ from priomon_results.plots.groups import (
     metric_unit,
     quartile_curves,
 )
+from priomon_results.plots.matplotlib_figure import to_matplotlib
 from priomon_results.plots.render import render_svg, save_chart, save_chart_as
 from priomon_results.plots.run import PLOTS, draw_all, plot_topology
 from priomon_results.plots.traffic import (
@@ -585,3 +586,13 @@ def test_captions_describe_runs_and_units_fall_back_to_built_ins(make_run: MakeR
         "B/s",
         "",
     ]
+
+
+@pytest.mark.verify
+def test_every_plot_becomes_a_matplotlib_figure(make_run: MakeRun, tmp_path: Path) -> None:
+    runs = [make_run()]
+    for plot in PLOTS:
+        chart = plot.draw(runs)
+        figure = to_matplotlib(chart)
+        figure.savefig(tmp_path / f"{plot.name}.png", dpi=60)
+        assert [axes.get_xlabel() for axes in figure.axes] == [p.x.label for p in chart.panels]

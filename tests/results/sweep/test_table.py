@@ -163,6 +163,7 @@ def test_exports_contain_the_whole_table(table: SweepTable, tmp_path: Path) -> N
         "finished",
         "min",
         "max",
+        *("mean", "mean_ci95_low", "mean_ci95_high"),
     ]
     assert len(rows) == len(table.rows)
     assert {row["median"] for row in rows if row["measure"] == "dissemination to 100 %"} == {""}
