@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Sequence, Set
 from contextlib import suppress
 from pathlib import Path
@@ -26,7 +26,7 @@ from priomon_sim.inputs.cells import (
     split_records,
     to_plain_digits,
 )
-from priomon_sim.network.topology import TopologyError
+from priomon_sim.network.topology import EDGE_ROWS, TopologyError
 
 # The names of the two node columns in a header, without case and punctuation.
 COLUMN_NAMES = (
@@ -63,13 +63,13 @@ class Line(NamedTuple):
 def parse_edge_list(path: Path, text: str) -> nx.Graph:
     """Parse the `text` of an edge list. Raises `TopologyError`.
 
-    If rows repeat a pair, its last value of each attribute counts. The graph's own attribute
-    `replaced` has the number of other values that were dropped, by attribute.
+    If rows repeat a pair in either direction, the edge has its last value of each attribute. The
+    graph's own attribute `EDGE_ROWS` has each row with attributes: its source, target and those.
     """
     is_directed = re.match(r"#\s*Directed graph", text)  # the first line of a SNAP data set
     graph = nx.DiGraph() if is_directed else nx.Graph()
-    graph.graph["replaced"] = replaced = Counter[str]()
     lines = _drop_title(_read_lines(path, text))
+    graph.graph[EDGE_ROWS] = []
     separator, rows = _read_cells(path, lines)
     ends = _find_header(rows)
     header = rows[0] if ends else None
@@ -109,9 +109,9 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
                 raise TopologyError(
                     f"{where}: expected edge attributes such as {{'latency': '20 ms'}}"
                 ) from None
-        earlier = graph.get_edge_data(cells[source], cells[target], {})
-        replaced.update(key for key, new in attributes.items() if earlier.get(key, new) != new)
-        graph.add_edges_from([(cells[source], cells[target], attributes)])
+        row = cells[source], cells[target], attributes
+        graph.graph[EDGE_ROWS] += [row] if attributes else []
+        graph.add_edges_from([row])
     return graph
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -13,15 +13,22 @@ import numpy as np
 
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import numbered_names
-from priomon_sim.network.topology import Edge, Graph, Positions, TopologyError
+from priomon_sim.network.topology import EDGE_ROWS, Edge, Graph, Positions, TopologyError
 from priomon_sim.scenario.units import DURATION, RATE, SHARE
 from priomon_sim.scenario.vertex_attributes import VertexAttributes, excuse_default, read_line_rates
+from priomon_sim.scenario.yaml_source import parse_scalar
 
 if TYPE_CHECKING:
     import networkx as nx
 
 QUANTITIES = {"latency": DURATION, "loss": SHARE, "bandwidth": RATE}
 DEFAULT_ATTRIBUTES = {name: name for name in QUANTITIES}
+# By condition: the words by which another attribute may hold it, and an example of a unit.
+SIMILAR_NAMES = {
+    "latency": ("latency|delay|rtt", "ms"),
+    "loss": ("loss", "%"),
+    "bandwidth": ("bandwidth|speed", "Mbit/s"),
+}
 MAX_LISTED_NAMES = 6
 
 
@@ -30,11 +37,12 @@ def read_graph(
     nodes: int,
     attributes: Mapping[str, str] | None = None,
     bandwidths: VertexAttributes = False,
+    is_strict: bool = True,
 ) -> Graph:
     """Read a topology from a file. See `import_graph` for the rest. Raises `TopologyError`."""
     from priomon_sim.inputs.graph_files import read_graph_file  # slow, because it loads networkx
 
-    graph = import_graph(read_graph_file(path), nodes, str(path), attributes, bandwidths)
+    graph = import_graph(read_graph_file(path), nodes, str(path), attributes, bandwidths, is_strict)
     if graph.successors is not None:
         one_way = sum(map(len, graph.neighbours)) - sum(map(len, graph.successors))
         note = f"the file marks links as directed, so {one_way:,} carry datagrams only one way"
@@ -48,14 +56,16 @@ def import_graph(
     where: str,
     attributes: Mapping[str, str] | None,
     bandwidths: VertexAttributes = False,
+    is_strict: bool = True,
 ) -> Graph:
     """Convert a networkx graph to a topology. Raises `TopologyError`.
 
     `where` identifies the graph in error messages.
 
     `attributes` maps latency, loss and bandwidth to an edge attribute with an optional unit, such
-    as "delay ms". If it is None, attributes and directions are ignored, with a warning.
-    `bandwidths` is the setting `vertex_attributes`.
+    as "delay ms". If it is None, attributes and directions are ignored. `bandwidths` is the setting
+    `vertex_attributes`. Without `is_strict`, doubtful values are read as up to 0.13.0, which stored
+    scenarios rely on: the first of parallel edges counts, and the last of an edge list's rows.
     """
     vertices = list(source)
     if {str(vertex) for vertex in vertices} == {str(number) for number in range(nodes)}:
@@ -77,73 +87,93 @@ def import_graph(
     graph = replace(graph, line_rates=rates)
     if loops := source.number_of_edges() - len(edges):
         notes.append(f"self-loops in the topology were ignored: {loops:,}")
-    present = {str(name) for _, _, data in edges for name in data} - {"id", "key"}
-
     if attributes is None:
-        ignored = sorted(present)
-        if source.is_directed():
-            ignored.append("direction")
-        return replace(graph, names=names, notes=notes + _ignored_note(ignored))
+        return replace(graph, names=names, notes=notes)
 
-    used = {text.partition(" ")[0] for text in attributes.values()}
+    present = {str(name) for _, _, data in edges for name in data} - {"id", "key"}
+    columns = {key: _split_unit(text, present) for key, text in attributes.items()}
+    used = {name for name, _ in columns.values()}
     if missing := used - present - {*QUANTITIES}:
         raise TopologyError(
             f"{where}: no edge has the attribute {min(missing)!r}, "
             "which is listed in topology.edge_attributes"
         )
-    notes += _ignored_note(sorted(present - used))
-    conditions: dict[Edge, dict[str, float]] = {}
+    if is_strict and attributes is DEFAULT_ATTRIBUTES:
+        _refuse_similar_names(present, where)
+    if unused := sorted(present - used):
+        notes.append(f"edge attributes are not used: {', '.join(unused)} (see edge_attributes)")
+    conditions: dict[Edge, dict[str, float]] = {(a, b): {} for a, b, _ in edges}
+    if is_strict and EDGE_ROWS in source.graph:  # only the rows say which end is the source
+        edges = [(numbers[a], numbers[b], data) for a, b, data in source.graph[EDGE_ROWS] if a != b]
+    elif not is_strict:
+        edges = [(*pair, data) for pair, data in {(a, b): d for a, b, d in edges[::-1]}.items()]
     for a, b, data in edges:
-        if (a, b) not in conditions:
-            place = f"{where}: edge from {names[a]} to {names[b]}"
-            conditions[a, b], own_notes = _parse_conditions(
-                data, attributes, place, source.graph.get("edge_default", {})
-            )
-            notes += [note for note in own_notes if note not in notes]
-    if parallel := len(edges) - len(conditions):
-        notes.append(
-            f"parallel edges were ignored, and the first of each pair was used: {parallel:,}"
-        )
-    if repeated := max((source.graph.get("replaced", {}).get(name, 0) for name in used), default=0):
-        notes.append(
-            f"pairs of nodes are repeated with other values ({repeated:,} times), and only the "
-            "last row of each pair was used; for a log of pings, keep one row per pair, such as "
-            "its median"
-        )
-    if any(values.get("latency", 0) >= 1e9 for values in conditions.values()):
-        notes.append(
-            "some edges have a latency of 1 s or more; a number without a unit means seconds"
-        )
+        place = f"{where}: edge from {names[a]} to {names[b]}"
+        defaults = source.graph.get("edge_default", {})
+        values, own_notes = _parse_conditions(data, columns, place, defaults, is_strict)
+        notes += [note for note in own_notes if note not in notes]
+        known = conditions.setdefault((a, b), {})
+        for key, value in values.items():
+            if known.setdefault(key, value) != value:
+                raise TopologyError(
+                    f"{place}: found it more than once, with different values of "
+                    f"{columns[key][0]}; keep one, such as the median of a log of pings"
+                )
     successors = None
     if source.is_directed():
         successors = [
             [b for b in row if (a, b) in conditions] for a, row in enumerate(graph.neighbours)
         ]
     else:
-        conditions |= {(b, a): values for (a, b), values in conditions.items()}
+        opposite = {(b, a): values for (a, b), values in conditions.items()}
+        conditions = {
+            edge: opposite.get(edge, {}) | conditions.get(edge, {})
+            for edge in conditions | opposite
+        }
     conditions = {edge: values for edge, values in conditions.items() if values}
     return replace(graph, names=names, notes=notes, conditions=conditions, successors=successors)
 
 
-def _ignored_note(attributes: Sequence[str]) -> list[str]:
-    if not attributes:
-        return []
-    return [f"edge attributes were ignored: {', '.join(attributes)} (see topology.edge_attributes)"]
+def _split_unit(text: str, present: Set[str]) -> tuple[str, str]:
+    """Split "delay ms" into an attribute's name, which may have spaces, and its unit."""
+    name, _, unit = text.rpartition(" ")
+    return (name, unit) if name and text not in present else (text, "")
+
+
+def _refuse_similar_names(present: Set[str], where: str) -> None:
+    for condition, (words, unit) in SIMILAR_NAMES.items():
+        similar = sorted(name for name in present if re.search(words, name, re.IGNORECASE))
+        if similar and condition not in present:
+            raise TopologyError(
+                f"{where}: the edges may have their {condition} in {' or '.join(similar)}; name "
+                f"the attribute and its unit, as in `edge_attributes: {{{condition}: {similar[0]} "
+                f"{unit}}}`, or set `edge_attributes: false`"
+            )
 
 
 def _parse_conditions(
-    data: Mapping[str, Any], attributes: Mapping[str, str], where: str, defaults: Mapping[str, Any]
+    data: Mapping[str, Any],
+    columns: Mapping[str, tuple[str, str]],
+    where: str,
+    defaults: Mapping[str, Any],
+    is_strict: bool,
 ) -> tuple[dict[str, float], list[str]]:
     """Parse the latency, loss and bandwidth of one edge into base units. Also return notes."""
     values, notes = {}, []
-    for condition, text in attributes.items():
-        attribute, _, unit = text.partition(" ")
-        if attribute in data:
-            try:
-                values[condition] = QUANTITIES[condition].parse(f"{data[attribute]} {unit}")
-            except SettingError as error:
-                message = f"{where}: {attribute}: {error}"
-                notes.append(excuse_default(attribute, data[attribute], defaults, message))
+    for condition, (attribute, unit) in columns.items():
+        if attribute not in data:
+            continue
+        text = f"{data[attribute]} {unit}".strip()
+        if is_strict and isinstance(number := parse_scalar(text), int | float) and number >= 1:
+            raise TopologyError(
+                f"{where}: {attribute}: found {text} without a unit; name the unit, as in "
+                f"`edge_attributes: {{{condition}: {attribute} {SIMILAR_NAMES[condition][1]}}}`"
+            )
+        try:
+            values[condition] = QUANTITIES[condition].parse(text)
+        except SettingError as error:
+            message = f"{where}: {attribute}: {error}"
+            notes.append(excuse_default(attribute, data[attribute], defaults, message))
     return values, notes
 
 

@@ -62,7 +62,7 @@ from priomon_sim.scenario.groups import Groups, count_members, deal_members
 from priomon_sim.scenario.network import Network
 from priomon_sim.scenario.plots import Plot, PlotName
 from priomon_sim.scenario.sweep import Sweep
-from priomon_sim.scenario.topology import Complete, Topology
+from priomon_sim.scenario.topology import Complete, ImportedTopology, Topology
 from priomon_sim.scenario.units import DURATION, PositiveDuration
 from priomon_sim.scenario.workload import Workload
 from priomon_sim.scenario.yaml_source import Location, Source, YamlPath
@@ -308,6 +308,12 @@ class Scenario(Settings):
         if version > FORMAT:
             raise SettingError(f"found {version}, but this release reads {FORMAT}; update PrioMon")
         return version
+
+    @model_validator(mode="after")
+    def _accept_stored_graph(self) -> Scenario:
+        if isinstance(self.topology, ImportedTopology):
+            self.topology._is_strict = not self.is_earlier_copy
+        return self
 
     def _set_origin(self, source: Source, folder: Path) -> None:
         """Store the scenario's parsed YAML, and the folder that file paths are relative to."""

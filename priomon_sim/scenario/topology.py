@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Annotated, Any, Literal
 
 import numpy as np
-from pydantic import Field, field_validator
+from pydantic import Field, PrivateAttr, field_validator
 
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import numbered_names
@@ -402,6 +402,8 @@ class ImportedTopology(BaseTopology):
 
     _omit_unused = omit_if_empty("vertex_data")
 
+    _is_strict: bool = PrivateAttr(default=True)  # the scenario sets it; see `import_graph`
+
     def names(self, nodes: int, locate: Locate) -> Sequence[str]:
         return self.build(nodes, 0, locate).names or ()
 
@@ -415,17 +417,16 @@ class GraphFile(ImportedTopology):
 
     The path is relative to the scenario file. No default.
     """
-    edge_attributes: EdgeAttributes = False
+    edge_attributes: EdgeAttributes = True
     """Whether to use the edges' direction and their attributes latency, loss and bandwidth.
 
     To use other attributes, give a mapping with optional units: {latency: delay ms, bandwidth:
-    LinkSpeedRaw bit/s}. Default: false.
+    LinkSpeedRaw bit/s}. Default: true.
     """
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        return read_graph(
-            locate(self.path), nodes, _attribute_names(self.edge_attributes), self.vertex_attributes
-        )
+        options = _attribute_names(self.edge_attributes), self.vertex_attributes, self._is_strict
+        return read_graph(locate(self.path), nodes, *options)
 
 
 class InlineGraph(ImportedTopology):
@@ -471,9 +472,8 @@ class InlineGraph(ImportedTopology):
             if name not in by_name:
                 raise SettingError(f"topology.vertex_data: the graph has no vertex {name!r}")
             by_name[name].update(data)
-        return import_graph(
-            graph, nodes, "topology", _attribute_names(self.edge_attributes), self.vertex_attributes
-        )
+        options = _attribute_names(self.edge_attributes), self.vertex_attributes, self._is_strict
+        return import_graph(graph, nodes, "topology", *options)
 
 
 Topology = Annotated[

@@ -40,8 +40,6 @@ def test_numbered_vertices_are_named_after_their_labels(tmp_path):
     ("edges", "note"),
     [
         ([(0, 1, 0.999)], ""),
-        ([(0, 1, 1)], "a number without a unit means seconds"),
-        ([(0, 1, 0.1), (0, 1, 5), (0, 1, 5)], "the first of each pair was used: 2"),
         ([(0, 1, 0.1), (1, 1, 5)], "self-loops in the topology were ignored: 1"),
     ],
 )

@@ -51,7 +51,7 @@ def test_fault_targets_a_vertex_by_graph_name_or_node_number(topology, hub):
 
 def test_edges_carry_latency_loss_bandwidth_and_direction():
     graph = nx.DiGraph(
-        [(0, 1, {"latency": "30 ms"}), (1, 2, {"bandwidth": "8 kbit/s"}), (2, 0, {"loss": 1.0})]
+        [(0, 1, {"latency": "30 ms"}), (1, 2, {"bandwidth": "8 kbit/s"}), (2, 0, {"loss": "100%"})]
     )
     assert arrivals(graph) == {"from 0 to 1": 30, "from 1 to 2": 101}
 
@@ -70,7 +70,7 @@ def test_underlay_adds_up_the_latency_of_its_edges():
 )
 def test_edge_attributes_in_a_graph_file_apply_only_when_mapped(tmp_path, name, write):
     write(nx.Graph([(2, 1, {"loss": 0.5}), (1, 0)]), tmp_path / name)
-    assert "ignored: loss" in read_graph(tmp_path / name, 3).notes[0]
+    assert not read_graph(tmp_path / name, 3).conditions
     assert read_graph(tmp_path / name, 3, {"loss": "loss"}).conditions == {
         (1, 2): {"loss": 0.5},
         (2, 1): {"loss": 0.5},
