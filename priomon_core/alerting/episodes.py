@@ -131,7 +131,8 @@ class Firing(NamedTuple):
 class Cleared(NamedTuple):
     """The observation that a condition does not hold, with the wording of its resolution.
 
-    `last_held` is when this node last saw the condition (ns), if it did.
+    `last_held` is when this node last saw the condition (ns), if it did. `since` is when the
+    condition ended, if that was before the node could record anything.
     """
 
     reason: str
@@ -140,6 +141,7 @@ class Cleared(NamedTuple):
     evidence: Evidence = Evidence()
     last_held: int | None = None
     needs_majority: bool = False
+    since: int | None = None
 
 
 def fire(episode: Episode, observed: Firing, unix_now: int) -> Episode:

@@ -28,6 +28,8 @@ from priomon_core.shared.kinds import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentSto
 from priomon_core.shared.store import Change
 
 EPISODE, RECEIPT, MOVED = "episode:", "sent:", "moved:"
+SKIPPED = " skipped"  # follows a channel's name in the receipts of what its filter has rejected
+UNDELIVERED = "undelivered"  # stands for a channel in the receipt that marks a failed delivery
 RESOLVED_TTL_NS = MAX_INCIDENT_DOWNTIME_SECONDS * SECOND
 OLDER_RULE_VERSION = "older"  # a record does not say which version of its rule has fired
 _SENT_STATES = ("firing", "handed-on")  # of a record
@@ -178,6 +180,22 @@ class Ledger:
             return None
         phase, receipts = self.firing[incident].phase, self._receipts(incident).values()
         return max((stamp for receipt, stamp in receipts if receipt.phase == phase), default=None)
+
+    def note_undelivered(self, episodes: Mapping[str, Episode], now: int) -> None:
+        """Record that a channel has failed to receive these episodes. Raises `StoreFullError`."""
+        # With phase 0, such a receipt says nothing about the episode's state.
+        marks = {key: Receipt(0, UNCONFIRMED, max(each.since, 0)) for key, each in episodes.items()}
+        new = {key: it for key, it in marks.items() if self.receipt(key, UNDELIVERED, "")[0] != it}
+        self.put_receipts(UNDELIVERED, new, now)
+
+    def is_undelivered(self, incident: str, ended: Episode) -> bool:
+        """Return whether a channel has failed to receive an episode, and none has confirmed it."""
+        receipts = self._receipts(incident)
+        return UNDELIVERED in receipts and not any(
+            receipt.phase >= ended.phase - 1 and receipt.severity != UNCONFIRMED
+            for channel, (receipt, _) in receipts.items()
+            if not channel.endswith(SKIPPED)
+        )
 
     def last_delivery(self, channel: str, now: int) -> int | None:
         """Return when any node last sent an alert to a channel's address (ns), if that is known."""

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 
 from priomon_core.config import SECOND
 from priomon_core.shared.clock import STEADY_NS, ClusterClock, Reading, Trust
-from priomon_core.shared.kinds import IncidentStore
+from priomon_core.shared.kinds import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
 from priomon_core.shared.replication import Replicator
 from priomon_core.shared.status import StatusStore
 from priomon_core.shared.store import Store, Writer
@@ -43,7 +43,7 @@ class Timekeeper:
         self._status = status
         self._incidents = incidents
         self._writer = writer
-        self._started = now
+        self._started = self._awake_at = now
         self._started_in_doubt = clock.is_in_doubt
         self._is_provisional = True
         self._offset = self._applied_offset = clock.store_offset
@@ -51,6 +51,7 @@ class Timekeeper:
 
     def tick(self, unix_ns: int, now: int) -> None:
         """Read the system clock. Call this once a second."""
+        self._notice_suspend(now)
         if self.clock.tick(unix_ns, now, self._status.table.members):
             self._replicator.catch_up()
             self._replicator.announce_clock(now)  # or they take their own step for a pause
@@ -63,6 +64,7 @@ class Timekeeper:
 
     def receive(self, message: Sync, now: int) -> bool:
         """Count the reading in a message. Return whether its sender needs this machine's."""
+        self._notice_suspend(now)
         entry = next((entry for store, entry in message.entries if store == READING), None)
         reading = None if entry is None else Reading.from_entry(entry, now)
         if reading is not None:
@@ -77,6 +79,12 @@ class Timekeeper:
         return reading is not None and (
             reading.trust < Trust.STEADY or not reading.agrees_with(own.offset)
         )
+
+    def _notice_suspend(self, now: int) -> None:
+        """After a long suspend, drop the incidents, which peers may have resolved and forgotten."""
+        if now - self._awake_at > MAX_INCIDENT_DOWNTIME_SECONDS * SECOND:
+            self._incidents.clear()
+        self._awake_at = now
 
     def _follow_clock(self, now: int) -> None:
         clock, offset = self.clock, self.clock.store_offset

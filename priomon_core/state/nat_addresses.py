@@ -7,6 +7,8 @@ any number of networks. So it announces a placeholder in 100::/64, the discard-o
     router (4 bytes), machine (4 bytes)    the router's public and the machine's private address
     0, hash of the name (7 bytes)          if either is not IPv4, or another node has the same pair
 
+A machine behind its own firewall counts as its own router.
+
 Nodes behind the same router form a *NAT group*, and reach each other at their private addresses.
 relays.py carries the traffic of all other nodes.
 """
@@ -20,6 +22,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from priomon_core.state.identity import Address
 
 DISCARD_PREFIX = IPv6Address("100::").packed[:8]
+FIREWALL = "a firewall"  # what a node is behind if it has no known router
 _IPV4_BYTES = 4
 
 
@@ -66,7 +69,7 @@ def local_address_of(address: Address) -> Address:
 
 
 def describe_router(address: Address) -> str | None:
-    """Return what a node is behind: its router's address, "a firewall", or None if neither."""
+    """Return what a node is behind: its router's address, `FIREWALL`, or None if neither."""
     group = nat_group_of(address.host)
     if group is None:
         return None
@@ -74,4 +77,4 @@ def describe_router(address: Address) -> str | None:
         router = str(IPv4Address(group))
         if router != local_address_of(address).host:  # equal if nothing is translated
             return router
-    return "a firewall"
+    return FIREWALL

@@ -26,6 +26,7 @@ its own times for them. Incidents from before 0.4.0 have no episode, and so no d
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from math import inf
 from typing import TYPE_CHECKING
 
 from priomon_core.alerting.episodes import Episode
@@ -33,6 +34,7 @@ from priomon_core.alerting.incidents import CUT_OFF, Incident, rule_of
 from priomon_core.alerting.ledger import EPISODE, Ledger
 from priomon_core.cluster.renames import NamePeriod
 from priomon_monitor.history.blocks import HistoryEvent
+from priomon_monitor.history.recoveries import Recoveries, index_healthy_periods, subtract_periods
 from priomon_monitor.history.timeline import shorten, subject_key
 from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.runtime.types import Json
@@ -53,6 +55,7 @@ class IncidentLog:
 
     `read_episode` returns an incident's episode with its times on this agent's clock.
     `find_own_end` returns the Unix time at which a resolved alert about this machine ended, or 0.
+    `recoveries` knows the healthy time within open incidents.
     """
 
     def __init__(
@@ -61,7 +64,10 @@ class IncidentLog:
         history: History,
         read_episode: Callable[[str], Episode],
         find_own_end: Callable[[str], float] = lambda incident: 0,
+        recoveries: Recoveries | None = None,
     ) -> None:
+        self._recoveries = recoveries
+        self._relapses: list[HistoryEvent] = []  # not saved yet
         self._find_own_end = find_own_end
         self._read_episode = read_episode
         self._ledger = ledger
@@ -90,8 +96,11 @@ class IncidentLog:
         for incident, episode in episodes.items():
             ended += [(incident, each) for each in self._find_ended(incident, episode)]
         events = [row for each in ended for row in (encode_episode(*each), *encode_context(*each))]
-        if events and await self._history.add([], events) is None:
+        relapses = self._relapses + (self._recoveries.pop_relapses() if self._recoveries else [])
+        self._relapses = []
+        if (events or relapses) and await self._history.add([], events + relapses) is None:
             self._changed_keys.update(keys)
+            self._relapses += relapses[-MAX_INCIDENTS_PER_ANSWER:]
         elif episodes or own_ends:
             self._open = {key: it for key, it in (self._open | episodes).items() if it.is_firing}
             self._own_ends |= {incident: each.ended for incident, each in own_ends.items()}
@@ -126,16 +135,30 @@ class IncidentLog:
         found: dict[tuple[str, int], Json] = {}
         for key in list(self._ledger.firing):
             episode = self._read_episode(key)
-            found[key, episode.since] = _describe(key, episode)
+            found[key, episode.since] = incident = _describe(key, episode)
+            end = self._recoveries and self._recoveries.find_end(key)
+            if end and end >= episode.since:  # or else the alert belongs to an earlier episode
+                incident |= {"ended": end, "is_recovering": True}
         # Agents may disagree on an end. The latest counts, because its agent has seen the most.
-        for key, episode in _decode_events((await self._history.read_incidents(since))[::-1]):
+        rows = await self._history.read_incidents(since)
+        for key, episode in _decode_events(rows[::-1]):
             found.setdefault((key, episode.since), _describe(key, episode))
-        incidents = [incident for incident in found.values() if incident["started"] < until]
+        incidents = [
+            each
+            for each in found.values()
+            if each["started"] < until and (each["ended"] or inf) > since
+        ]
         if about is not None:
             keys = about, subject_key("check", about), subject_key("heartbeat", about)
             names = [name for key in keys for name in self._history.find_names(key, 0, until)]
             incidents = [incident for incident in incidents if _belongs_to(incident, names)]
         incidents.sort(key=lambda incident: (-incident["started"], incident["id"]))
+        if incidents and (first := incidents[-1]["started"]) < since:
+            rows += await self._history.read_incidents(first, since + 1)
+        healthy = index_healthy_periods(rows)
+        for each in incidents[:MAX_INCIDENTS_PER_ANSWER]:
+            whole = each["started"], each["ended"]
+            each["periods"] = list(subtract_periods(whole, healthy.get(each["id"], ())))
         return {
             "incidents": incidents[:MAX_INCIDENTS_PER_ANSWER],
             "omitted": max(len(incidents) - MAX_INCIDENTS_PER_ANSWER, 0),
@@ -187,6 +210,7 @@ def _describe(key: str, episode: Episode) -> Json:
         "title": episode.problem or key,  # an episode known only from a receipt has none
         "started": episode.since,
         "ended": None if episode.is_firing else episode.ended,
+        "is_recovering": False,
         "reason": None if episode.is_firing else episode.reason,
         "cause": episode.cause or None,
         "in_maintenance": _was_silenced(key, episode),

@@ -28,13 +28,18 @@ MAX_TEXT_LENGTH = 200  # of an event's text, in characters
 # Event kinds. These strings are stored in the history, so they cannot change.
 START_KINDS = ("started", "joined", "restarted", "returned")  # peers record all but "started"
 DIED = "died"
-INTERRUPTED = "interrupted"  # the agent ended without shutting down, as in a crash or a power cut
+INTERRUPTED = "interrupted"  # the machine went off without shutting down, as in a power cut
+KILLED = "killed"  # the agent ended without shutting down, and the machine kept running
 OUTAGE = "outage"  # no machine was running; recorded at the time when the first one started again
 # An event of a check or heartbeat. Its `node` is a `subject_key`, and its text a whole sentence.
 CHECK = "check"
 
 # The text of a restart, by the kind of event that preceded it.
-RESTART_TEXTS = {"left": "restarted", INTERRUPTED: "restarted after a crash or power cut"}
+RESTART_TEXTS = {
+    "left": "restarted",
+    INTERRUPTED: "restarted after a crash or power cut",
+    KILLED: "kept running, and PrioMon restarted after it crashed or was killed",
+}
 # The text for several machines, by the kind of event.
 PLURAL_TEXTS = {
     style.history_kind: style.plural

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from priomon_core.formatting import escape_terminal
 from priomon_monitor.settings.definitions import CLUSTER_SETTINGS
 from priomon_node.cli import examples
 from priomon_node.cli.common import agent_options, format_columns, print_result, read_input_line
@@ -44,20 +45,23 @@ def settings(
         if value == "-" and not (value := read_input_line().strip()):
             raise click.UsageError("expected the value on standard input")
     if name is not None and (unset or value is not None):
-        response = agent.request("POST", "/v1/settings", "settings", {name: value})
+        response = agent.request(
+            "POST", "/v1/settings", "settings", {name: value}, is_verbatim=True
+        )
         stored = response["settings"][name]
         text = f"{name} is now {stored}" if stored else f"{name} is not set"
     else:
-        response = agent.request("GET", "/v1/settings", "settings")
+        response = agent.request("GET", "/v1/settings", "settings", is_verbatim=True)
         text = (
             response["settings"].get(name, "") if name else _format_settings(response["settings"])
         )
-    print_result(as_json, response, text)
+    lines = text.replace("\N{ZERO WIDTH JOINER}", "").split("\n")
+    print_result(as_json, response, "\n".join(map(escape_terminal, lines)))
 
 
 def _format_settings(values: dict[str, str]) -> str:
     rows = [
-        (name, values.get(name) or f"not set. {setting.description}")
+        (name, values.get(name, "").replace("\n", " ") or f"not set. {setting.description}")
         for name, setting in CLUSTER_SETTINGS.items()
     ]
     return format_columns(rows)

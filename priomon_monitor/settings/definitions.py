@@ -18,10 +18,15 @@ if TYPE_CHECKING:
     from priomon_core.shared.store import Store
 
 KEY_PREFIX = "setting "  # of the keys in the configuration store
+# An entry must be printable, so symbols stand in for a line break and for the joiner in emoji.
+TO_STORED = str.maketrans(
+    "\n\N{ZERO WIDTH JOINER}", "\N{SYMBOL FOR LINE FEED}\N{SYMBOL FOR SUBSTITUTE}"
+)
+FROM_STORED = {symbol: character for character, symbol in TO_STORED.items()}
 
 
 class ClusterSetting(NamedTuple):
-    """A cluster-wide setting. Its value is one line of text, which is empty while it is not set.
+    """A cluster-wide setting. Its value is text, which is empty while it is not set.
 
     `parse` returns the value in its stored form, or raises `SettingError`.
     """
@@ -30,6 +35,7 @@ class ClusterSetting(NamedTuple):
     max_bytes: int
     parse: Callable[[str], str] = str
     is_secret: bool = False
+    has_lines: bool = False
 
 
 def _split_url(text: str, example: str) -> SplitResult:
@@ -61,7 +67,9 @@ CLUSTER_SETTINGS = {
         _parse_public_url,
     ),
     "status_title": ClusterSetting("The heading of the public status page.", 100),
-    "status_notice": ClusterSetting("An announcement at the top of the public status page.", 700),
+    "status_notice": ClusterSetting(
+        "An announcement at the top of the public status page.", 700, has_lines=True
+    ),
     "watchdog": ClusterSetting(
         "An outside URL that the cluster pings every 2 min while it can send alerts.",
         500,
@@ -74,7 +82,7 @@ CLUSTER_SETTINGS = {
 def parse_cluster_setting(name: str, value: object) -> str:
     """Return a setting's value in its stored form. None and "" mean that it is not set.
 
-    Line breaks become spaces. Raises `FieldError`.
+    Line breaks become spaces, unless the setting has lines. Raises `FieldError`.
     """
     if name not in CLUSTER_SETTINGS:
         advice = f"expected one of {', '.join(CLUSTER_SETTINGS)}"
@@ -83,10 +91,13 @@ def parse_cluster_setting(name: str, value: object) -> str:
         raise FieldError(name, f"there is no such cluster-wide setting; {advice}")
     if not isinstance(value, str | None):
         raise FieldError(name, f"expected text, found {value!r}")
-    setting, text = CLUSTER_SETTINGS[name], " ".join((value or "").split())
-    if unprintable := [character for character in text if not character.isprintable()]:
+    setting, text = CLUSTER_SETTINGS[name], (value or "").translate(FROM_STORED).strip()
+    lines = text.splitlines() if setting.has_lines else [text]
+    text = "\n".join(" ".join(line.split()) for line in lines)
+    stored = text.translate(TO_STORED)
+    if unprintable := [character for character in stored if not character.isprintable()]:
         raise FieldError(name, f"expected printable text, found {unprintable[0]!r}")
-    if (size := len(text.encode())) > setting.max_bytes:
+    if (size := len(stored.encode())) > setting.max_bytes:
         raise FieldError(name, f"expected at most {setting.max_bytes} bytes, found {size}")
     try:
         return setting.parse(text) if text else ""
@@ -109,5 +120,5 @@ def change_cluster_settings(config: Store, changes: Mapping[str, object], now: i
     current = read_cluster_settings(config, now)
     values = {name: parse_cluster_setting(name, value) for name, value in changes.items()}
     texts = {KEY_PREFIX + name: text for name, text in values.items() if text != current[name]}
-    config.put({key: text for key, text in texts.items() if text}, now, None)
+    config.put({key: text.translate(TO_STORED) for key, text in texts.items() if text}, now, None)
     config.remove([key for key, text in texts.items() if not text], now)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -42,8 +42,7 @@ class Mount(NamedTuple):
         device, _, escaped_path, mount_options = mount_fields.split(" ")[2:6]
         # The kernel escapes spaces as octal in every field but the last.
         kind, source, options = filesystem_fields.split(" ", 2)
-        path = re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), escaped_path)
-        path = os.fsdecode(path.encode("latin-1"))
+        path = _decode_path(escaped_path)
         pool = source.partition("/")[0] if kind == "zfs" else ""
         is_writable = mount_options.startswith("rw")
         return cls(path, device, kind, options.split(","), is_writable, pool, source)
@@ -64,12 +63,27 @@ def parse_mounts(mountinfo: str) -> list[Mount]:
     return list(parse_lines(mountinfo.split("\n"), Mount.parse))
 
 
+def parse_fstab(fstab: str) -> dict[str, str]:
+    """Return the type of each file system that is mounted writable at boot, by mount point."""
+    rows = (line.split() for line in fstab.split("\n") if not line.lstrip().startswith("#"))
+    return {
+        _decode_path(row[1]).rstrip("/") or "/": row[2]
+        for row in rows
+        if row[2:] and {"ro", "noauto"}.isdisjoint("".join(row[3:4]).split(","))
+    }
+
+
+def _decode_path(escaped: str) -> str:
+    path = re.sub(r"\\([0-3][0-7]{2})", lambda code: chr(int(code[1], 8)), escaped)
+    return os.fsdecode(path.encode("latin-1"))
+
+
 class FaultDetector:
     """Finds broken file systems. No single sign works everywhere, so it looks for three:
 
     - The mount is writable, but its file system is not (`Mount.is_broken`).
-    - The file system has turned read-only. In a sandbox, where all mounts are read-only, that
-      change is the only sign.
+    - The file system has turned read-only, or is so although /etc/fstab says otherwise. In a
+      sandbox, where all mounts are read-only, that is the only sign.
     - ext4 has counted errors. In Linux 6.12 to 6.14, it then refuses writes without any change in
       the mount table. The count lasts until the file system is repaired.
     """
@@ -81,14 +95,16 @@ class FaultDetector:
         self._faults: dict[str, str] = {}
         self._next_poll: int | None = None
 
-    def set_mounts(self, mounts: Sequence[Mount]) -> None:
-        """Take note of a changed mount table."""
+    def set_mounts(self, mounts: Sequence[Mount], writable: Container[str] = ()) -> None:
+        """Take note of a changed mount table. `writable` has the mount points that should be."""
         # Outside a sandbox, `mount -o remount,ro` also changes the mount, and so is not suspected.
         suspects = self._turned_read_only | {
             (mount.device, mount.path)
             for mount in self._mounts
             if "ro" not in mount.options and not mount.is_writable
         }
+        if any(mount.path == "/" and not mount.is_writable for mount in mounts):
+            suspects |= {(mount.device, mount.path) for mount in mounts if mount.path in writable}
         self._turned_read_only = suspects & {
             (mount.device, mount.path)
             for mount in mounts

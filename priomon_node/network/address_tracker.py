@@ -234,12 +234,11 @@ class AddressTracker:
             for answer in answers
             if answer.seen_at is not None and not _is_same_subnet(answer.peer, self._local)
         )
-        if routers:
-            ((router, _),) = routers.most_common(1)
-            address = nat_address(router, self._local)
-            taken = [peer.address for peer in live_peers(self._agent)]
-            if address is not None and address not in taken:
-                return address
+        # Without a router, the machine's own firewall is in the way, and nothing is translated.
+        router = routers.most_common(1)[0][0] if routers else self._local.host
+        address = nat_address(router, self._local)
+        if address is not None and all(peer.address != address for peer in live_peers(self._agent)):
+            return address
         return hashed_address(self._agent.identity.name, self._local.port)
 
 

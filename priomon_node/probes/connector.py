@@ -20,6 +20,7 @@ from priomon_node.settings.target import Target
 
 # macOS reports every failed lookup as a missing name, even if it cannot reach the resolver.
 CONFIRMS_MISSING_NAMES = sys.platform != "linux"
+MEMBER_LOOKUP_SECONDS = 0.5  # then the member's own address is used
 _NO_SUCH_NAME = (socket.EAI_NONAME, getattr(socket, "EAI_NODATA", socket.EAI_NONAME))
 _NO_ROUTE = (
     errno.ENETUNREACH,
@@ -32,7 +33,7 @@ _OUT_OF_RESOURCES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 
 Result = TypeVar("Result")
 FallbackResolver = Callable[[str], str | None]
-"""Returns the IP address for a name that the system cannot resolve, or None."""
+"""Returns the IP address for a name that the system cannot resolve quickly, or None."""
 
 
 class Endpoint(NamedTuple):
@@ -76,14 +77,17 @@ class Connector:
         previous_step = self.timeout_cause, self.timeout_reason
         self.timeout_cause = Cause.RESOLVER
         self.timeout_reason = f"the lookup of {host} did not finish"
+        address = None if self._fallback is None else self._fallback(host)
         try:
-            entries = await self._worker.call(partial(_look_up, host, port))
-        except ProbeError:
-            if self._fallback is None or (address := self._fallback(host)) is None:
+            async with asyncio.timeout(None if address is None else MEMBER_LOOKUP_SECONDS):
+                entries = await self._worker.call(partial(_look_up, host, port))
+        except (ProbeError, OSError) as error:  # OSError: too slow, or the worker is unavailable
+            if address is not None:
+                entries = _look_up(address, port)  # an IP address, so this does not block
+            elif isinstance(error, ProbeError):
                 raise
-            entries = await self._worker.call(partial(_look_up, address, port))
-        except OSError as error:  # the worker cannot start its thread
-            raise ProbeError(Cause.UNAVAILABLE, f"cannot look up {host}: {error}") from None
+            else:
+                raise ProbeError(Cause.UNAVAILABLE, f"cannot look up {host}: {error}") from None
         self.timeout_cause, self.timeout_reason = previous_step
         return [Endpoint(family, sockaddr) for family, *_, sockaddr in alternate_families(entries)]
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -25,6 +26,16 @@ class LastRun(NamedTuple):
     has_shut_down: bool  # whether it stopped cleanly
     missing_since: float | None = None  # the start of a gap in the history that is not filled yet
     gaps: Sequence[Any] = ()  # those of single machines, as JSON rows
+    boot: str = ""  # see `read_boot_id`
+
+
+def read_boot_id() -> str:
+    """Return a text that stays the same until the machine restarts."""
+    if sys.platform == "linux":
+        return Path("/proc/sys/kernel/random/boot_id").read_text("ascii").strip()
+    import psutil
+
+    return str(round(psutil.boot_time(), -1))  # it varies by a second on Windows
 
 
 class LastRunFile:
@@ -44,7 +55,8 @@ class LastRunFile:
             if missing_since is not None:
                 missing_since = float(missing_since)
             seen_at, has_shut_down = self._path.stat().st_mtime, bool(content["has_shut_down"])
-            return LastRun(seen_at, has_shut_down, missing_since, content.get("gaps", ()))
+            gaps, boot = content.get("gaps", ()), content.get("boot", "")
+            return LastRun(seen_at, has_shut_down, missing_since, gaps, boot)
         except (OSError, ValueError, TypeError, LookupError):
             return None
 
@@ -60,6 +72,7 @@ class LastRunFile:
                 "missing_since": run.missing_since,
             }
             | ({"gaps": run.gaps} if run.gaps else {})
+            | ({"boot": run.boot} if run.boot else {})
         )
         if text != self._written or not self._path.exists():
             replace_file(self._path, text + "\n")

@@ -25,6 +25,7 @@ class Part(TypedDict):
     reason: NotRequired[str]  # why the alert fires or was resolved
     is_reminder: NotRequired[bool]
     was_missed: NotRequired[bool]  # it began and ended before the channel could be reached
+    still_open: NotRequired[str]  # in a resolution, the rule of an open alert about the same thing
     is_own_view: NotRequired[bool]  # it comes from a machine without a majority
     cause: NotRequired[dict[str, str]]  # {rule, kind, name} of the alert that explains it
     id: NotRequired[str]  # the same whenever any agent sends this notification again

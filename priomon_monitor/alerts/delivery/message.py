@@ -6,6 +6,7 @@ import re
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from hashlib import blake2b
+from typing import TYPE_CHECKING
 from urllib.parse import quote, urlencode
 
 from priomon_core.alerting.delivery import Notification
@@ -19,6 +20,9 @@ from priomon_monitor.alerts.notices import subject_json
 from priomon_monitor.alerts.wording import Reason
 from priomon_monitor.clock import system_time
 from priomon_node.settings.rules import CLUSTER_DOWN, Rule, severity_rank
+
+if TYPE_CHECKING:
+    from priomon_monitor.alerts.evaluation.lifecycle import Alert
 
 MAX_LINES = 20  # the most alerts that the text of a message lists
 MAX_TEXT_BYTES = 4000  # of one alert
@@ -43,6 +47,7 @@ PREFIXES = {
     Kind.MISSED: "Missed: ",
     Kind.REMINDER: "Reminder: ",
 }
+STILL_OPEN = "Still open: "  # replaces "Resolved: " while another alert about the thing fires
 
 
 def compose_message(parts: Iterable[Part], cluster: str, sender: str, url: str) -> Message:
@@ -86,8 +91,9 @@ def _clean_text(text: str) -> str:
     )
 
 
-def _worst_first(part: Part) -> tuple[bool, int, str, str]:
-    return part["state"] != "firing", -severity_rank(part["severity"]), part["node"], part["text"]
+def _worst_first(part: Part) -> tuple[bool, bool, int, str, str]:
+    rank = -severity_rank(part["severity"])
+    return part["state"] != "firing", "still_open" not in part, rank, part["node"], part["text"]
 
 
 def _subject_url(page_url: str, part: Part) -> str:
@@ -102,7 +108,10 @@ def _title(parts: Sequence[Part]) -> str:
     """Return the title for sorted alerts. Resolutions are counted apart from firing alerts."""
     leading = [part for part in parts if part["state"] == parts[0]["state"]]
     summary = _summarize(leading) if len(leading) > 1 else ""
-    counts = {"more": 0 if summary else len(leading) - 1, "resolved": len(parts) - len(leading)}
+    rest = parts[len(leading) :]
+    still_open = sum("still_open" in part for part in rest)
+    more = still_open + (0 if summary else len(leading) - 1)
+    counts = {"more": more, "resolved": len(rest) - still_open}
     others = ", ".join(f"{count} {word}" for word, count in counts.items() if count)
     title = summary or _headline(parts[0])
     return f"{title} (and {others})" if others else title
@@ -113,6 +122,8 @@ def _summarize(parts: Sequence[Part]) -> str:
     worst, count = parts[0], len(parts)
     if all(part.get("was_missed") for part in parts):
         return f"Missed: {count} alerts began and ended before they could be sent"
+    if "still_open" in worst:
+        return ""
     if worst.get("is_reminder"):
         return f"Reminder: {count} alerts are still firing"
     if all(part["rule"] == DOWN for part in parts):
@@ -128,7 +139,7 @@ def _headline(part: Part) -> str:
     """Return an alert's title without the reason after its colon: "shop is down", for a phone."""
     title = part.get("title") or part["text"]
     # Colons in a prefix such as "Resolved: ", or in a name, do not count.
-    start = max(len(prefix) for prefix in PREFIXES.values() if title.startswith(prefix))
+    start = max(len(each) for each in (*PREFIXES.values(), STILL_OPEN) if title.startswith(each))
     names = (part["node"], part["subject"]["name"] if "subject" in part else "")
     ends = [title.index(name, start) + len(name) for name in names if name in title[start:]]
     start = max(ends, default=start)
@@ -179,8 +190,11 @@ def make_refusal_notice(parts: Sequence[Part]) -> Part:
     return notice
 
 
-def describe(item: Notification, unix_now: float) -> Part:
-    """Return the part of a message for one notification."""
+def describe(item: Notification, unix_now: float, other: Alert | None = None) -> Part:
+    """Return the part of a message for one notification.
+
+    `other` is an open alert about the same thing. The end of an incident then is no all-clear.
+    """
     kind, incident, episode, receipt = item
     rule, subject = Incident.parse(incident)
     # Receivers identify an alert by its severity too, so a resolution repeats what they were sent.
@@ -190,8 +204,10 @@ def describe(item: Notification, unix_now: float) -> Part:
         title = episode.problem or f"The alert {rule} is firing on {subject.node or subject.name}"
         sentences = [episode.details, f"Since {_format_time(since, unix_now)}."]
     else:
-        title, sentences = _describe_end(item, since, unix_now)
-    if rule != CLUSTER_DOWN:  # which is always reported afterwards
+        title, sentences = _describe_end(item, since, unix_now, other)
+    if other is not None and kind == Kind.RESOLVED:
+        title, sentences = STILL_OPEN + other.title, [f"Another alert has ended: {title}."]
+    elif rule != CLUSTER_DOWN:  # which is always reported afterwards
         title = PREFIXES[kind] + title
     default_reason = Reason.CONDITION if episode.is_firing else Reason.RECOVERED
     part: Part = {
@@ -216,6 +232,8 @@ def describe(item: Notification, unix_now: float) -> Part:
         part["former_severity"] = former
     if kind == Kind.MISSED:
         part["was_missed"] = True
+    if other is not None:
+        part["still_open"] = other.rule.name
     if episode.is_own_view:
         part["is_own_view"] = True
     if episode.cause:
@@ -224,7 +242,9 @@ def describe(item: Notification, unix_now: float) -> Part:
     return part
 
 
-def _describe_end(item: Notification, since: int, unix_now: float) -> tuple[str, list[str]]:
+def _describe_end(
+    item: Notification, since: int, unix_now: float, other: Alert | None
+) -> tuple[str, list[str]]:
     """Return the title and the further sentences for an incident that has ended."""
     kind, incident, episode, _ = item
     rule, subject = Incident.parse(incident)
@@ -237,7 +257,8 @@ def _describe_end(item: Notification, since: int, unix_now: float) -> tuple[str,
     duration = format_duration(max(0, min(episode.ended, MAX_UNIX_SECONDS) - since))
     if kind == Kind.MISSED and episode.problem:
         period = f"It began at {_format_time(since, unix_now)} and lasted {duration}."
-        return episode.problem, [period, f"Resolved: {title}.", episode.details]
+        outcome = f"Resolved: {title}." if other is None else f"{STILL_OPEN}{other.title}."
+        return episode.problem, [period, outcome, episode.details]
     if rule in (DOWN, CUT_OFF) and episode.reason == Reason.RECOVERED:
         began = f"The outage began at {_format_time(since, unix_now)}."
         return f"{title} after {duration}", [episode.details, began]

@@ -33,7 +33,9 @@ SENTENCE_START = re.compile(r"\A(?:an?|its?|no|the|nothing|waiting|confirming)(?
 
 def message_level(message: Message) -> str:
     """Return "critical", "warning" or "resolved", for the worst alert of a message."""
-    return message["severity"] if message["state"] == "firing" else "resolved"
+    if message["state"] == "firing":
+        return message["severity"]
+    return "warning" if any("still_open" in part for part in message["alerts"]) else "resolved"
 
 
 def message_urgency(message: Message) -> str:

@@ -299,7 +299,14 @@ class AlertEvaluator:
             alert = self.alerts.get(key)
             if alert and alert.state != "pending" and _is_new_or_worse(alert, previous.get(key)):
                 event, fields = self.texts.log_event(key, alert, self._observations.get(key))
+                if key not in previous and self._is_old_news(key):
+                    fields["fired"] = "earlier"
                 self._report(event, **fields)
+
+    def _is_old_news(self, key: str) -> bool:
+        """Return whether other agents reported an open incident before this one started."""
+        is_open = key in self.ledger.firing
+        return is_open and self.ledger.episode_stamp(key).at < self._agent.started_ns
 
     def _problems(self) -> Iterator[str]:
         yield from self.observer.failures()

@@ -49,6 +49,7 @@ class Alert:
     not_before: int | None = None  # see `Holds.not_before`
     resolves: str = ""  # see `Holds.resolves`
     threshold: float | None = None  # see `Holds.threshold`
+    ended_before_restart: bool = False  # whether this agent saw the end just before it restarted
 
     @property
     def subject(self) -> Subject:
@@ -179,6 +180,7 @@ class SavedAlerts(NamedTuple):
                 last_held=saved_at + alert.last_held,
                 observed=saved_at + alert.observed_since,
                 ended=saved_at + alert.ended_at,
+                ended_before_restart=alert.state == "resolved" and now - saved_at <= MAX_GAP_NS,
             )
             for incident, alert in self.alerts.items()
         }

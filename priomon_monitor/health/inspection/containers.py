@@ -184,8 +184,8 @@ class _EngineReader:
                 restarts=track_restarts(previous, int(count), current.created, 0)
             )
         elif orchestrators.SWARM_SERVICE in current.labels:
-            if current.state == "exited" and self._has_moved(current):
-                return Service(name, current, Verdict(State.OK, "has moved to another machine"))
+            if current.state == "exited" and (fate := self._describe_replacement(current)):
+                return Service(name, current, Verdict(State.OK, fate))
             if now - current.created < MAX_LOOP_UPTIME_SECONDS:
                 earlier = []
                 for task in containers[1:]:
@@ -238,19 +238,24 @@ class _EngineReader:
             return bool(lookup(event, "Actor", "Attributes", "exitCode") == "0")
         return False
 
-    def _has_moved(self, task: Container) -> bool:
-        """Return whether Swarm runs a task's replacement elsewhere. Only a manager knows that."""
+    def _describe_replacement(self, task: Container) -> str:
+        """Return why the last task of a Swarm replica on this machine no longer counts, or ""."""
         slot = orchestrators.swarm_slot(task)
+        if slot is None:
+            return ""  # a global service never moves
         service = task.labels[orchestrators.SWARM_SERVICE]
         filters = _encode_filters({"service": [service], "desired-state": ["running"]})
-        with suppress(ReadError):
-            return slot is not None and any(
-                lookup(other, "Slot") == slot
-                and lookup(other, "Status", "State") == "running"
-                and lookup(other, "Status", "ContainerStatus", "ContainerID") != task.id
-                for other in self._get(f"/tasks?{filters}")
-            )
-        return False
+        try:
+            tasks = self._get(f"/tasks?{filters}")
+        except ReadError:  # only a manager lists tasks; a replacement here would be the last one
+            return "has ended, and Swarm runs no replacement on this machine"
+        has_moved = any(
+            lookup(other, "Slot") == slot
+            and lookup(other, "Status", "State") == "running"
+            and lookup(other, "Status", "ContainerStatus", "ContainerID") != task.id
+            for other in tasks
+        )
+        return "has moved to another machine" if has_moved else ""
 
     def _get(self, target: str) -> Any:
         if self._host.monotonic_time() > self._deadline:

@@ -8,3 +8,10 @@ if (!document.cookie.includes("probe=1")) {
   error.textContent = "This page needs a cookie to log you in. Allow cookies for this address.";
   error.hidden = false;
 }
+
+// Only a link on the page leads to this path. At any other, the form is all there is to see.
+if (location.pathname.endsWith("/login") && history.length > 1) {
+  const wayBack = /** @type {HTMLElement} */ (document.getElementById("way-back"));
+  wayBack.hidden = false;
+  /** @type {HTMLAnchorElement} */ (wayBack.firstChild).hash = location.hash;
+}

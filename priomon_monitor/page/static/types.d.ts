@@ -132,6 +132,10 @@ interface Incident {
   title: string;
   started: number;
   ended: number | null;
+  /** Whether it has ended, but the all-clear has not been sent. */
+  is_recovering: boolean;
+  /** The parts of it in which its condition held. */
+  periods: [start: number, end: number | null][];
   reason: string | null;
   cause: string | null;
   in_maintenance: boolean;

@@ -7,6 +7,7 @@ from math import isinf
 from typing import TYPE_CHECKING
 
 from priomon_core.metrics import ABSENT, Metric
+from priomon_core.state.nat_addresses import FIREWALL, nat_group_of
 from priomon_node.cluster import machines
 from priomon_node.cluster.machines import Machine
 from priomon_node.cluster.readings import finite_value, may_delay, missing_seconds
@@ -48,12 +49,14 @@ def discovery_targets(agent: Agent, port: int) -> list[Json]:
     """
     now = agent.now_ns()
     nodes = [describe_machine(agent, each, now) for each in machines.list_machines(agent)]
-    reachable_routers = {None, *(node["behind"] for node in nodes if node.get("self"))}
+    reachable_routers = {None, FIREWALL, *(node["behind"] for node in nodes if node.get("self"))}
     targets = []
     for node in nodes:
         if node["state"] in DOWN_STATES or node["behind"] not in reachable_routers:
             continue
         host, _, _ = node["address"].rpartition(":")
+        if nat_group_of(host.strip("[]")) is not None:  # its own address is not known
+            continue
         labels = {"instance": node["name"]} | _tag_labels(node)
         targets.append({"targets": [f"{host}:{port}"], "labels": labels})
     return targets

@@ -7,6 +7,7 @@ import pytest
 
 from priomon_node.probes.prober import Prober
 from priomon_node.probes.result import Cause, Certificate, ProbeResult
+from tests.monitor.alerts.site import NAMES, Site
 from tests.support.fake_host import item
 from tests.support.programs import ALERTS, CHECKS, HEALTH, Cluster
 
@@ -155,3 +156,29 @@ def test_alert_outlasts_a_restart_of_a_machine_that_samples_rarely(rule, kind):
 
 def test_disabled_metric_is_not_awaited_for_ever():
     restart_during("not_measured", MissingFile, interval=45, names=["nas"], disable="cpu")
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("is_suspended", [True, False])
+def test_machine_that_has_missed_over_a_week_sends_no_old_resolution(is_suspended):
+    with Site() as site:
+        site.start(*NAMES)
+        site.set_memory(99)
+        site.wait(40)
+        site["n2"].suspend() if is_suspended else site.crash("n2")
+        site.isolate("n2")
+        site.set_memory(10)
+        site.wait(100)
+        for _ in range(2):  # the others never miss a week
+            for name in NAMES[:2]:
+                site[name].suspend()
+            site.wait(4 * 86_400)
+            for name in NAMES[:2]:
+                site[name].resume()
+            site.wait(20)
+        site.isolate()
+        site["n2"].clock_error = 0 if is_suspended else -8 * 86_400
+        site["n2"].resume() if is_suspended else site.start("n2")
+        site.wait(150)
+        states = [part["state"] for part in site.channel.alerts if part["rule"] == "memory_full"]
+        assert states == ["firing", "resolved"]

@@ -92,6 +92,8 @@ def test_each_occurrence_of_an_incident_has_its_own_row(site):
                 "title": "it is broken",
                 "started": NOW - 900,
                 "ended": NOW - 800,
+                "is_recovering": False,
+                "periods": [(NOW - 900, NOW - 800)],
                 "reason": "recovered",
                 "cause": None,
                 "in_maintenance": False,

@@ -287,6 +287,7 @@ def test_outage_is_reported_only_if_no_machine_was_running(
     harness.wait(120)
     asyncio.run(harness.history.write())
     harness.history._archive.close()  # the power fails
+    monkeypatch.setattr("priomon_monitor.history.service.read_boot_id", lambda: "the next boot")
     harness.wait(50)
     harness.restart()
     harness.agent.started_ns = harness.agent.now

@@ -25,15 +25,18 @@ def settings():
 def test_setting_is_changed_shown_and_unset(settings):
     changed = settings("public_url", "HTTPS://example.org/monitor/")
     assert changed.stdout == "public_url is now https://example.org/monitor\n"
-    settings("status_notice", "Störung:\r\n  we are on it")
-    assert settings("status_notice").stdout == "Störung: we are on it\n"
+    settings("status_notice", "Störung:\r\n  we are on it 👩\u200d💻")
+    assert settings("status_notice").stdout == "Störung:\nwe are on it 👩💻\n"
     assert settings().stdout.splitlines()[:2] == [
         "public_url     https://example.org/monitor",
         "status_title   not set. The heading of the public status page.",
     ]
     assert settings("public_url", "--unset").stdout == "public_url is not set\n"
     values = json.loads(settings("--json").stdout)["settings"]
-    assert (values["public_url"], values["status_notice"]) == ("", "Störung: we are on it")
+    assert (values["public_url"], values["status_notice"]) == (
+        "",
+        "Störung:\nwe are on it 👩\u200d💻",
+    )
     assert "public_url: expected a URL such as" in settings("public_url", "example.org").stderr
 
 

@@ -291,3 +291,25 @@ def test_storage_is_missing_when_no_file_system_can_be_read(
 def test_file_systems_on_raw_flash_are_measured() -> None:
     mounts = parse_mounts("30 1 0:17 / /data rw - ubifs ubi0:data rw")
     assert group_mount_points(mounts, "nodev\tubifs\n") == [["/data"]]
+
+
+def test_tmpfs_counts_only_if_fstab_names_it(machine, monkeypatch):
+    mounts = (
+        f"{HARDENED}35 28 0:51 / /run rw - tmpfs t rw\n36 28 0:52 / /my\\040ram rw - tmpfs t rw"
+    )
+    machine({"etc/fstab": "# tmpfs /run tmpfs rw\n\ntmpfs\t/my\\040ram/ tmpfs\r\n"})
+    disks = Disks(monkeypatch, machine, mounts, {"/": 1, "/var": 2, "/run": 100, "/my ram": 99})
+    assert disks.storage.read(0)["storage"] == 99
+
+
+@pytest.mark.parametrize(
+    ("root", "options", "is_broken"),
+    [("ro", "errors=remount-ro", True), ("ro", "ro,noatime", False), ("rw", "defaults", False)],
+)
+def test_disk_that_turned_read_only_before_a_sandboxed_start_is_reported(
+    machine, monkeypatch, root, options, is_broken
+):
+    machine({"etc/fstab": f"UUID=1 /srv btrfs {options} 0 0\n"})
+    mounts = f"22 1 8:1 / / {root} - ext4 /dev/sda1 rw\n23 22 8:2 / /srv ro - btrfs /dev/sdb1 ro\n"
+    readings = Disks(monkeypatch, machine, mounts, {"/": 30}).storage.read(0)
+    assert ("read-only" in readings.get("storage_srv", "")) == is_broken

@@ -8,7 +8,7 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_core.state.identity import Address
-from priomon_core.state.nat_addresses import hashed_address, nat_address
+from priomon_core.state.nat_addresses import nat_address
 from priomon_node.network import address_tracker
 from priomon_node.network.address_tracker import AddressTracker
 from priomon_node.network.nat import NatProbe
@@ -86,7 +86,7 @@ def machine_with(virtual_loop, monkeypatch):
         ([(Address("10.9.9.9", 7946), False, True)], OWN, 1),  # another address of this machine
         ([FORWARDED, ELSEWHERE], OWN, 1),
         ([BLOCKED, BLOCKED, FORWARDED], nat_address(ROUTER.host, OWN), 3),
-        ([(None, False, False)], hashed_address("me", 7946), 3),
+        ([(None, False, False)], nat_address(OWN.host, OWN), 3),
     ],
 )
 def test_address_that_most_peers_reach_is_announced(machine_with, reports, address, rounds):

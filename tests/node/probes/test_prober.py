@@ -8,6 +8,7 @@ import socket
 import ssl
 import threading
 from contextlib import ExitStack
+from threading import Event
 
 import pytest
 
@@ -381,6 +382,21 @@ def test_fallback_resolves_only_the_names_that_dns_does_not(serve, hosts):
 
     assert [cause_of(host) for host in ("db", "web", "dv")] == [None, None, Cause.UNKNOWN_HOST]
     assert cause_of("db", lambda _: "forbidden") == Cause.BLOCKED
+
+
+def test_member_is_reached_while_dns_does_not_answer(serve, monkeypatch):
+    port, answered, look_up = serve().server_port, Event(), socket.getaddrinfo
+
+    def hang_on_names(host, *arguments, **options):
+        assert host in ("127.0.0.1", b"127.0.0.1") or answered.wait(2 * WAIT_SECONDS)
+        return look_up("127.0.0.1", *arguments, **options)
+
+    monkeypatch.setattr(socket, "getaddrinfo", hang_on_names)
+    monkeypatch.setattr("priomon_node.probes.connector.MEMBER_LOOKUP_SECONDS", 0.01)
+    prober = Prober(parse_target(f"db:{port}"), WAIT_SECONDS, fallback={"db": "127.0.0.1"}.get)
+    result = asyncio.run(prober.probe(None))
+    answered.set()
+    assert result.cause is None
 
 
 # The address guard

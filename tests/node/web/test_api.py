@@ -16,6 +16,7 @@ from priomon_core.cluster.members import Member
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address, Identity
+from priomon_core.state.nat_addresses import hashed_address, nat_address
 from priomon_node.cluster.diagnosis import NO_ANSWER_CAUSES
 from priomon_node.cluster.views import describe_agent, describe_capacity, describe_nodes
 from priomon_node.features import installed_features
@@ -136,14 +137,19 @@ def test_service_discovery_omits_machines_behind_other_routers(
 
 def test_service_discovery_lists_live_nodes(agent: Any) -> None:
     agent.add_node(Identity("six", 2, Address("fd00::6", 7946)), 3, ((0, 10),))
+    agent.add_node(
+        Identity("nas", 2, nat_address("10.0.0.9", Address("10.0.0.9", 1))), 3, ((0, 1),)
+    )
+    agent.add_node(Identity("unknown", 2, hashed_address("unknown", 1)), 3, ((0, 10),))
     program = fake_program(agent)
     program.http = Address("0.0.0.0", 7950)
     app = fake_app(program)
     found = {each["labels"]["instance"]: each["targets"] for each in ask(app, "/v1/http_sd")[2]}
+    assert found.pop("nas") == ["10.0.0.9:7950"]  # behind its own firewall
     assert found == {"a/b": ["10.0.0.1:7950"], "me": ["10.0.0.1:7950"], "six": ["[fd00::6]:7950"]}
     assert [
         each["targets"][0].rpartition(":")[2] for each in prometheus.discovery_targets(agent, 9100)
-    ] == ["9100"] * 3
+    ] == ["9100"] * 4
 
 
 def test_metrics_endpoint_serves_prometheus_format(app: App) -> None:

@@ -127,6 +127,7 @@ class Cluster(VirtualNetwork):
         """Kill an agent but not its machine, which then replies with "port unreachable"."""
         self.closed.add(self[name].address)
         self.crash(name)
+        self[name].boots -= 1
 
     def power_cycle(self, *names):
         """Crash all agents, and start these. By default, start those that were running."""

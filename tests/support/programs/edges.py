@@ -16,6 +16,7 @@ from priomon_monitor.alerts.delivery import dispatcher
 from priomon_monitor.checks import service as check_service
 from priomon_monitor.health import wiring as health_wiring
 from priomon_monitor.health.inspection import runner as inspection_runner
+from priomon_monitor.history import service as history_service
 from priomon_node import agent, measure, run
 from priomon_node.client import http_client
 from priomon_node.cluster.data_usage import DataUsage
@@ -120,6 +121,7 @@ def _replace_hardware():
         (storage, "stat_filesystem", stat_filesystem),
         (samples, "collector_classes", lambda: [SteadyLoad, Memory, storage.Storage]),
         (samples, "this_machine", lambda *_: current_host.get().collectors),
+        (history_service, "read_boot_id", lambda: f"boot {current_host.get().boots}"),
         (health_wiring, "Host", lambda *_: current_host.get().hardware),
     ]
 

@@ -50,6 +50,7 @@ class Host:
         self.address = address
         self.settings = {}
         self.clock_error = self.boot_time = 0.0
+        self.boots = 0
         self.folder = cluster.folder / name
         self.key_file = self.folder / "cluster.key"
         self.state_dir = self.folder / "state"
@@ -80,6 +81,7 @@ class Host:
     def crash(self):
         """Cut the power: the agent neither announces that it leaves nor saves anything."""
         self._paused_timers = []
+        self.boots += 1
         self.run(self._crash())
 
     def reload(self, **settings):

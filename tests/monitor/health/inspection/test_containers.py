@@ -310,6 +310,11 @@ def test_crashed_swarm_task_is_failing_unless_it_was_replaced_elsewhere(host, sl
     assert host.inspect()["shop.1"][0] == expected
 
 
+def test_swarm_worker_leaves_an_ended_task_to_the_machine_that_replaces_it(host):
+    serve_all(host, task(host, DAY))
+    assert host.inspect()["shop.1"][0] == "ok"
+
+
 def test_kubernetes_container_is_one_item_with_the_restart_count_of_its_pod(host):
     def container(name, count, age, state="running", pod="db-0"):
         labels = {

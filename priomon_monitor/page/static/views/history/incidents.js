@@ -33,7 +33,8 @@ const ENDINGS = new Map(
 );
 
 /** @param {Incident} incident */
-export const durationOf = ({ started, ended }) => (ended ?? agentTime()) - started;
+export const durationOf = ({ periods }) =>
+  periods.reduce((sum, [start, end]) => sum + (end ?? agentTime()) - start, 0);
 
 /**
  * @param {Incident} incident
@@ -74,10 +75,18 @@ export function groupIncidents(incidents) {
  * Return the second line of an incident's row, which may be empty.
  * @param {Incident} incident
  */
-function describeContext({ in_maintenance: isPlanned, effects = [], reason }) {
+function describeContext({
+  in_maintenance: isPlanned,
+  is_recovering: isRecovering,
+  effects = [],
+  periods,
+  reason,
+}) {
   const names = [...new Set(effects.map(({ subject }) => subject.name))].sort();
   const phrases = [
+    isRecovering && "Recovering",
     isPlanned && "Planned",
+    periods.length > 1 && `Occurred ${periods.length} times`,
     names.length > 0 && `Affected ${names.join(", ")}`,
     ENDINGS.get(reason ?? ""),
   ];
@@ -114,7 +123,7 @@ export function useOutages(about, period, rules) {
   const { incidents = [] } = useIncidents(about, period);
   return incidents
     .filter(({ rule }) => rules.includes(rule))
-    .map(({ started, ended }) => [started, ended ?? Infinity]);
+    .flatMap(({ periods }) => periods.map(([start, end]) => [start, end ?? Infinity]));
 }
 
 /**
