@@ -14,6 +14,7 @@ from priomon_results.comparison.tolerances import compared_measures
 from priomon_results.comparison.trade import weigh_change
 from priomon_results.formatting import format_bytes, format_percent, format_seconds
 from priomon_results.measure.built_in import CRASH_ENTRIES
+from priomon_results.measure.caveats import UNDELIVERED
 from priomon_results.overview.run import list_faults, list_warnings
 from priomon_results.overview.tables import overview_rows
 from priomon_sim.cli.main import main
@@ -301,3 +302,8 @@ def test_nodes_that_crash_together_stay_one_group_if_only_some_restart():
     ]
     [group] = sim.run(nodes=5, duration="3 s", faults=faults).fault_groups
     assert (group["count"], group["ended"]) == (3, 1)
+
+
+def test_updates_do_not_count_as_lost_because_all_nodes_crashed_later():
+    summary = run({"kind": "crash", "at": 10, "nodes": SMALL["nodes"]}, duration=12).summary
+    assert summary["coverage_final"] == 0 and not UNDELIVERED.applies(summary)
