@@ -13,8 +13,9 @@ from typing import Any, NamedTuple
 
 from priomon_core.metrics import Metric
 from priomon_sim.engine.group_machines import find_group_machines
+from priomon_sim.engine.recordings import load_trace
 from priomon_sim.engine.true_values import draw_phases
-from priomon_sim.engine.workload import create_rows, load_trace
+from priomon_sim.engine.workload import create_rows
 from priomon_sim.scenario.groups import derive_seed
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.workload import Series, Workload

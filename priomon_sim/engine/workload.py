@@ -9,8 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from functools import cache, lru_cache
-from pathlib import Path
+from functools import cache
 from random import Random
 from typing import Any, NamedTuple
 
@@ -21,11 +20,9 @@ from priomon_core.metrics import Metric
 from priomon_results.formatting import format_duration, format_number
 from priomon_sim.engine.group_machines import assign_group_replays, find_group_machines
 from priomon_sim.engine.recorded_machines import assign_replays, reorder_machines
-from priomon_sim.inputs.copies import hash_file
-from priomon_sim.inputs.folders import list_data_files
-from priomon_sim.inputs.trace import Trace, read_trace
+from priomon_sim.engine.recordings import load_trace
+from priomon_sim.inputs.trace import Trace
 from priomon_sim.inputs.trace_clock import align_machines
-from priomon_sim.inputs.trace_columns import Columns
 from priomon_sim.inputs.trace_pauses import close_pauses, mark_filled, remove_marks
 from priomon_sim.inputs.trace_reading import list_names
 from priomon_sim.scenario.document import Scenario
@@ -37,17 +34,10 @@ from priomon_sim.scenario.workload import (
     Synthetic,
     Workload,
 )
-from priomon_sim.scenario.workload import Trace as TraceSettings
 
 SPARE_ROWS = 2  # a run starts and ends in the middle of a row
-CACHED_TRACES = 8
 SMALL_SHARE = 0.5  # of a recording; if all seeds replay less, a note says so
 COARSE_SAMPLES_PER_ROW = 3  # from which a note says that a recording flatters the filter
-# With `whole_file: false`, releases up to 0.13.0 read only these lines of a larger recording.
-LARGE_FILE_BYTES, LARGE_FILE_MAX_LINES = 50_000_000, 100_000
-GZIP_RATIO = 5  # which they assumed
-# The peak memory for a recording: for each row of its longest machine, and for each machine.
-ROW_BYTES, MACHINE_BYTES = 55, 2000
 
 
 class WorkloadRows(NamedTuple):
@@ -130,64 +120,6 @@ def create_rows(
         machines = (trace.nodes[replay % len(trace.nodes)] for replay in replays)
         summary["replayed_machines"] = dict(sorted(zip(names, machines, strict=True)))
     return WorkloadRows(series, step, notes, summary)
-
-
-def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:
-    """Return a scenario's recording. A process parses it only once. Raises `PriomonError`."""
-    columns, path = workload.columns, scenario.locate(workload.path)
-    given = columns.metrics if columns else {}
-    scale = 1.0 if scenario.measured else None  # agents have recorded in the metrics' units
-    sources = {
-        name: Columns(each.columns or (), each.scale or scale, each.counter)
-        for name, each in given.items()
-    }
-    metrics = scenario.enabled_metrics()
-    is_cut = scenario.is_earlier_copy and not workload.whole_file and _is_large(path)
-    return _parse_trace(
-        path,
-        hash_file(path),
-        tuple((metric.name, metric.unit, sources.get(metric.name)) for metric in metrics),
-        LARGE_FILE_MAX_LINES if is_cut else None,
-        time="time_s" if columns is None else columns.time,
-        node=None if columns is None else columns.node,
-        gaps=workload.gaps,
-        separator=workload.separator,
-        join_files=workload.join_files,
-        needs_times=workload.every in (None, AS_RECORDED),
-        may_guess=scenario.is_earlier_copy,
-    )
-
-
-def estimate_recording_memory(scenario: Scenario) -> int:
-    """Estimate the bytes that reading and aligning a scenario's recordings take at their peak."""
-    workloads = scenario.list_workloads().values()
-    traces = [load_trace(scenario, each) for each in workloads if isinstance(each, TraceSettings)]
-    lengths = [len(rows) for trace in traces for rows in trace.series]
-    return ROW_BYTES * max(lengths, default=0) + MACHINE_BYTES * len(lengths)
-
-
-@lru_cache(maxsize=CACHED_TRACES)
-def _parse_trace(
-    path: Path,
-    content_hash: str,  # an edited file is parsed again
-    metrics: tuple[tuple[str, str, Columns | None], ...],
-    max_lines: int | None,
-    **options: Any,
-) -> Trace:
-    sources = {name: columns for name, _, columns in metrics}
-    units = {name: unit for name, unit, _ in metrics}
-    trace = read_trace(path, sources, units=units, max_lines=max_lines, **options)
-    if max_lines is None:
-        return trace
-    part = "the start of each file was" if path.is_dir() else f"its first {max_lines:,} lines were"
-    note = f"as in the stored run, at most {part} read"
-    return replace(trace, notes=[*trace.notes, note])
-
-
-def _is_large(path: Path) -> bool:
-    files = list_data_files(path) if path.is_dir() else [path]
-    sizes = (file.stat().st_size * (GZIP_RATIO if file.suffix == ".gz" else 1) for file in files)
-    return sum(sizes) > LARGE_FILE_BYTES
 
 
 def synthetic_series(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import mmap
+import os
 import weakref
 from collections.abc import Iterable
 from contextlib import suppress
@@ -32,11 +33,19 @@ class Rows(Protocol):
 class Spill:
     """A growing sequence of floats. Its file has no name, and goes with the last reference."""
 
-    def __init__(self) -> None:
-        self._file = SpooledTemporaryFile(MEMORY_BYTES)  # noqa: SIM115
+    def __init__(self, inherited: Any = None) -> None:
+        self._file: Any = (
+            os.fdopen(inherited.detach(), "rb") if inherited else SpooledTemporaryFile(MEMORY_BYTES)  # noqa: SIM115
+        )
         self._length = 0
         self._room = MEMORY_BYTES // FLOAT_BYTES  # for `keep`
         self.close = weakref.finalize(self, _close, self._file)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Let a worker process that is being started `map` the same file."""
+        from multiprocessing.reduction import DupFd
+
+        return Spill, (DupFd(self._file.fileno()),)
 
     def write(self, arrays: Iterable[Floats]) -> int:
         """Append arrays, and return the position of their first number. Raises `TraceError`."""
@@ -74,7 +83,7 @@ class Spill:
         return mmap.mmap(self._file.fileno(), 0, access=mmap.ACCESS_READ)
 
 
-def _close(file: SpooledTemporaryFile[bytes]) -> None:
+def _close(file: Any) -> None:
     with suppress(OSError):  # on a full disk, closing tries to write again
         file.close()
 

@@ -148,9 +148,12 @@ class ProcessPool(WorkerPool[T, R]):
             self._idle.put(None)
 
     def _start_worker(self) -> tuple[BaseProcess, Connection]:
+        from priomon_sim.engine.recordings import list_parsed
+
         context = get_context("forkserver") if _has_fork_server() else get_context("spawn")
         parent_end, child_end = context.Pipe()
-        process = context.Process(target=serve_tasks, args=(child_end, self.work), daemon=True)
+        arguments = child_end, self.work, list_parsed()
+        process = context.Process(target=serve_tasks, args=arguments, daemon=True)
         with self._starting, fixed_for_children():
             process.start()
         child_end.close()
@@ -207,10 +210,13 @@ def compute_all(work: Callable[[T], R], tasks: Sequence[T], jobs: int) -> Iterat
             ) from error
 
 
-def serve_tasks(pipe: Connection, work: Callable[[Any], Any]) -> None:
+def serve_tasks(pipe: Connection, work: Callable[[Any], Any], traces: Any = ()) -> None:
     """Run a worker's main loop until the pipe closes, as it does when the parent dies."""
+    from priomon_sim.engine.recordings import adopt_parsed
+
     # Ctrl-C reaches the whole process group, but only the parent should handle it.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
+    adopt_parsed(traces)
     with suppress(EOFError, OSError):
         while True:
             try:

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import priomon_sim as sim
-from priomon_sim.engine import workload
+from priomon_sim.engine import recordings
 from priomon_sim.runner.building.replicas import plan_cluster
 from tests.support import bare
 
@@ -45,7 +45,7 @@ def test_random_windows_cover_the_recording_and_keep_machines_together(path):
 
 
 def test_recording_is_parsed_once_until_it_is_edited(path, monkeypatch):
-    monkeypatch.setattr(workload, "read_trace", reader := Mock(wraps=workload.read_trace))
+    monkeypatch.setattr(recordings, "read_trace", reader := Mock(wraps=recordings.read_trace))
     for seed in 1, 2:
         plan_cluster(load(path, seed))
     assert reader.call_count == 1

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 import priomon_sim as sim
-from priomon_sim.engine import workload
+from priomon_sim.engine import recordings
 from priomon_sim.inputs import csv_file, csv_table, spill, trace_rows, trace_store
 from priomon_sim.inputs import trace as traces
 from priomon_sim.inputs.progress import show_status
@@ -97,7 +97,7 @@ def test_replay_from_the_disk_equals_that_from_memory(tmp_path, use_disk, random
         (tmp_path / name).write_text("time,host,cpu,memory,network,storage\n" + rows)
 
     def replay():
-        workload._parse_trace.cache_clear()
+        recordings._parsed.clear()
         trace = {"kind": "trace", "path": tmp_path, "random_window": random_window}
         plan = plan_cluster(sim.load(nodes=7, duration=70, workload=trace))
         return np.array(plan.series).tolist(), plan.notes
@@ -107,7 +107,26 @@ def test_replay_from_the_disk_equals_that_from_memory(tmp_path, use_disk, random
     assert replay() == expected
 
 
-def test_memory_does_not_grow_with_the_machines_rows(tmp_path, monkeypatch):
+@pytest.mark.linux
+def test_workers_of_a_sweep_get_the_recording_that_it_has_parsed(tmp_path, monkeypatch, use_disk):
+    def sweep(jobs):
+        recordings._parsed.clear()
+        trace = {"kind": "trace", "path": write_tidy(tmp_path / "t.csv", 3, 30)}
+        grid = {"gossip.fanout": [1, 2]}
+        result = sim.sweep(nodes=3, duration=5, workload=trace, grid=grid, seeds=1, jobs=jobs)
+        return list(result.runs["bytes per node"])
+
+    def read_other_values(path, *arguments, **options):  # which a worker could not get by itself
+        return read_trace(write_tidy(tmp_path / "other.csv", 1, 2), *arguments, **options)
+
+    true = sweep(1)
+    use_disk()
+    monkeypatch.setattr(recordings, "read_trace", read_other_values)
+    assert sweep(2) == sweep(1) != true
+
+
+@pytest.mark.verify
+def test_memory_stays_below_the_size_of_the_numbers(tmp_path, monkeypatch):
     monkeypatch.setattr(spill, "MEMORY_BYTES", 8)
     monkeypatch.setattr(trace_store, "BUFFER_ROWS", 2000)
     monkeypatch.setattr(csv_table, "BLOCK_CHARS", 10_000)

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 import priomon_sim as sim
-from priomon_sim.engine.workload import load_trace
+from priomon_sim.engine.recordings import load_trace
 from priomon_sim.inputs.trace import TraceError
 
 
