@@ -3,7 +3,7 @@
 # A change reaches the other machines in one of three ways:
 #   at once              a CPU alarm, which is critical
 #   with the next round  other changes of CPU (high), memory and network (medium)
-#   within a minute      a moderate change of temperature, which has low priority and is therefore less accurate
+#   within a minute      a temperature that goes back and forth. Its low priority saves traffic, and costs accuracy
 #
 #   python -m priomon_lab cluster scenarios/live-alarms.yaml --strict
 description: Ten real agents with 30% packet loss, four priorities and a crash.
@@ -20,12 +20,12 @@ metrics:
   cpu: {alarm: 80}
   temperature: {unit: °C, bound: 5, priority: low}
 
-# Busy machines that warm up. Network and storage have the default workload, in which storage hardly changes.
+# Busy machines whose temperature fluctuates. Network and storage have the default workload, in which storage hardly changes.
 workload:
   kind: synthetic
   cpu: {model: ornstein-uhlenbeck, mean: 75, deviation: 5, relaxation: 10 s}
   memory: {model: random-walk, deviation: 1.2, low: 20, high: 90}
-  temperature: {model: diurnal, mean: 45, amplitude: 40, period: 4 min, noise: 0.3}
+  temperature: {model: ornstein-uhlenbeck, mean: 60, deviation: 5, relaxation: 1 s}
 
 faults:
   - {kind: crash, at: 20 s, nodes: 1}

@@ -89,6 +89,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "filters": filters.workstation,
         "filters-nezha": filters.nezha,
         "filter-period": filters.with_periods,
+        "jumps": filters.jumps,
         "filter-silence": filter_range.long_silence,
         "filter-fleet": filter_range.nezha,
         "priorities": simulations.priorities,

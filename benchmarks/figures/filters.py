@@ -23,6 +23,12 @@ MEASURES = {
     "cpu: true error p99": "Error p99 (points)",
     DETECTION_TIME: "Detection time (s)",
 }
+JUMP_MEASURES = {
+    "bytes per node": "Sent per node (B/s)",
+    "spike time": "Slowest jump known after (s)",
+    "cpu: mean error": "Mean error (points)",
+}
+VOLATILE = "{kind: trace, path: traces/workstation.csv.gz, random_window: true}"
 # The pictures of filters.yaml have all points, and its tables only these.
 TABULATED_SECONDS = (2, 10)
 TABULATED_BOUNDS = (5, 40)
@@ -36,6 +42,24 @@ def workstation(folder: Path) -> str:
 def with_periods(folder: Path) -> str:
     """Draw the curves of a larger cluster, with and without the filter, and return their points."""
     return _publish(sweep("filter-period", folder), "filter-period")
+
+
+def jumps(folder: Path) -> str:
+    """Draw the curves with and without `jump` for quiet and volatile machines, and their ends."""
+    rows = []
+    for machines, options in (("quiet", []), ("volatile", ["--set", f"workload={VOLATILE}"])):
+        sweep("jumps", folder, shlex.join([*options, "-o", f"{machines}/jumps"]))
+        results = folder / machines / "jumps"
+        publish_picture(results / "plots/sweep-known.svg", f"jumps-{machines}")
+        for point in read_sweep(results).points():
+            axes = point["bytes per node"].axes
+            if axes["gossip.period"] in (1, 10):
+                setting = (
+                    str(axes["metrics.cpu.jump"]).removesuffix(".0"),
+                    f"{axes['gossip.period']:g} s",
+                )
+                rows.append((machines, *setting, *(str(point[name]) for name in JUMP_MEASURES)))
+    return format_table(("Machines", "`jump`", "Period", *JUMP_MEASURES.values()), rows)
 
 
 def find_nezha(day: str = NEZHA_DAY) -> Path | None:

@@ -1,4 +1,4 @@
-"""The part that measures the README's first screen: its picture, three claims and the protocol."""
+"""The part that measures the README's first screen: its picture, its claims and the protocol."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ from typing import Any
 
 import priomon_sim as sim
 from benchmarks.figures.commands import VERDICTS, run_python, simulate
-from benchmarks.figures.pages import publish_picture
+from benchmarks.figures.pages import ROOT, publish_picture
 from benchmarks.tables import format_table
+from priomon_results.formatting import format_bytes
 from priomon_results.measure.overload import is_overloaded
 from priomon_results.measure.summary import Summary
 from priomon_results.measure.traffic_cut import read_cut
@@ -28,11 +29,16 @@ CLUSTER: dict[str, Any] = {
 def first_screen(folder: Path) -> str:
     """Return the picture of the priorities, the table of claims, and what the tree costs."""
     live = run_compose_scenario(folder)
-    small, large = (describe_cut(name, folder) for name in ("demo", "loss20"))
+    small, large = (
+        json.loads(simulate(f"scenarios/{name}.yaml --measure-filter --json", folder))
+        for name in ("demo", "loss20")
+    )
     detection = live["detection"]["seconds"]["t100"]["max"]
     rows = [
         ["Alarms arrive first", describe_priorities(live), "`docker compose up`"],
-        ["The filter cuts traffic", f"{small}; {large}", "`make demo`"],
+        ["Low priority trades accuracy for bytes", describe_low_priority(), "`docker compose up`"],
+        ["The filter cuts traffic", f"{describe_cut(small)}; {describe_cut(large)}", "`make demo`"],
+        ["Means hide a weak side", describe_weak_side(large), "`make demo`"],
         [
             "Crashes are detected",
             f"by every agent, after {detection:.2g} s in one run",
@@ -58,23 +64,49 @@ def run_compose_scenario(folder: Path) -> Summary:
 
 
 def describe_priorities(summary: Summary) -> str:
-    """Return the median reaction times of the three tiers."""
+    """Return the median reaction times of alarms and of routine changes."""
     truth = summary["truth"]
-    alarms, medium, low = (
-        each["reaction_seconds"]["p50"]
-        for each in (truth["alarms"], truth["priorities"]["medium"], truth["priorities"]["low"])
+    alarms, medium = (
+        each["reaction_seconds"]["p50"] for each in (truth["alarms"], truth["priorities"]["medium"])
+    )
+    return f"in {alarms:.2g} s at 30% packet loss; medium priority takes {medium:.2g} s"
+
+
+def describe_low_priority() -> str:
+    """Simulate Compose's scenario with two priorities of the temperature, and return the trade."""
+    traffic, accuracy = [], []
+    for priority in ("low", "medium"):
+        metrics = {"temperature": {"priority": priority}}
+        runs = [
+            sim.run(ROOT / "scenarios/live-alarms.yaml", seed=seed, metrics=metrics, quiet=True)
+            for seed in SEEDS
+        ]
+        traffic.append(median([run.bytes_per_node_per_second for run in runs]))
+        accuracy.append(median([run.truth["metrics"]["temperature"]["accuracy"] for run in runs]))
+    return (
+        f"a fluctuating temperature saves {1 - traffic[0] / traffic[1]:.0%} of all traffic, and is "
+        f"accurate {accuracy[0]:.0%} of the time instead of {accuracy[1]:.0%} (simulated)"
+    )
+
+
+def describe_weak_side(summary: Summary) -> str:
+    """Return a run's least accurate metric, and the traffic of its busiest node."""
+    metrics = summary["truth"]["metrics"]
+    accuracy, name = min((each["accuracy"], name) for name, each in metrics.items())
+    busiest, mean = (
+        format_bytes(summary[key])
+        for key in ("busiest_node_bytes_per_second", "bytes_per_node_per_second")
     )
     return (
-        f"in {alarms:.2g} s at 30% packet loss; medium priority takes {medium:.2g} s, "
-        f"and low priority {low:.2g} s"
+        f"among those {summary['nodes']:,}, `{name}` is accurate only {accuracy:.0%} of the time, "
+        f"and the busiest node sends {busiest}/s against a mean of {mean}/s"
     )
 
 
-def describe_cut(name: str, folder: Path) -> str:
-    """Simulate a shipped scenario with and without the filter, and return what differs."""
-    summary = json.loads(simulate(f"scenarios/{name}.yaml --measure-filter --json", folder))
+def describe_cut(summary: Summary) -> str:
+    """Return what differs between a run and its twin without the filter."""
     if (cut := read_cut(summary)) is None:
-        raise RuntimeError(f"the traffic cut of {name} was not measured")
+        raise RuntimeError(f"the traffic cut of {summary['scenario']} was not measured")
     return (
         f"{cut.factor:.1f}x among {summary['nodes']:,} simulated nodes (accuracy "
         f"{cut.with_filter.accuracy:.0%}, or {cut.without_filter.accuracy:.0%} unfiltered)"

@@ -46,7 +46,7 @@ def test_four_priorities_arrive_in_order_and_in_three_tiers(runs):
     times = [median(each) for each in zip(*map(read_reactions, runs), strict=True)]
     assert all(slower > 1.15 * quicker for quicker, slower in pairwise(times))
     critical, high, medium, low = times
-    assert critical < 0.3 and 0.5 < high < medium < 1.5 and 10 < low < 60
+    assert critical < 0.3 and 0.5 < high < medium < 1.5 and 2 < low < 60
 
 
 def test_installed_agents_have_the_same_priorities(runs):
@@ -57,7 +57,14 @@ def test_low_priority_has_enough_changes_to_compare_and_costs_accuracy(runs):
     for run in runs:
         temperature = run.summary["truth"]["metrics"]["temperature"]
         assert temperature["changes"] - temperature["missed"] >= 10  # or the page's dot is pale
-        assert temperature["beyond_bound"]["filter"] > 0.5
+        assert temperature["beyond_bound"]["filter"] > 0.25
+    medium = [
+        simulate(seed=run.seed, metrics={"temperature": {"priority": "medium"}}) for run in runs
+    ]
+    low, higher = (
+        mean(run.summary["bytes_per_node_per_second"] for run in each) for each in (runs, medium)
+    )
+    assert low < 0.95 * higher
 
 
 def test_filter_cuts_the_traffic_and_the_crash_is_detected(runs):
@@ -81,8 +88,8 @@ def test_verdict_rejects_a_world_that_differs_from_the_model(runs):
 def test_lower_priority_shows_in_the_reaction_time():
     metrics = {"cpu": {"priority": "low"}, "temperature": {"unit": "°C", "bound": 5}}
     summary = simulate(metrics=metrics).summary
-    reaction = summary["priorities"]["low"]["reaction_seconds"]["p50"]
-    assert reaction > 3 * summary["delivery"]["by_priority"]["low"]["p50"]
+    reaction = summary["priorities"]["low"]["reaction_seconds"]["longest"]  # only turns wait
+    assert reaction > 3 * summary["delivery"]["by_priority"]["low"]["longest"]
 
 
 def test_computed_step_of_the_saving_pays_for_encryption():
