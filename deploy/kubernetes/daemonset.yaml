@@ -22,6 +22,21 @@ spec:
         runAsGroup: 10001
         fsGroup: 10001
         seccompProfile: {type: RuntimeDefault}
+      initContainers:
+        - name: own-state  # fsGroup does not apply to a folder of the node
+          image: priomon
+          command: [chown, "10001:10001", /var/lib/priomon]
+          resources:
+            requests: {cpu: 20m, memory: 16Mi}
+            limits: {memory: 64Mi}
+          securityContext:
+            runAsUser: 0
+            runAsNonRoot: false
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL], add: [CHOWN]}
+          volumeMounts:
+            - {name: state, mountPath: /var/lib/priomon}
       containers:
         - name: agent
           image: priomon
@@ -63,4 +78,4 @@ spec:
         - name: secret
           secret: {secretName: priomon, defaultMode: 0440}
         - name: state
-          emptyDir: {}
+          hostPath: {path: /var/lib/priomon-kubernetes, type: DirectoryOrCreate}  # outlives the pod

@@ -9,6 +9,6 @@ rule_files:
 scrape_configs:
   - job_name: priomon
     authorization:
-      credentials_file: http.token  # holds one token; omit this if the agents need none
+      credentials_file: http.token  # holds the read password, which `priomon up` shows, or a read token
     static_configs:
       - targets: [10.0.0.1:7947, 10.0.0.2:7947]

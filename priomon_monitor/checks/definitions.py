@@ -132,7 +132,7 @@ class CheckDefinition:
     target: Target = declare(
         _TARGET,
         "A URL, HOST:PORT, ping:HOST, tls:HOST or dns:NAME.",
-        redact=lambda target: target.without_password,
+        redact=lambda target: target.without_secrets,
         flags=(),
     )
     every_seconds: float = declare(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Container
 from dataclasses import replace
 from itertools import count
@@ -118,7 +119,9 @@ class ChecksApi:
         if self._find_section(request) != "checks":
             raise HTTPException(409, f"{name} is a heartbeat; change it with `priomon heartbeat`")
         if changes.pop("name", name) != name:
-            raise FieldError("name", f"to rename the check, run `priomon rename {name} NEW`")
+            raise FieldError(
+                "name", f"to rename the check, run `priomon rename {shlex.quote(name)} NEW`"
+            )
         rejection = await self._try_out(request, catalog.with_changes(name, changes))
         # Somebody may have changed the check during the trial.
         return rejection or await self._save(catalog.with_changes(name, changes))

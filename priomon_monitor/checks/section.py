@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
@@ -52,13 +52,6 @@ class CheckSection(Section[CheckDefinition]):
     def remove(self, items: Sequence[CheckDefinition]) -> None:
         for check in items:
             self._catalog.remove(check.name)
-
-    def find_exposed_secrets(self, item: CheckDefinition) -> Iterator[str]:
-        if item.target.has_key_in_query:
-            yield (
-                f"the URL of the check {item.name} seems to have a key in its query, which admins "
-                "and every `priomon export` can see; to keep it secret, send it with --header"
-            )
 
     def find_successor(
         self, item: CheckDefinition, added: Sequence[CheckDefinition]

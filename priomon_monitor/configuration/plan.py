@@ -207,7 +207,6 @@ class Plan:
         for key, label in self.listed:
             section, item = self.sections[key], self.wanted[key][label]
             warnings += section.find_warnings(item)
-            warnings += section.find_exposed_secrets(item)
             names.update(
                 name
                 for name in section.list_expected_names(item)

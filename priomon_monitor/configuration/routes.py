@@ -57,7 +57,7 @@ class ConfigurationApi:
             "version": FORMAT_VERSION,
             "configuration": document,
             "incomplete": incomplete,
-            "warnings": self._configuration.find_exposed_secrets(),
+            "warnings": [],
         }
 
     @endpoint("GET /v1/configuration/encrypted")

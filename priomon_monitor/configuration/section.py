@@ -101,10 +101,6 @@ class Section(ABC, Generic[Item]):
         """Yield the reasons why an item has no effect yet. A restored cluster may lack machines."""
         yield from ()
 
-    def find_exposed_secrets(self, item: Item) -> Iterator[str]:
-        """Yield a warning for each likely secret that an export without secrets would show."""
-        yield from ()
-
     def find_joint_warnings(self, items: Iterable[Item]) -> Iterator[str]:
         """Yield the warnings that depend on all the items that the section will have."""
         yield from ()

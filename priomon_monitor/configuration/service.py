@@ -58,15 +58,6 @@ class Configuration:
             raise error.mistakes[0].error or SettingError(error.problems[0]) from None
         return plan
 
-    def find_exposed_secrets(self) -> list[str]:
-        """Return a warning for each likely secret that an export without secrets shows."""
-        return [
-            warning
-            for section in self._create_sections()
-            for item in section.read()
-            for warning in section.find_exposed_secrets(item)
-        ]
-
     def export(self, with_secrets: bool) -> Fields:
         """Return the document. The same configuration gives the same document on any cluster."""
         plan = self.plan()

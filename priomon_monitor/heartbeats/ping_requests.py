@@ -56,13 +56,23 @@ class PingAliasMiddleware:
         await self._app(scope, receive, send)
 
 
-def is_link_preview(request: Request) -> bool:
-    """Return whether a chat, crawler or browser requests a URL only because it has seen it."""
+def is_only_a_visit(request: Request) -> bool:
+    """Return whether a browser, a mail scanner, a chat or a crawler sent a request, not a job."""
     if request.method == "POST":
         return False
     headers = request.headers
     is_prefetch = any(name in headers for name in ("sec-purpose", "purpose", "x-purpose"))
-    return is_prefetch or bool(PREVIEW_USER_AGENT.search(headers.get("user-agent", "")))
+    # Browsers send Sec-Fetch-Dest only over HTTPS. With "empty", a script has made the request.
+    is_opened = (
+        "upgrade-insecure-requests" in headers or headers.get("sec-fetch-dest", "empty") != "empty"
+    )
+    is_image = headers.get("accept", "").startswith("image/")
+    return (
+        is_prefetch
+        or is_opened
+        or is_image
+        or bool(PREVIEW_USER_AGENT.search(headers.get("user-agent", "")))
+    )
 
 
 def read_event(suffix: str, parameters: Mapping[str, str]) -> str:

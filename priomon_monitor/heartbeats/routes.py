@@ -192,8 +192,9 @@ class HeartbeatsApi:
     @endpoint(f"POST {PING_PREFIX}{{token:path}}")
     async def ping_by_token(self, request: Request) -> Json | Response:
         """Accept a ping from anyone who has the token. The response says nothing about the job."""
-        if ping_requests.is_link_preview(request):
-            raise HTTPException(403, "this request looks like a link preview; ping with POST")
+        if ping_requests.is_only_a_visit(request):
+            problem = "a browser or a link preview does not count as a run of the job"
+            raise HTTPException(403, f"{problem}; ping with curl, or with POST")
         token, _, suffix = request.path_params["token"].partition("/")
         event = ping_requests.read_event(suffix, request.query_params)
         heartbeat = self._find_by_token(token)

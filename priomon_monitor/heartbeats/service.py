@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import secrets
+import shlex
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from hmac import compare_digest
@@ -125,7 +126,7 @@ class HeartbeatService:
             raise SettingError(
                 f"the heartbeat {name} exists, but this agent has not received all of it "
                 "or cannot decrypt it; try again or use another agent, or run "
-                f"`priomon heartbeat remove {name}` first to get a new URL"
+                f"`priomon heartbeat remove {shlex.quote(name)}` first to get a new URL"
             )
         if stored is not None and token in (None, HIDDEN):
             token = stored.token

@@ -31,7 +31,7 @@ TEXT_REFRESH_SECONDS = 5
 # Importing `html.escape` would cost 0.3 MB.
 HTML_ESCAPES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#x27;"})
 PASSWORD_HINT = (
-    "Enter the read-only password, or the admin password to make changes. "
+    "Enter the read password, or the admin password to make changes. "
     "To see them, run <code>priomon up</code> in a terminal on any machine of the cluster, with "
     "<code>sudo</code> for a service."
 )

@@ -8,6 +8,7 @@ In any other case, an admin decides with `priomon rename`.
 
 from __future__ import annotations
 
+import shlex
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -132,8 +133,8 @@ class Renamer:
         registry.catch_up(self._agent.now_ns(), int(self._agent.store_time()))
         if running := next(filter(registry.is_present, (registry.find_original(old), old)), None):
             raise MemberError(
-                f"{running} is running; to rename it, run `priomon up --name {new}` on it and "
-                "restart its agent"
+                f"{running} is running; to rename it, run `priomon up --name {shlex.quote(new)}` "
+                "on it and restart its agent"
             )
         if new not in registry.members or new == old:
             raise MemberError(
@@ -168,7 +169,7 @@ class Renamer:
             self._log.warning(
                 "not carried over to the new name",
                 reason=f"{old} had another address, so this machine may be a copy of it",
-                advice=f"if it is the same machine, run `priomon rename {old} {new}`",
+                advice=f"if it is the same machine, run `priomon rename {shlex.join([old, new])}`",
             )
 
     def _has_other_owner(self, name: str) -> bool:

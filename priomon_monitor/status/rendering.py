@@ -10,7 +10,7 @@ import gzip
 import re
 import unicodedata
 from base64 import b64encode
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from datetime import datetime
 from functools import cache, lru_cache
@@ -56,6 +56,21 @@ def slug_of(name: str) -> str:
     return "-".join(re.findall(r"\w+", name.lower())) or name.encode().hex()
 
 
+def _name_badges(report: Report) -> dict[tuple[str, str], str]:
+    """Return the part of the URL for each service's own badges, by its group and name."""
+    slugs = {
+        (each.group, each.name): ".".join(map(slug_of, filter(None, (each.group, each.name))))
+        for each in report.services
+    }
+    counts = Counter(slugs.values())  # names may differ only in case or punctuation
+    return {
+        names: slug
+        if counts[slug] == 1
+        else f"{slug}.{sha256(repr(names).encode()).hexdigest()[:6]}"
+        for names, slug in slugs.items()
+    }
+
+
 def _render_page(report: Report) -> Document:
     # The template lists the days of one service at a time. Keeping thousands of them alive would
     # trigger full garbage collections, which also stop the event loop.
@@ -74,6 +89,7 @@ def _render_page(report: Report) -> Document:
             state=state,
             headline=headline,
             groups=groups,
+            badges=_name_badges(report),
             maintenance=summary.list_maintenance(report),
             incidents=incidents,
             has_older_incidents=has_older_incidents,
@@ -93,10 +109,14 @@ def _render_page(report: Report) -> Document:
 
 
 def _render_badges(report: Report) -> Iterator[tuple[str, Document]]:
-    """Yield each badge with its path. Services that share a slug get the badges of the worst."""
+    """Yield each badge with its path. A name without its group stands for the worst namesake."""
+    own_slugs = _name_badges(report)
+    taken = set(own_slugs.values())
     by_slug: dict[str, list[tuple[Service, Totals]]] = defaultdict(list)
     for service in report.services:
-        by_slug[slug_of(service.name)].append((service, summary.total_of(service, report.now)))
+        totals = summary.total_of(service, report.now)
+        for slug in (own_slugs[service.group, service.name], *{slug_of(service.name)} - taken):
+            by_slug[slug].append((service, totals))
     for slug, pairs in by_slug.items():
         name = pairs[0][0].name
         state = summary.worst_state(service.state for service, _ in pairs)
@@ -145,7 +165,6 @@ def _environment() -> Environment:
         days=summary.list_days,
         duration=format_duration,
         names=format_names,
-        slug=slug_of,
         time=lambda seconds, zone="UTC": f"{_in_zone(seconds, zone):%H:%M}",
         tooltip=_describe_day,
         total=summary.total_of,

@@ -17,22 +17,36 @@ from priomon_node.cli.run import (
     load_up_settings,
     setting_options,
 )
+from priomon_node.cli.saved_options import (
+    RELOADED_SETTINGS,
+    format_options,
+    load_options,
+    save_options,
+)
 from priomon_node.settings.agent import AgentSettings, to_json_value
-from priomon_node.settings.default_paths import find_agent_paths
+from priomon_node.settings.default_paths import AgentPaths, find_agent_paths
 
 JSON_OPTION = click.Option(
     ["--json", "as_json"], is_flag=True, help="Print {name: {value, origin, unit, reason}}."
+)
+FORGET_OPTION = click.Option(
+    ["--forget"],
+    multiple=True,
+    metavar="NAME",
+    help="Forget an option that `priomon up` has saved.",
 )
 
 
 @click.command(
     cls=SettingsCommand,
-    params=[*setting_options(), JSON_OPTION],
+    params=[*setting_options(), JSON_OPTION, FORGET_OPTION],
     epilog=examples(
-        "priomon config --config agent.yaml", "PRIOMON_SEEDS=priomon:7946 priomon config --json"
+        "priomon config --config agent.yaml",
+        "priomon config --forget http",
+        "PRIOMON_SEEDS=priomon:7946 priomon config --json",
     ),
 )
-def config(file: Path | None, as_json: bool, **flags: object) -> None:
+def config(file: Path | None, as_json: bool, forget: tuple[str, ...], **flags: object) -> None:
     """Print every setting with its value and origin.
 
     It takes the same options as `run`. Flags override PRIOMON_* variables, which override the file.
@@ -40,7 +54,12 @@ def config(file: Path | None, as_json: bool, **flags: object) -> None:
     also lists the metrics that were detected here.
     """
     paths = find_agent_paths(os.environ)
-    if file is None and (paths.key_file.exists() or paths.settings_file.is_file()):
+    if forget:
+        _forget_options(paths, [name.lstrip("-").replace("-", "_") for name in forget])
+        return
+    if file is None and any(
+        map(Path.exists, (paths.key_file, paths.settings_file, paths.options_file))
+    ):
         click.echo("The settings of `priomon up` on this machine:", err=True)
         settings, origins = load_or_exit(lambda: load_up_settings(None, flags))
     else:
@@ -49,6 +68,20 @@ def config(file: Path | None, as_json: bool, **flags: object) -> None:
         _print_json(settings, origins)
     else:
         _print_table(settings, origins)
+
+
+def _forget_options(paths: AgentPaths, names: list[str]) -> None:
+    saved = load_or_exit(lambda: load_options(paths))
+    if unknown := [name for name in names if name not in saved]:
+        known = ", ".join(saved) or "no options"
+        raise click.UsageError(f"{unknown[0]} is not saved; {paths.options_file} has {known}")
+    try:
+        save_options(paths, {}, forget=names)
+    except OSError as error:
+        raise click.FileError(str(paths.options_file), error.strerror) from None
+    forgotten = format_options({name: saved[name] for name in names})
+    step = "run `priomon reload`" if set(names) <= set(RELOADED_SETTINGS) else "restart the agent"
+    click.echo(f"Forgot {forgotten}. To apply, {step}.")
 
 
 def _print_json(settings: AgentSettings, origins: dict[str, str]) -> None:

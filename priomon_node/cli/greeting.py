@@ -6,7 +6,6 @@ It shows the web page's address, its passwords, and the next steps.
 from __future__ import annotations
 
 import os
-import shlex
 import socket
 import sys
 from collections.abc import Iterable
@@ -24,7 +23,7 @@ from priomon_node.cli.passwords import is_unlogged_terminal, password_rows
 from priomon_node.cli.root_services import (
     ROOT_SERVICE_FLAGS,
 )
-from priomon_node.cli.saved_options import load_options
+from priomon_node.cli.saved_options import format_options, load_options
 from priomon_node.cluster.logins import LINK_SECONDS
 from priomon_node.features import has_page
 from priomon_node.network.invitations import InvitationError
@@ -122,6 +121,16 @@ def _load_keyring(settings: AgentSettings) -> Keyring | None:
     return None
 
 
+def is_own_agent_running(settings: AgentSettings) -> bool:
+    """Return whether an agent responds at the address and with the key in these settings."""
+    keyring = _load_keyring(settings)
+    if keyring and settings.http:
+        with suppress(PriomonError), closing(local_client(settings)) as client:
+            keys = client.request("GET", "/v1/status", "keys")["keys"]
+            return keyring.keys[0].name in (key["id"] for key in keys)
+    return False
+
+
 def local_greeting(settings: AgentSettings, title: str, rows: Iterable[Row]) -> str | None:
     """Return the startup summary of an agent in another process, or None if none responds.
 
@@ -159,12 +168,9 @@ def saved_option_rows() -> list[Row]:
     saved = load_options(find_agent_paths(os.environ))
     if not saved:
         return []
-    arguments = []
-    for name, value in saved.items():
-        arguments += [f"--{name}", value]
     return [
-        ("Saved options", shlex.join(arguments), ""),
-        ("Change them", "priomon up --tags role=db", "also --name, --data"),
+        ("Saved options", format_options(saved), ""),
+        ("Forget one", f"{COMMAND_PREFIX} config --forget {next(iter(saved))}", ""),
     ]
 
 

@@ -10,7 +10,7 @@ import os
 import socket
 import subprocess
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from select import select
@@ -32,9 +32,18 @@ from priomon_node.cli.run import (
     setting_options,
     settings_loader,
 )
+from priomon_node.cli.saved_options import is_second_agent, save_options
 from priomon_node.cli.service_setup import prepare_service
 from priomon_node.cli.services import local_service, require_service_support
-from priomon_node.cli.up import COMMON_SETTINGS, SERVICE_OPTION, refuse_second_agent, start_agent
+from priomon_node.cli.up import (
+    COMMON_SETTINGS,
+    SERVICE_OPTION,
+    find_running_settings,
+    list_unappliable,
+    refuse_second_agent,
+    remember_options,
+    start_agent,
+)
 from priomon_node.network.errors import LIKELY_CAUSES, error_name
 from priomon_node.network.invitations import FILE as INVITATIONS
 from priomon_node.network.keys import Key, Keyring
@@ -119,20 +128,28 @@ def join(
             "`priomon up` starts its agent there.\n"
             "To leave that cluster for this one, add --replace."
         )
-    keeps_running = not service and can_join_while_running(settings, flags["name"])
+    running = find_running_settings(file, flags)
+    needs_restart = service or list_unappliable(flags, settings, running)
+    keeps_running = not needs_restart and can_join_while_running(settings, flags["name"])
     if not keeps_running:
-        refuse_second_agent(settings, service, "this machine has not joined")
+        refuse_second_agent(running, service, "this machine has not joined")
 
     cluster = _parse_response(inviter, _request_keys(inviter, request))
+
+    def save() -> None:
+        _save_cluster(key_file, cluster, () if is_second_agent(file, flags) else cluster.settings)
+        if keeps_running:
+            remember_options(file, flags)
+
     if keeps_running:
-        join_while_running(settings, lambda: _save_cluster(key_file, cluster))
+        join_while_running(settings, save)
         return
     if service and local_service().is_service_active():
         # Stop the service first, because it saves the old cluster's state as it stops.
         local_service().stop_service()
     if settings.state_dir is not None:
         _set_state_aside(settings.state_dir, _shares_a_key(key_file, cluster))
-    _save_cluster(key_file, cluster)
+    save()
     start_agent(file, flags, service, root_services)
 
 
@@ -349,13 +366,14 @@ def _set_state_aside(state_dir: Path, is_rejoining: bool) -> None:
         click.echo(message, err=True)
 
 
-def _save_cluster(key_file: Path, cluster: _Cluster) -> None:
-    """Save the cluster's keys, name and seeds for `up`."""
+def _save_cluster(key_file: Path, cluster: _Cluster, outdated: Collection[str]) -> None:
+    """Save the cluster's keys, name and seeds for `up`, and forget the `outdated` options."""
     paths = find_agent_paths(os.environ)
     try:
         for folder in (paths.config, key_file.parent):
             folder.mkdir(mode=0o755, parents=True, exist_ok=True)
         replace_file(paths.cluster_file, CLUSTER.write(cluster.settings), durable=True, mode=0o644)
+        save_options(paths, {}, forget=outdated)
         lines = [f"{key.text}  # {key.name}\n" for key in cluster.keys]
         replace_file(key_file, lines, durable=True)
     except OSError as error:

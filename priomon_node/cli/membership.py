@@ -7,13 +7,14 @@ from urllib.parse import quote
 
 import click
 
-from priomon_core.formatting import format_duration, format_exact_duration
+from priomon_core.formatting import format_duration, format_exact_duration, format_names
 from priomon_node.cli import examples
 from priomon_node.cli.common import (
     Duration,
     agent_options,
     complete_machine_name,
     print_result,
+    print_warnings,
 )
 
 if TYPE_CHECKING:
@@ -50,7 +51,7 @@ NO_INVITATION = "this machine has no open invitation; try the machine that creat
     is_flag=True,
     help="List this machine's open invitations and the machines that used them.",
 )
-@click.option("--end", is_flag=True, help="Revoke this machine's open invitations.")
+@click.option("--end", is_flag=True, help="Revoke the open invitations of all machines.")
 @agent_options
 def invite(
     agent: Client, as_json: bool, seconds: float, uses: int, listed: bool, end: bool
@@ -61,9 +62,7 @@ def invite(
     password. The standard output has only the `priomon join` command; --json has all lines.
     """
     if end:
-        response = agent.request("DELETE", "/v1/invitations", "ended")
-        text = f"revoked {response['ended']}; no machine can join with them any more"
-        print_result(as_json, response, text if response["ended"] else NO_INVITATION)
+        _revoke_invitations(agent, as_json)
     elif listed:
         response = agent.request("GET", "/v1/invitations", "invitations")
         lines = map(_describe_invitation, response["invitations"])
@@ -77,6 +76,22 @@ def invite(
         _print_invitation(response["invitation"], as_json)
         for warning in response.get("warnings", ()):
             click.echo(f"Warning: {warning}", err=True)
+
+
+def _revoke_invitations(agent: Client, as_json: bool) -> None:
+    response = agent.request("DELETE", "/v1/invitations", "ended")
+    outdated = response.get("outdated")
+    text = f"revoked {response['ended']} of this machine"
+    print_result(
+        as_json, response, f"{text}, and all of other machines" if outdated == [] else text
+    )
+    if unreachable := response.get("unreachable"):
+        print_warnings([f"those of {format_names(unreachable)} end when it is back in the cluster"])
+    if outdated != []:
+        raise click.ClickException(
+            f"PrioMon on {format_names(outdated or ['this machine'])} is older than 0.14.0, so "
+            "other invitations may be open; run `priomon invite --end` on each machine, or upgrade"
+        )
 
 
 def _print_invitation(invitation: Json, as_json: bool) -> None:

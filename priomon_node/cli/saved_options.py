@@ -1,24 +1,31 @@
-"""The options that `priomon up` remembers: the machine's name, tags and data budget.
+"""The options that `priomon up` and `join` remember: all settings but secrets and `insecure`.
 
 They are stored in options.json in the configuration folder and act as defaults, so flags,
-environment variables and the settings file override them. An agent that is given `--state-dir` may
-be a second agent on the same machine, so it neither reads nor changes the saved options.
+environment variables and the settings file override them. A second agent on the same machine
+neither reads nor changes them.
 """
 
 from __future__ import annotations
 
+import os
+import shlex
 import warnings
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import PriomonError
-from priomon_node.settings.agent import READERS
+from priomon_node.settings.agent import FILE_ONLY, READERS
 from priomon_node.settings.default_paths import AgentPaths
 from priomon_node.settings.values import RawValue, SettingWarning
 from priomon_node.state.directory import Stored, replace_file, unchanged
 
-SAVED_SETTINGS = ("name", "tags", "data")
+SAVED_SETTINGS = tuple(name for name in READERS if name not in (*FILE_ONLY, "notify", "insecure"))
+# A running agent applies these when it reloads.
+RELOADED_SETTINGS = (
+    *("tags", "data", "seeds", "cluster", "disable", "disable_health", "check_networks"),
+    "log_level",
+)
 
 
 def _parse(content: Any) -> dict[str, str]:
@@ -31,45 +38,57 @@ def _parse(content: Any) -> dict[str, str]:
 OPTIONS = Stored("options.json", _parse, (unchanged,))
 
 
-def options_file(paths: AgentPaths) -> Path:
-    """Return the path of the saved options."""
-    return paths.config / OPTIONS.name
+def is_second_agent(file: Path | None, flags: Mapping[str, object]) -> bool:
+    """Return whether an agent is given both a state directory and a gossip port of its own."""
+    has_own_port = flags.get("bind") or file or os.environ.get("PRIOMON_BIND")
+    return bool(flags.get("state_dir") and has_own_port)
 
 
-def options_to_save(flags: Mapping[str, object]) -> dict[str, str]:
+def options_to_save(file: Path | None, flags: Mapping[str, object]) -> dict[str, str]:
     """Return the flags that `priomon up` saves for later starts, with their values as text."""
-    if flags.get("state_dir"):
-        return {}
     options = {}
-    for name in SAVED_SETTINGS:
+    for name in () if is_second_agent(file, flags) else SAVED_SETTINGS:
         value = flags.get(name)
         if isinstance(value, tuple) and value:
             options[name] = ",".join(value)
         elif isinstance(value, str):
-            options[name] = value
+            parsed = READERS[name](RawValue(value, name))
+            options[name] = str(parsed.absolute()) if isinstance(parsed, Path) else value
     return options
+
+
+def format_options(options: Mapping[str, str]) -> str:
+    """Return saved options as they are typed."""
+    return " ".join(f"{flag_of(name)} {shlex.quote(value)}" for name, value in options.items())
+
+
+def flag_of(name: str) -> str:
+    """Return the option for a setting."""
+    return f"--{name.replace('_', '-')}"
 
 
 def load_options(paths: AgentPaths) -> dict[str, str]:
     """Return the saved options. A file that cannot be read causes a `SettingWarning`."""
-    file = options_file(paths)
+    file = paths.options_file
     try:
         return OPTIONS.read(file.read_bytes())
     except FileNotFoundError:
         return {}
     except (OSError, PriomonError) as error:
-        advice = "pass --name, --tags and --data to `priomon up` again, or delete the file"
+        advice = "pass your options to `priomon up` again, or delete the file"
         warnings.warn(f"{file} cannot be read: {error}; {advice}", SettingWarning, stacklevel=2)
         return {}
 
 
-def save_options(paths: AgentPaths, options: Mapping[str, str]) -> None:
-    """Add `options` to the saved ones. Raises `OSError`."""
+def save_options(
+    paths: AgentPaths, options: Mapping[str, str], forget: Collection[str] = ()
+) -> None:
+    """Add `options` to the saved ones, and remove those named in `forget`. Raises `OSError`."""
     # A damaged file was reported when the settings were read.
     with warnings.catch_warnings(action="ignore"):
         before = load_options(paths)
-    after = {**before, **options}
+    after = {name: value for name, value in before.items() if name not in forget} | dict(options)
     if after != before:
         paths.config.mkdir(mode=0o755, parents=True, exist_ok=True)
         # The file must be world-readable, because the service runs as another user.
-        replace_file(options_file(paths), OPTIONS.write(after), durable=True, mode=0o644)
+        replace_file(paths.options_file, OPTIONS.write(after), durable=True, mode=0o644)

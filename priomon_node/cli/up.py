@@ -9,6 +9,7 @@ import socket
 import sys
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from errno import EADDRINUSE
 from pathlib import Path
 from typing import cast
@@ -19,6 +20,7 @@ from priomon_core.errors import PriomonError
 from priomon_node.cli import DEFAULT_COMMAND, examples, systemd
 from priomon_node.cli.greeting import (
     COMMAND_PREFIX,
+    is_own_agent_running,
     local_greeting,
     print_greeting,
     saved_option_rows,
@@ -40,8 +42,10 @@ from priomon_node.cli.run import (
     warn,
 )
 from priomon_node.cli.saved_options import (
-    SAVED_SETTINGS,
-    options_file,
+    RELOADED_SETTINGS,
+    flag_of,
+    format_options,
+    is_second_agent,
     options_to_save,
     save_options,
 )
@@ -53,12 +57,14 @@ from priomon_node.cli.services import (
 )
 from priomon_node.cli.systemd import command_line
 from priomon_node.network.errors import REJOIN_ADVICE
+from priomon_node.network.invitations import FILE as INVITATIONS
 from priomon_node.network.keys import Key, write_key
 from priomon_node.platform import IS_WINDOWS
 from priomon_node.platform.files import sudo_user_home
 from priomon_node.platform.processes import is_root
-from priomon_node.settings.agent import AgentSettings
+from priomon_node.settings.agent import READERS, AgentSettings
 from priomon_node.settings.default_paths import find_agent_paths, paths_for_user
+from priomon_node.settings.values import collect_warnings
 from priomon_node.state.directory import PEERS
 
 SERVICE_OPTION = click.Option(
@@ -82,8 +88,8 @@ def up(file: Path | None, service: bool, **options: object) -> None:
     The first machine creates the cluster's key, and `priomon invite` lets others join. Stop the
     agent with Ctrl-C, or a service with `priomon down`.
 
-    --name, --tags and --data are remembered for later starts. To change one, pass it again;
-    `--tags none` and `--data off` clear them.
+    All options but --notify, --insecure and --config are remembered for later starts. To change
+    one, pass it again; `priomon config --forget NAME` forgets it.
 
     It also accepts all options of `run`. Its files are in /etc/priomon and /var/lib/priomon, or in
     ~/.config/priomon and ~/.local/state/priomon for users other than root.
@@ -98,14 +104,14 @@ def up(file: Path | None, service: bool, **options: object) -> None:
 def _keep_service_options(
     file: Path | None, flags: dict[str, object]
 ) -> tuple[Path | None, dict[str, object]]:
-    """Return the installed service's settings file and flags, unless new ones were given."""
+    """Return the installed service's settings file and flags, updated with the given ones."""
     given = {name: value for name, value in flags.items() if value not in (None, ())}
     arguments = systemd.read_service_arguments()
-    if not arguments or file is not None or given.keys() - {*SAVED_SETTINGS, "notify"}:
+    if not arguments:
         return file, flags
     click.echo(f"Keeping the service's options: {shlex.join(arguments)}", err=True)
     installed = up.make_context("up", arguments).params
-    return installed["file"], {name: installed[name] for name in flags} | given
+    return file or installed["file"], {name: installed[name] for name in flags} | given
 
 
 @click.command(epilog=examples("priomon down"))
@@ -113,7 +119,7 @@ def down() -> None:
     """Stop this machine's agent and leave the cluster.
 
     If the agent is a service, the service is removed, and so is any root service that was added
-    with it. The cluster's key and the agent's state stay on disk.
+    with it. Its invitations end. The cluster's key and the agent's state stay on disk.
 
     Use `priomon forget` instead for a machine that is gone, and `priomon alerts silence` for one
     that is off for a while.
@@ -131,6 +137,7 @@ def down() -> None:
     except PriomonError as error:
         if not has_service and not isinstance(error, UnreachableError):
             raise
+        _delete_invitations()
         click.echo(
             "no agent is running here; if other machines still list this one, "
             "run `priomon forget NAME` on one of them"
@@ -147,6 +154,17 @@ def down() -> None:
         remove_unused_copies()
 
 
+def _delete_invitations() -> None:
+    """End the invitations of an agent that is not running. Raises `click.ClickException`."""
+    file, flags = _keep_service_options(None, dict.fromkeys(READERS))
+    state_dir = load_or_exit(settings_loader(file, flags)).state_dir
+    try:
+        if state_dir is not None:
+            (state_dir / INVITATIONS.name).unlink(missing_ok=True)
+    except OSError as error:
+        raise click.ClickException(f"cannot end this machine's invitations: {error}") from None
+
+
 def start_agent(
     file: Path | None, flags: SettingFlags, service: bool, root_services: Sequence[RootService] = ()
 ) -> None:
@@ -155,11 +173,12 @@ def start_agent(
     With a service, it also installs the `root_services`, and removes the others.
     """
     settings = load_or_exit(settings_loader(file, flags))
+    running = find_running_settings(file, flags)
     if service:
-        refuse_second_agent(settings, service, "the service is not installed", leaves_cluster=False)
-    elif (greeting := running_agent_greeting(settings)) is not None:
+        refuse_second_agent(running, service, "the service is not installed", leaves_cluster=False)
+    elif (greeting := running_agent_greeting(running)) is not None:
         click.echo(greeting, err=True)
-        change_running_agent(file, flags)
+        change_running_agent(file, flags, list_unappliable(flags, settings, running))
         return
 
     adopt_sudo_user_cluster()
@@ -219,21 +238,42 @@ def _with_absolute_paths(flags: SettingFlags, settings: AgentSettings) -> Settin
     return converted
 
 
+def find_running_settings(file: Path | None, flags: SettingFlags) -> AgentSettings:
+    """Return the settings without `flags` if this machine's agent runs with them, or else with."""
+    if not is_second_agent(file, flags):
+        with suppress(PriomonError):
+            saved = collect_warnings(settings_loader(file, dict.fromkeys(flags)), lambda _: None)
+            if _is_port_in_use(saved) and is_own_agent_running(saved):
+                return saved
+    return load_or_exit(settings_loader(file, flags))
+
+
+def list_unappliable(
+    flags: SettingFlags, wanted: AgentSettings, running: AgentSettings
+) -> list[str]:
+    """Return the settings in `flags` that a running agent would take only after a restart."""
+    given = (name for name, value in flags.items() if value not in (None, ()))
+    changed = (name for name in given if getattr(wanted, name) != getattr(running, name))
+    return [name for name in changed if name not in RELOADED_SETTINGS]
+
+
+def _is_port_in_use(settings: AgentSettings) -> bool:
+    family = socket.AF_INET6 if ":" in settings.bind.host else socket.AF_INET
+    try:
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.bind(tuple(settings.bind))
+    except OSError as error:
+        return error.errno == EADDRINUSE  # the agent will report any other error
+    return False
+
+
 def running_agent_greeting(settings: AgentSettings) -> str | None:
     """Return the startup summary of an already running agent, or None if the gossip port is free.
 
     Exit with an error if another program uses the port.
     """
-    host, port = settings.bind
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    try:
-        with socket.socket(family, socket.SOCK_DGRAM) as probe:
-            probe.bind((host, port))
+    if not _is_port_in_use(settings):
         return None
-    except OSError as error:
-        if error.errno != EADDRINUSE:
-            return None  # the agent will report the error
-
     service = local_service()
     how_to_stop = service.STOP_COMMAND if service.is_service_active() else "Ctrl-C in its terminal"
     rows = [
@@ -244,7 +284,7 @@ def running_agent_greeting(settings: AgentSettings) -> str | None:
     greeting = local_greeting(settings, "is already up", rows)
     if greeting is None:
         raise click.ClickException(
-            f"UDP port {port} is in use, but no agent is responding here; "
+            f"UDP port {settings.bind.port} is in use, but no agent is responding here; "
             "stop the program that uses it, or choose another port with --bind"
         )
     return greeting
@@ -302,17 +342,17 @@ def ensure_key(settings: AgentSettings) -> None:
 
 
 def remember_options(file: Path | None, flags: SettingFlags) -> SettingFlags:
-    """Save the name, tags and data budget from `flags`, and return the remaining flags.
+    """Save the options in `flags` for later starts, and return the remaining flags.
 
     A flag is dropped if its saved value is in effect. Otherwise the flag would override later
     changes to the saved value when the agent reloads its settings.
     """
-    options = options_to_save(flags)
+    options = options_to_save(file, flags)
     # A service gets its flags from its unit, and cannot write to the configuration folder.
     if not options or "NOTIFY_SOCKET" in os.environ:
         return flags
     paths = find_agent_paths(os.environ)
-    saved_file = options_file(paths)
+    saved_file = paths.options_file
     try:
         save_options(paths, options)
     except OSError as error:
@@ -328,15 +368,29 @@ def remember_options(file: Path | None, flags: SettingFlags) -> SettingFlags:
             remaining[name] = None
         else:
             warn(
-                f"{name} is also set in {origins[name]}, which applies whenever --{name} is not "
-                "passed; change it there"
+                f"{name} is also set in {origins[name]}, which applies whenever {flag_of(name)} "
+                "is not passed; change it there"
             )
     return remaining
 
 
-def change_running_agent(file: Path | None, flags: SettingFlags) -> None:
-    """Save a new name, tags or data budget for the running agent, and say how to apply them."""
-    options = options_to_save(flags)
+def change_running_agent(
+    file: Path | None, flags: SettingFlags, unappliable: Sequence[str]
+) -> None:
+    """Save new options for the running agent, and say how to apply them.
+
+    Exit with an error if any but the name is `unappliable`. Once saved, a new address or key would
+    cut the commands off from the agent.
+    """
+    if refused := [flag_of(name) for name in unappliable if name != "name"]:
+        advice = "stop it with Ctrl-C in its terminal, and run this command again"
+        if local_service().is_service_active():
+            advice = "run this command again with --service, which restarts it"
+        raise click.ClickException(
+            f"nothing was changed, because the running agent cannot take {', '.join(refused)}; "
+            + advice
+        )
+    options = options_to_save(file, flags)
     if not options:
         return
     is_service = systemd.is_service_active()  # launchd's service belongs to the user
@@ -345,16 +399,15 @@ def change_running_agent(file: Path | None, flags: SettingFlags) -> None:
             retry = command_line(*sys.argv[1:], root=True)
             raise click.ClickException(f"only root can change the service's options: {retry}")
         unit = systemd.UNIT_FILE.read_text("utf-8")
-        if any(f"--{name}=" in unit for name in options):  # release 0.2.0 wrote them there
+        if any(f"{flag_of(name)}=" in unit for name in options):  # as earlier releases wrote it
             raise click.ClickException(
-                f"{systemd.UNIT_FILE} sets these options; "
-                "run `priomon up --service` again with all options that you want"
+                f"{systemd.UNIT_FILE} sets these options; run this command again with --service"
             )
     remaining = remember_options(file, flags)
     if all(remaining[name] is None for name in options):
-        saved = ", ".join(f"--{name} {value}" for name, value in options.items())
+        saved = format_options(options)
         advice = f"To apply, run: {command_line('reload', root=is_service)}"
-        if "name" in options:
+        if "name" in unappliable:
             advice = f"A new name needs a restart: {_describe_restart()}"
         click.echo(f"  Saved {saved}. {advice}\n", err=True)
 

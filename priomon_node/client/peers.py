@@ -5,7 +5,6 @@ With a cluster key, they always use TLS; see network/member_tls.py.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from contextlib import closing
 from ipaddress import ip_address
@@ -19,10 +18,9 @@ from priomon_core.state.nat_addresses import nat_group_of
 if TYPE_CHECKING:
     from priomon_node.network.tokens import Tokens
 
-from priomon_node.network.peers import AgentView
+from priomon_node.network.peers import AgentView, predates_0_14
 
 MAX_RESPONSE_BYTES = 16_000_000  # the size limit for an HTTP response from a peer
-RELEASES_WITHOUT_TLS = re.compile(r"0\.([0-9]|1[0-3])\.")
 TLS_TOPIC, FINGERPRINT_KEY = "tls", "sha256"  # in the status store
 IMPORTANCE = 100
 
@@ -69,7 +67,7 @@ class PeerClient:
 
     def awaits_upgrade(self, peer: Identity) -> bool:
         """Return whether a peer's release cannot prove that it has the cluster key."""
-        return bool(self._tokens.keys and RELEASES_WITHOUT_TLS.match(peer.release.version))
+        return bool(self._tokens.keys and predates_0_14(peer))
 
     def url_of(self, peer: Identity, port: int | None = None) -> str | None:
         """Return the base URL of a peer's API, or None if there is an obstacle."""

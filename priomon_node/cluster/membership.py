@@ -13,6 +13,8 @@ from priomon_node.cluster.removals import Removals
 
 STARTUP_GREETINGS = 8
 
+CATCH_UP_NS = 10 * SECOND
+
 
 class Majority:
     """Decides whether an agent sees a majority of its cluster. By default, every member counts."""
@@ -88,3 +90,9 @@ def remove_previous_name(agent: Agent, name: str) -> None:
     if name != agent.identity.name:
         with suppress(MemberError):  # another machine has that name now, or it was removed already
             agent.registry.remove(name, agent.now_ns())
+
+
+def is_behind(agent: Agent) -> bool:
+    """Return whether an agent may lack changes that other members made while it was stopped."""
+    is_starting = agent.now_ns() - agent.started_ns < CATCH_UP_NS
+    return len(agent.registry.members) > 1 and (is_starting or agent.is_cut_off)

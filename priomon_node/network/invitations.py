@@ -7,6 +7,9 @@ exhausted invitation gets a response with the reason.
 An invitation is valid only for the keys that the agent had when it was created. Otherwise a machine
 that was locked out by a change of key could use its old invitation to fetch the new key.
 
+Any member can revoke the invitations of all, by writing a new *marker* to the configuration store.
+An invitation is valid only under the marker that it was created with, so no clocks are compared.
+
 If a use or a revocation cannot be saved on a full disk, the outdated file is deleted. The
 invitations keep working, but a restart then ends all of them.
 """
@@ -37,6 +40,7 @@ RETRY_WINDOW_SECONDS = 60
 # A response must fit into one datagram.
 MAX_KEYS = 12
 MAX_SEEDS = 8
+MARKER_KEY = "invitations revoked"
 
 
 class InvitationError(PriomonError):
@@ -56,6 +60,7 @@ class Invitation:
     ends: float
     joined: dict[str, tuple[float, str]] = field(default_factory=dict)
     keys: list[str] | None = None  # None in the files of releases before 0.4.0
+    marker: str = ""
 
     @property
     def download_token(self) -> str:
@@ -78,9 +83,9 @@ FindObstacle = Callable[[Invitation], str | None]
 
 
 def _parse_invitations(content: Any) -> list[Invitation]:
-    keys = content.get("keys", {})
+    keys, markers = content.get("keys", {}), content.get("markers", {})
     return [
-        Invitation(**fields, keys=keys.get(str(index)))
+        Invitation(**fields, keys=keys.get(str(index)), marker=markers.get(str(index), ""))
         for index, fields in enumerate(content["invitations"])
     ]
 
@@ -88,7 +93,8 @@ def _parse_invitations(content: Any) -> list[Invitation]:
 def _dump_invitations(invitations: Iterable[Invitation]) -> dict[str, Any]:
     rows = list(map(asdict, invitations))
     keys = {str(index): row.pop("keys") for index, row in enumerate(rows)}
-    return {"invitations": rows, "keys": keys}
+    markers = {str(index): row.pop("marker") for index, row in enumerate(rows)}
+    return {"invitations": rows, "keys": keys, "markers": markers}
 
 
 FILE = Stored(
@@ -103,7 +109,8 @@ class Invitations:
     """The invitations that one agent has issued, starting with the `saved` ones.
 
     `keyring` returns the agent's current keys, `bound` the address of its gossip socket, and
-    `clock` the Unix time.
+    `clock` the Unix time. While `is_behind` says that the agent may have missed a revocation, the
+    saved invitations are refused.
     """
 
     def __init__(
@@ -113,12 +120,15 @@ class Invitations:
         bound: Callable[[], Address],
         saved: Iterable[Invitation] | None = None,
         clock: Callable[[], float] = time.time,
+        is_behind: Callable[[], bool] = lambda: False,
     ) -> None:
         self._agent = agent
         self._keyring = keyring
         self._bound = bound
         self._invitations = list(saved or ())
         self._clock = clock
+        self._is_behind = is_behind
+        self._restored = {invitation.secret for invitation in self._invitations}
         for invitation in self._invitations:
             if invitation.keys is None:
                 invitation.keys = self._key_names()
@@ -126,7 +136,7 @@ class Invitations:
     @property
     def saved_file(self) -> SavedFile:
         """The state file that keeps invitations across restarts. It contains their secrets."""
-        return SavedFile(FILE, lambda: _dump_invitations(self._invitations))
+        return SavedFile(FILE, lambda: _dump_invitations(self._apply_marker()))
 
     def invite(self, seconds: float, uses: int) -> dict[str, Any]:
         """Create an invitation and return {line, download_token, uses, seconds}.
@@ -156,7 +166,9 @@ class Invitations:
 
         secret = urandom(SECRET_LENGTH)
         ends = self._clock() + seconds
-        invitation = Invitation(secret.hex(), uses, ends, keys=self._key_names())
+        invitation = Invitation(
+            secret.hex(), uses, ends, keys=self._key_names(), marker=self._marker()
+        )
         self._invitations.append(invitation)
         del self._invitations[:-MAX_INVITATIONS]
         target = address.host if address.port == GOSSIP_PORT else str(address)
@@ -170,11 +182,26 @@ class Invitations:
         return token.isascii() and any(hmac.compare_digest(token, each) for each in tokens)
 
     def revoke_all(self) -> int:
-        """Revoke all open invitations, and return how many there were."""
+        """Revoke this agent's open invitations, and return how many there were."""
         count = len(self._open())
         for invitation in self._invitations:
             invitation.ends = 0.0  # not the current time, because the clock can go back
         return count
+
+    def revoke_everywhere(self, now: int) -> None:
+        """Revoke the invitations of all members."""
+        self._agent.node.stores.config.put({MARKER_KEY: urandom(8).hex()}, now, None)
+
+    def _marker(self) -> str:
+        entry = self._agent.node.stores.config.get(MARKER_KEY, now=0)  # it never expires
+        return entry.text if entry else ""
+
+    def _apply_marker(self) -> list[Invitation]:
+        """End the invitations that another member has revoked, and return all invitations."""
+        for invitation in self._invitations:
+            if invitation.marker != self._marker():
+                invitation.ends = 0.0
+        return self._invitations
 
     def list_open(self) -> list[dict[str, Any]]:
         """Return the open invitations and the addresses that used each, but not the codes."""
@@ -190,7 +217,7 @@ class Invitations:
 
     def _open(self) -> list[Invitation]:
         now, keys = self._clock(), self._key_names()
-        return [each for each in self._invitations if now < each.ends and each.keys == keys]
+        return [each for each in self._apply_marker() if now < each.ends and each.keys == keys]
 
     def _key_names(self) -> list[str]:
         keyring = self._keyring()
@@ -211,7 +238,7 @@ class Invitations:
         if requested_id is None:
             return None
         now = self._clock()
-        for invitation in self._invitations:
+        for invitation in self._apply_marker():
             secret = bytes.fromhex(invitation.secret)
             if handshake.invitation_id(secret) != requested_id:
                 continue
@@ -221,6 +248,8 @@ class Invitations:
             refusal = invitation.refusal_reason(public_key.hex(), now)
             if refusal is None and invitation.keys != self._key_names():
                 refusal = "the cluster's keys have changed since it was created"
+            if refusal is None and invitation.secret in self._restored and self._is_behind():
+                refusal = "its machine has restarted, and has not caught up with the cluster yet"
             if refusal := refusal or find_obstacle(invitation):
                 return handshake.encrypt_response(public_key, secret, {"refused": refusal})
             invitation.joined.setdefault(public_key.hex(), (now, source.host))

@@ -173,6 +173,11 @@ class AgentView(Protocol):
     def refresh_peers(self) -> None: ...
 
 
+def predates_0_14(peer: Identity) -> bool:
+    """Return whether a peer's release has no TLS for members, and ignores others' revocations."""
+    return peer.release.version.startswith(tuple(f"0.{minor}." for minor in range(14)))
+
+
 def live_peers(agent: AgentView) -> list[Identity]:
     """Return the identities of all other nodes that are alive."""
     alive = set(live_keys(agent.node)) - {agent.replica.key}

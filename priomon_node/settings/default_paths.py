@@ -11,6 +11,7 @@ Every client subcommand imports this module, so it delays imports that only some
 
 from __future__ import annotations
 
+import json
 import warnings
 from collections.abc import Mapping
 from contextlib import suppress
@@ -47,14 +48,23 @@ def configured_agent_url(environment: Mapping[str, str]) -> str:
 
 
 def _read_http_setting(environment: Mapping[str, str]) -> str | None:
-    """Return the address that the agent's settings file gives as `http`, if there is one.
+    """Return the address that the agent's settings file or saved options give as `http`, if any.
 
     An invalid file counts as none. A running agent keeps its previous settings then, and
     `priomon reload` must still reach it to report the mistake.
     """
-    file = _find_settings_file(environment)
+    file = Path(path) if (path := environment.get("PRIOMON_CONFIG")) else None
+    saved = None
+    with suppress(OSError, RuntimeError):  # the home directory may be unreadable or unknown
+        paths = find_agent_paths(environment)
+        if not any(
+            each.exists() for each in (paths.settings_file, paths.options_file, paths.key_file)
+        ):
+            paths = AgentPaths(*SYSTEM_FOLDERS)  # this user has no agent, but the service may run
+        saved = paths.read_saved_option("http")
+        file = file or (paths.settings_file if paths.settings_file.is_file() else None)
     if file is None:
-        return None
+        return saved
     from priomon_core.errors import PriomonError
     from priomon_node.settings.values import HTTP_PORT, parse_address, parse_text, read_file
 
@@ -62,22 +72,8 @@ def _read_http_setting(environment: Mapping[str, str]) -> str | None:
         text = parse_text(read_file(file)["http"])
         parse_address(text, HTTP_PORT)
     except (KeyError, PriomonError):
-        return None
+        return saved
     return text
-
-
-def _find_settings_file(environment: Mapping[str, str]) -> Path | None:
-    """Return the settings file of this user's agent, or of the service if the user has no agent."""
-    if path := environment.get("PRIOMON_CONFIG"):
-        return Path(path)
-    with suppress(OSError, RuntimeError):  # the home directory may be unreadable or unknown
-        own = find_agent_paths(environment)
-        if own.settings_file.is_file():
-            return own.settings_file
-        service = AgentPaths(*SYSTEM_FOLDERS)
-        if not own.key_file.exists() and service.settings_file.is_file():
-            return service.settings_file
-    return None
 
 
 class AgentPaths(NamedTuple):
@@ -101,6 +97,17 @@ class AgentPaths(NamedTuple):
         """The path of the file in which `priomon join` saves the cluster name and seeds."""
         return self.config / "cluster.json"
 
+    @property
+    def options_file(self) -> Path:
+        """The path of the file in which `priomon up` remembers its options."""
+        return self.config / "options.json"
+
+    def read_saved_option(self, name: str) -> str | None:
+        """Return an option that `priomon up` has saved, if any. It reports a damaged file."""
+        with suppress(OSError, ValueError, LookupError, TypeError):
+            return str(json.loads(self.options_file.read_bytes())[name])
+        return None
+
     def resolve_key_file(self, environment: Mapping[str, str]) -> Path | None:
         """Return the key file to use, or None if an environment variable holds the keys."""
         path = environment.get("PRIOMON_KEY_FILE")
@@ -108,7 +115,7 @@ class AgentPaths(NamedTuple):
             return Path(path)
         if any(name in environment for name in KEY_VARIABLES):
             return None
-        return self.key_file
+        return Path(self.read_saved_option("key_file") or self.key_file)
 
     def read_joined_cluster(self) -> dict[str, str]:
         """Return the settings `cluster` and `seeds` that `priomon join` saved, if there are any.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from pathlib import Path
 from typing import BinaryIO
 
@@ -66,7 +67,7 @@ def _check_permissions(path: Path, file: BinaryIO, kind: str) -> str | None:
             f"{path} can be read by others (mode {mode:04o}); "
             "accepted because it is on a read-only mount, as container secrets are"
         )
-    advice = f"chmod 600 {path}, and replace the {kind} if it may have leaked"
+    advice = f"chmod 600 {shlex.quote(str(path))}, and replace the {kind} if it may have leaked"
     # Token files are often created with the default umask, as the docs of 0.1.0 suggested.
     if kind == "token" and not mode & 0o002:
         return f"others can {access} {path} (mode {mode:04o}); {advice}"

@@ -10,7 +10,7 @@ import re
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Literal
-from urllib.parse import parse_qsl, urlsplit
+from urllib.parse import urlsplit
 
 from priomon_core.errors import SettingError
 from priomon_node.runtime.redaction import HIDDEN, redact
@@ -32,10 +32,6 @@ _URL_WITHOUT_SCHEME = re.compile(r"(?:[\w-]+\.)+[^\W\d_]{2,}/\S*")
 _POSSIBLE_LOGIN = re.compile(r"\A(\w+://)?.*@", re.DOTALL)
 # In https://admin:12/34@nas/, the standard reads admin as the host and /34@nas/ as the path.
 _SPLIT_LOGIN = re.compile(r"\w+://[\w-]+:\d*[/?#][^@]*(?<!/)@")
-_SECRET_NAME = re.compile(
-    r"(?i)(key|token|secret|pass(word|wd)?|pwd?|auth(orization)?|sig(nature)?|credentials?|jwt)$"
-)
-_RANDOM_TEXT = re.compile(r"(?i)(?=[a-z]*\d)(?=\d*[a-z])[a-z\d]{16}|[\da-f]{8}(-[\da-f]{4}){4}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,11 +86,10 @@ class Target:
         return HIDDEN in (parts.username, parts.password)
 
     @property
-    def has_key_in_query(self) -> bool:
-        """Whether a parameter of the URL has the name of a secret, or looks random."""
+    def without_secrets(self) -> str:
+        """The target as text, with its password and its query, which may hold a key, as ***."""
         query = urlsplit(self.url).query
-        has_secret_name = any(_SECRET_NAME.search(name) for name, _ in parse_qsl(query))
-        return has_secret_name or _RANDOM_TEXT.search(query) is not None
+        return self.without_password.replace(f"?{query}", f"?{HIDDEN}", 1 if query else 0)
 
     @property
     def has_split_login(self) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
@@ -9,11 +10,14 @@ from starlette.requests import Request
 
 from priomon_node.network.admissions import Admissions
 from priomon_node.network.invitations import Invitations
+from priomon_node.network.peers import live_peers, predates_0_14
 from priomon_node.runtime.types import Json
 from priomon_node.web.access import confirm_admin
 from priomon_node.web.endpoints import endpoint, read_json_body, require_saved
 
 if TYPE_CHECKING:
+    from priomon_node.agent import Agent
+    from priomon_node.cluster.shared_state import SharedState
     from priomon_node.web.install import InstallApi
 
 
@@ -21,10 +25,17 @@ class InvitationsApi:
     """The request handlers."""
 
     def __init__(
-        self, invitations: Invitations, admissions: Admissions, install: InstallApi
+        self,
+        get_agent: Callable[[], Agent],
+        invitations: Invitations,
+        admissions: Admissions,
+        shared_state: SharedState,
+        install: InstallApi,
     ) -> None:
+        self._get_agent = get_agent
         self._invitations = invitations
         self._admissions = admissions
+        self._shared_state = shared_state
         self._install = install
 
     @endpoint("GET /v1/invitations")
@@ -52,7 +63,19 @@ class InvitationsApi:
 
     @endpoint("DELETE /v1/invitations")
     async def revoke_invitations(self, request: Request) -> Json:
-        """Revoke all of this agent's invitations."""
+        """Revoke the invitations of all members, and name the members that do not know it yet."""
+        agent = self._get_agent()
         count = self._invitations.revoke_all()
-        require_saved(await self._admissions.save_or_delete())
-        return {"ended": count}
+        failure = await self._admissions.save_or_delete()
+        if len(agent.registry.members) > 1 or agent.is_cut_off or not agent.is_alone:
+            self._invitations.revoke_everywhere(agent.now_ns())
+            agent.flush()
+            failure = await self._shared_state.commit() or failure
+        require_saved(failure)
+        peers = live_peers(agent)
+        reached = {agent.identity.name, *(peer.name for peer in peers)}
+        return {
+            "ended": count,
+            "outdated": sorted(peer.name for peer in peers if predates_0_14(peer)),
+            "unreachable": sorted(agent.registry.members.keys() - reached),
+        }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import os
+import re
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -37,6 +38,16 @@ from priomon_sim.scenario.errors import describe_value
 from priomon_sim.scenario.yaml_source import UntrustedText
 
 T = TypeVar("T")
+
+
+def check_printable(text: str) -> str:
+    """Return a text for tables and plots. Raises `SettingError` if it has a control character."""
+    if found := re.search("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ufffe\uffff]", text):
+        raise SettingError(f"found the unprintable character {found[0]!a}, expected plain text")
+    return text
+
+
+Label = Annotated[str, AfterValidator(check_printable)]
 
 
 class Settings(BaseModel):

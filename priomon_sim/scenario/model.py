@@ -39,6 +39,7 @@ from priomon_sim.scenario.faults import Faults, Queries
 from priomon_sim.scenario.fields import (
     FilePath,
     Keyword,
+    Label,
     OrAuto,
     OrNone,
     OrPeriod,
@@ -96,7 +97,7 @@ class Scenario(Settings):
 
     Default: the file name without its extension.
     """
-    description: str = ""
+    description: Label = ""
     """A short description of the scenario's purpose. Default: empty."""
     seed: int = Field(default=1, ge=0, lt=2**63)
     """The random seed. The same scenario and seed give the same run on every machine.

@@ -11,7 +11,7 @@ from priomon_core.errors import SettingError
 from priomon_results.plots.render import parse_width
 from priomon_results.plots.spec import PlotSpec
 from priomon_sim.scenario.errors import describe_value
-from priomon_sim.scenario.fields import OrAuto, Settings, omit_if_empty, yaml_default
+from priomon_sim.scenario.fields import Label, OrAuto, Settings, omit_if_empty, yaml_default
 
 
 def _check_name(name: str) -> str:
@@ -59,11 +59,11 @@ class Plot(Settings):
 
     Default: median.
     """
-    title: str = ""
+    title: Label = ""
     """The title. Default: automatic."""
-    x_label: str = ""
+    x_label: Label = ""
     """The label of the x axis. Default: automatic."""
-    y_label: str = ""
+    y_label: Label = ""
     """The label of the y axis. Default: automatic."""
     x_scale: Literal["auto", "linear", "log"] = "auto"
     """The scale of the x axis. auto: log if the values differ widely. Default: auto."""
@@ -77,7 +77,7 @@ class Plot(Settings):
     """The lower end of the y axis, as a number in the unit of the axis. Default: auto."""
     y_max: OrAuto[float] = yaml_default("auto")
     """The upper end of the y axis, as a number in the unit of the axis. Default: auto."""
-    labels: dict[str, str] = yaml_default({})
+    labels: dict[str, Label] = yaml_default({})
     """Replacements for words in the legend and on the axes, such as {view_size: view size}.
 
     Default: empty.

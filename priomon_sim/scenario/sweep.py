@@ -18,7 +18,7 @@ from pydantic import AfterValidator, Field, model_validator
 
 from priomon_core.errors import SettingError
 from priomon_sim.scenario.errors import describe_value
-from priomon_sim.scenario.fields import OrNone, Settings, Shorthand, yaml_default
+from priomon_sim.scenario.fields import OrNone, Settings, Shorthand, check_printable, yaml_default
 from priomon_sim.scenario.units import (
     PositiveDuration,
     Values,
@@ -101,6 +101,7 @@ class Axis(Settings):
             self.value_at(0)  # raises SettingError if the ends are invalid
         seen = set()
         for value in self.values:
+            check_printable(str(value))
             if to_plain_value(value) in seen:
                 raise SettingError(f"found {describe_value(value)} twice, expected each value once")
             seen.add(to_plain_value(value))

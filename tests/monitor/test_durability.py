@@ -37,6 +37,7 @@ CHANGES = [
     ("POST /v1/required", "", {"node": "n0", "name": "web", "kind": "container"}),
     ("DELETE /v1/nodes/{name}", "n1", None),
     ("POST /v1/heartbeats", "", {"name": "backup", "every": "1d"}),
+    ("PATCH /v1/heartbeats/{name}", "backup", {"every": "2d"}),
     ("POST /v1/heartbeats/{name}/pause", "backup", {}),
     ("DELETE /v1/heartbeats/{name}", "backup", None),
     ("POST /v1/invitations", "", INVITATION),
@@ -167,7 +168,7 @@ def test_invitation_that_never_reached_a_read_only_disk_works_until_a_restart(ho
 def test_revocation_succeeds_if_the_disk_was_always_read_only(host):
     with failing_disk(EROFS):
         invite(host)
-        assert host.expect("DELETE", "/v1/invitations") == {"ended": 1}
+        assert host.expect("DELETE", "/v1/invitations")["ended"] == 1
 
 
 def test_pings_logins_and_reloads_work_on_a_full_disk(host):

@@ -131,7 +131,7 @@ def run(
     if match := PING_URL.fullmatch(name):
         from priomon_node.cli.run import hide_from_process_list
 
-        hide_from_process_list(name)
+        hide_from_process_list(name, *fallbacks)
         agents = [match["agent"], *fallbacks]
         with suppress(PriomonError):  # the environment may name an invalid address
             agents.append(url or local_agent_url(os.environ))

@@ -138,7 +138,7 @@ def test_exported_file_restores_all_options_and_keeps_the_password(cluster, tmp_
     before = dict(cluster.any_service.catalog.definitions)
     file = tmp_path / "checks.yaml"
     file.write_text(check("export"), "utf-8")
-    assert "https://me:***@shop.example/?a=b#c" in file.read_text("utf-8")
+    assert "https://me:***@shop.example/?***#c" in file.read_text("utf-8")
     assert "secret" not in file.read_text("utf-8")
     assert check("apply", str(file)) == "1 unchanged\n"
 

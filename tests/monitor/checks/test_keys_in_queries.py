@@ -1,29 +1,49 @@
-"""`check add` and `export` warn about a key that an export would show."""
+"""A plain export hides the query of a check, and `apply` puts it back."""
 
 import pytest
-from click.testing import CliRunner
 
-from priomon_monitor.checks.commands import check
-from priomon_monitor.configuration.commands import export
-from priomon_node.settings.target import parse_url
 from tests.support.programs import Cluster
 
-KEYS = ["apikey=x", "a=1&X-Plex-Token=x", "sig=x", "appid=9f86d081884c7d65", "9f86d081884c7d659a"]
-HARMLESS = ["", "page=2", "keyword=shoes&author=me", "q=internationalization", "token="]
+SITE = "https://me:hunter2@shop.example/api?apikey=k7f3"
 
 
-@pytest.mark.parametrize("query", KEYS + HARMLESS)
-def test_query_is_judged_by_its_names_and_values(query):
-    assert parse_url(f"https://shop.example/?{query}").has_key_in_query == (query in KEYS)
-
-
-def test_both_commands_warn_without_repeating_the_key():
+@pytest.fixture
+def host():
     with Cluster() as cluster:
         cluster.start("n0")
-        cluster.direct_commands_to("n0")
-        added = CliRunner().invoke(check, ["add", "https://shop.example/?apikey=k7f3"])
-        exported = CliRunner().invoke(export)
-    for result in (added, exported):
-        assert result.exit_code == 0
-        assert "key in its query" in result.stderr and "k7f3" not in result.stderr
-    assert "apikey=k7f3" in exported.stdout
+        cluster["n0"].expect(
+            "POST", "/v1/check-definitions", {"checks": {"shop": {"target": SITE}}}
+        )
+        yield cluster["n0"]
+
+
+def apply(host, target):
+    status, _ = host.request(
+        "POST", "/v1/check-definitions", {"checks": {"shop": {"target": target}}}
+    )
+    return status, host.checks.catalog.definitions["shop"].target.url
+
+
+def test_exports_hide_the_query(host):
+    for path in ("/v1/configuration", "/v1/check-definitions"):
+        exported = str(host.expect("GET", path))
+        assert "https://me:***@shop.example/api?***" in exported and "k7f3" not in exported
+
+
+@pytest.mark.parametrize(
+    ("target", "stored"),
+    [
+        ("https://me:***@shop.example/api?***", SITE),
+        ("https://me:***@shop.example/api?apikey=k7f3", SITE),  # an export of 0.13.0
+        ("https://me:new@shop.example/api?***", SITE.replace("hunter2", "new")),
+    ],
+)
+def test_hidden_parts_are_restored(host, target, stored):
+    assert apply(host, target) == (200, stored)
+
+
+@pytest.mark.parametrize(
+    "target", ["https://other.example/api?***", "https://shop.example/echo?***"]
+)
+def test_query_is_not_sent_to_another_place(host, target):
+    assert apply(host, target) == (400, SITE)

@@ -73,7 +73,7 @@ def test_every_module_that_writes_configuration_is_known():
         *("heartbeats/service", "cluster/requirements", "cluster/encrypted_table"),
         *("settings/store", "cluster/metric_settings"),
     }
-    temporary = {"alerts/silences", "cluster/acceptances", "cluster/renames"}
+    temporary = {"alerts/silences", "cluster/acceptances", "cluster/renames", "network/invitations"}
     assert found == exported | temporary, "add a section for the new kind of configuration"
 
 

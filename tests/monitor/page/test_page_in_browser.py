@@ -459,7 +459,7 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
     visitor.emulate("light", **PHONE)
     log_in_as_reader(visitor, key)
     visitor.click("#session a")
-    visitor.until("#hint", "Enter the read-only password")
+    visitor.until("#hint", "Enter the read password")
     visitor.driver.find_element(By.NAME, "password").send_keys(
         f"{derive_token(key, Permission.COMMAND)}\n"
     )

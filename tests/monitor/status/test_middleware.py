@@ -201,6 +201,17 @@ def test_visitors_share_one_rendering_until_it_expires(site, monkeypatch):
     assert len(reports) == 2
 
 
+def test_each_service_has_its_own_badge(site):
+    services = [("API", "Europe"), ("API", "America"), ("C++", "Docs"), ("C#", "Docs")]
+    for number, (name, group) in enumerate(services):
+        site.add_check(f"check{number}", public=name, group=group)
+    paths = re.findall(r'href="(status/badges/[^/"]+)">status', site.get().body.decode())
+    assert len(set(paths)) == len(services)
+    assert {"status/badges/europe.api.svg", "status/badges/america.api.svg"} <= set(paths)
+    titles = [site.badge(f"/{path}").partition(":")[0] for path in paths]
+    assert sorted(titles) == sorted(name for name, _ in services)
+
+
 def test_other_sites_may_embed_a_badge_and_the_api_stays_closed(site):
     site.add_check("shop", public="Online shop")
     image = {"sec-fetch-site": "cross-site", "sec-fetch-mode": "no-cors", "sec-fetch-dest": "image"}

@@ -88,7 +88,7 @@ def test_second_agent_is_refused_with_the_commands_to_run(
     ],
 )
 def test_new_option_is_saved_for_the_running_agent(machine, capsys, flags, output):
-    up.change_running_agent(None, NO_FLAGS | flags)
+    up.change_running_agent(None, NO_FLAGS | flags, [*flags.keys() & {"name"}])
     assert capsys.readouterr().err.partition("\n")[0] == output
 
 
@@ -98,7 +98,7 @@ def test_new_option_is_saved_for_the_running_agent(machine, capsys, flags, outpu
 def test_option_that_would_not_reach_the_service_is_refused(machine, is_root, error):
     machine.is_service, machine.is_root = True, is_root
     with pytest.raises(click.ClickException, match=error):
-        up.change_running_agent(None, NO_FLAGS | {"tags": ("c=d",)})
+        up.change_running_agent(None, NO_FLAGS | {"tags": ("c=d",)}, [])
 
 
 @pytest.mark.parametrize(

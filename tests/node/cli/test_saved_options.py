@@ -1,6 +1,7 @@
-"""`priomon up` remembers its name, tags and data budget, and `priomon reload` applies changes."""
+"""`priomon up` remembers its options, and `priomon reload` applies changes."""
 
 import json
+import os
 import subprocess
 import sys
 
@@ -8,8 +9,10 @@ import pytest
 
 from priomon_node.cli import up
 from priomon_node.cli.run import load_up_settings
+from priomon_node.settings.default_paths import configured_agent_url, find_agent_paths
 from priomon_node.settings.values import SettingWarning
 from tests.support.agent_process import UNCOMMON
+from tests.support.agent_server import run
 from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS, until
 
@@ -49,11 +52,32 @@ def test_flag_also_set_in_the_settings_file_applies_to_this_run_with_a_warning(c
     assert f"name is also set in {config / 'agent.yaml'}:1" in capsys.readouterr().err
 
 
-def test_agent_with_its_own_state_folder_neither_reads_nor_changes_saved_options(config, tmp_path):
+def test_second_agent_neither_reads_nor_changes_saved_options(config, tmp_path):
     up.remember_options(None, NO_FLAGS | {"name": "first", "tags": ("role=db",)})
-    second = NO_FLAGS | {"name": "second", "state_dir": str(tmp_path / "second")}
+    second = NO_FLAGS | {
+        "name": "second",
+        "state_dir": str(tmp_path / "second"),
+        "bind": "0.0.0.0:7950",
+    }
     assert load_up_settings(None, up.remember_options(None, second))[0].tags == ()
     assert load_up_settings(None, NO_FLAGS)[0].name == "first"
+
+
+def test_every_option_but_secrets_is_saved_until_it_is_forgotten(config, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    given = {"http": "127.0.0.1:8000", "period": "5", "key_file": "my.key", "state_dir": "data"}
+    up.remember_options(None, NO_FLAGS | given | {"insecure": True, "notify": ("ntfy:secret",)})
+    monkeypatch.chdir(config)
+    settings, _ = load_up_settings(None, NO_FLAGS)
+    assert (settings.period, settings.state_dir) == (5, tmp_path / "data")
+    assert (settings.insecure, settings.notify) == (False, ())
+    # Commands still find the agent and its key.
+    assert configured_agent_url(os.environ) == "http://127.0.0.1:8000"
+    assert find_agent_paths(os.environ).resolve_key_file(os.environ) == tmp_path / "my.key"
+
+    assert "Forgot --period 5" in run("config", "--forget", "period").stdout
+    assert load_up_settings(None, NO_FLAGS)[0].period == 1
+    assert "period is not saved" in run("config", "--forget", "period").stderr
 
 
 @pytest.mark.parametrize("content", ["{", '{"version": 1, "data": "lots"}'])
@@ -102,9 +126,13 @@ def test_real_agent_keeps_options_across_a_restart_and_reloads_changes(config, t
         assert name_and_tags() == ("cabin", {"role": "lte"})
         assert json.loads(cli("status", "--json").stdout)["data"]["budget_bytes"] == 10_000_000
 
+        refused = cli("up", "--period", "5", "--tags", "role=lost")
+        assert refused.returncode == 1 and "cannot take --period" in refused.stderr
+        assert "lost" not in (config / "options.json").read_text()
+
         shown = cli("up", "--tags", "role=db", "--name", "hut").stderr
         assert "Ctrl-C in its terminal" in shown
-        assert "Saved --name hut, --tags role=db. A new name needs a restart: Ctrl-C" in shown
+        assert "Saved --name hut --tags role=db. A new name needs a restart: Ctrl-C" in shown
         assert cli("reload").stdout == (
             "Settings reloaded.\nThese changes need a restart (stop the agent and start it "
             "again): name\n"

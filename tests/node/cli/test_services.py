@@ -74,11 +74,12 @@ def launchctl_calls(home):
 
 
 def test_launchd_service_runs_this_program_as_the_user(macos):
-    result = run("up", "--service", "--cluster", "home & office")
+    (settings := macos / "home & office").write_text("{}")
+    result = run("up", "--service", "--config", str(settings), "--cluster", "home")
     assert result.exit_code == 0, result.output
     assert "Library/Logs/priomon.log" in result.output
     plist = plistlib.loads(launchd.PLIST_FILE.read_bytes())
-    command = [sys.executable, "-m", "priomon", "up", "--cluster=home & office"]
+    command = [sys.executable, "-m", "priomon", "up", f"--config={settings}"]
     assert (plist["ProgramArguments"], plist["UserName"]) == (command, "ada")
     key_file = Path(plist["EnvironmentVariables"]["PRIOMON_KEY_FILE"])
     assert key_file == macos / ".config/priomon/cluster.key"
@@ -150,10 +151,14 @@ def test_launchd_service_is_refused_for_a_program_in_a_private_folder(macos, mon
     assert not launchd.PLIST_FILE.exists()
 
 
-def test_service_on_windows_prints_a_scheduled_task(windows):
-    result = run("up", "--service", "--cluster", "Ada's lab")
+def test_service_on_windows_prints_a_scheduled_task(windows, tmp_path):
+    (settings := tmp_path / "Ada's lab").write_text("{}")
+    result = run("up", "--service", "--config", str(settings))
     assert result.exit_code == 0, result.output
-    assert """-Argument '-m priomon up "--cluster=Ada''s lab" --key-file=""" in result.output
+    assert (
+        f"""-Argument '-m priomon up "--config={tmp_path}/Ada''s lab" --key-file="""
+        in result.output
+    )
     assert f"-LocalPort {os.environ['PRIOMON_BIND'].partition(':')[2]} " in result.output
 
 

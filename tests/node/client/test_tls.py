@@ -1,71 +1,22 @@
 """Tests which servers commands and peers trust with their credentials."""
 
-import asyncio
-import queue
 import ssl
-import threading
-from contextlib import closing, contextmanager
-from types import SimpleNamespace
+from contextlib import closing
 
 import pytest
-from starlette.responses import JSONResponse
-from starlette.routing import Route
 
-from priomon_node.client.credentials import create_client
 from priomon_node.client.headers import LOCAL_TOKEN_HEADER
 from priomon_node.client.http_client import Client, UntrustedError
-from priomon_node.client.peers import PeerClient
 from priomon_node.network import member_tls
-from priomon_node.network.keys import Key, Keyring, write_key
-from priomon_node.network.tokens import Permission, Tokens, derive_token
+from priomon_node.network.keys import Key, write_key
+from priomon_node.network.tokens import Permission, derive_token
 from priomon_node.platform import trust
-from priomon_node.web.responses import json_error
-from priomon_node.web.server import build_app, serve
-from priomon_node.web.streams import EventSource
 from priomon_node.web.tls import Certificate
+from tests.support.member_tls import agent_with, answer, ask_as_command, ask_as_peer
 from tests.support.secret_files import write_secret
 from tests.support.sites import Site, write_certificate
-from tests.support.waiting import WAIT_SECONDS
 
 OLD, NEW = Key(bytes(32)), Key(bytes(31) + b"1")
-
-
-def answer(request):
-    request.reply(200, b'{"ok": true}')
-
-
-def tokens_of(*keys):
-    return Tokens(load_keys=lambda: Keyring(keys))
-
-
-@contextmanager
-def agent_with(*keys, certificate=None):
-    """Serve the request's encryption and headers as an agent would. Yield the URL."""
-
-    async def describe(request):
-        return JSONResponse({"ok": request.scope["is_encrypted"], **request.headers})
-
-    routes, tokens = [Route("/", describe)], tokens_of(*keys)
-    app = build_app(routes, EventSource(), tokens, Permission.READ, json_error, {})
-    loop, stop, bound = asyncio.new_event_loop(), asyncio.Event(), queue.Queue()
-    serving = serve(app, "127.0.0.1", 0, stop, bound.put, certificate)
-    thread = threading.Thread(target=loop.run_until_complete, args=(serving,))
-    thread.start()
-    try:
-        yield f"http://{bound.get(timeout=WAIT_SECONDS)}"
-    finally:
-        loop.call_soon_threadsafe(stop.set)
-        thread.join()
-        loop.close()
-
-
-def ask_as_peer(url, *keys):
-    return PeerClient(SimpleNamespace(), tokens_of(*keys), lambda: None, False).get(url, "/", "ok")
-
-
-def ask_as_command(url, **files):
-    with closing(create_client(url, Permission.COMMAND, **files)) as client:
-        return client.request("GET", "/", "ok")
 
 
 @pytest.fixture

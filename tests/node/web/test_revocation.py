@@ -130,7 +130,7 @@ def test_invitation_needs_more_than_a_cookie(password, status):
         return {"type": "http.request", "body": body}
 
     async def app(scope, receive, send):
-        api = InvitationsApi(invitations, admissions=AsyncMock(), install=AsyncMock())
+        api = InvitationsApi(None, invitations, AsyncMock(), None, AsyncMock())
         await api.create_invitation(Request(scope, read_body))
         await ok_app(scope, receive, send)
 
