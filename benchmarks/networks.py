@@ -343,7 +343,7 @@ def scenario_of(network: str, seed: int) -> Settings:
 
 def measure(scenario: Settings) -> Row:
     """Run a scenario once."""
-    run = sim.run(defaults="simulator", quiet=True, **scenario)
+    run = sim.run(quiet=True, **{"defaults": "simulator"} | scenario)
     critical = crash = recovery = math.nan
     if "memory" in scenario.get("metrics", ()):
         critical = run.dissemination_seconds_by_class["critical"]["t99"] or math.inf

@@ -154,7 +154,7 @@ def _fit_to_agents(
     varies_size = "nodes" in plan.paths or bool(plan.scenario.groups)
     if varies_size and pool.uses_all:
         cause = "the groups' counts decide" if plan.scenario.groups else "the sweep varies nodes"
-        log(f"note: --all-agents has no effect, because {cause}")
+        raise SettingError(f"--all-agents has no effect, because {cause}; omit it")
     count = find_largest(plan).nodes if varies_size else pool.wanted(plan.scenario, overrides)
     log(f"waiting for {count or 'all'} agents")
     fitted = pool.wait(count, Event(), log).fit(path, overrides, trusted=True)

@@ -12,6 +12,7 @@ from itertools import accumulate
 from random import Random
 from typing import Any, NamedTuple
 
+from priomon_results.stored_settings import FORMAT, FORMAT_KEY
 from priomon_sim.api import run
 from priomon_sim.invariants.fuzz import ScenarioData
 
@@ -112,6 +113,7 @@ def random_network(seed: int) -> ScenarioData:
     return {
         "name": f"bandwidth-{seed}",
         "seed": seed,
+        FORMAT_KEY: FORMAT,  # a random setting may have no effect
         "defaults": "simulator",
         "duration": f"{settled_at + MEASURED_SECONDS} s",
         "start": random.choice(["cold", "known"]),

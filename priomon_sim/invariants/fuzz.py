@@ -22,6 +22,7 @@ from typing import Any
 from pydantic import ValidationError
 
 from priomon_core.errors import PriomonError
+from priomon_results.stored_settings import FORMAT, FORMAT_KEY
 from priomon_sim.invariants.check import CheckResult, Violation, baseline_loss, check_scenario
 from priomon_sim.invariants.firewalls import SHAPES, build_paths
 from priomon_sim.invariants.rules import convergence_time
@@ -184,6 +185,7 @@ def random_scenario(seed: int) -> ScenarioData:
     faults.sort(key=lambda fault: fault["at"])
     data: ScenarioData = {
         "name": f"seed-{seed}",
+        FORMAT_KEY: FORMAT,  # a random setting may have no effect
         "defaults": "simulator",
         "seed": seed,
         "nodes": nodes,
@@ -352,6 +354,7 @@ def _with_default_protocol(seed: int, random: Random, **settings: Any) -> Scenar
     """Return a scenario with the agents' protocol settings and the given other `settings`."""
     data: ScenarioData = {
         "name": f"seed-{seed}",
+        FORMAT_KEY: FORMAT,  # a random setting may have no effect
         "defaults": "simulator",
         "seed": seed,
         "duration": _duration(2 * SLOW_LINE_SECONDS),

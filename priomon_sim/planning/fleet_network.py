@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from priomon_sim.network.conditions import LinkModel, RegionMap
 from priomon_sim.network.latency import add_delay
+from priomon_sim.scenario.errors import Idle
 from priomon_sim.scenario.groups import NodeGroup, are_connected
 from priomon_sim.scenario.model import Scenario
 
@@ -64,11 +65,12 @@ class FleetNetwork:
                 firewalls.append((frozenset(nodes), blocked))
         return firewalls
 
-    def find_notes(self) -> Iterator[str]:
+    def find_notes(self) -> Iterator[Idle | str]:
         """Yield notes on the groups and the keys that have no effect."""
         for name, group in self._groups.items():
             if not group.count:
                 yield f"the group {name} has no members, so its name selects no node"
             for other in group.reaches or ():
                 if not are_connected(self._groups, name, other):
-                    yield f"{name} cannot reach {other}, because groups.{other}.reaches omits it"
+                    reason = f"cannot include {other}, because groups.{other}.reaches omits {name}"
+                    yield Idle(f"groups.{name}.reaches", reason)

@@ -15,7 +15,7 @@ from priomon_sim.faults.targets import parse_targets
 from priomon_sim.inputs.latency_matrix import LatencyMatrix, region_key
 from priomon_sim.network.conditions import LinkModel, Loss, RegionMap
 from priomon_sim.network.latency import with_jitter
-from priomon_sim.scenario.errors import unknown_name_message
+from priomon_sim.scenario.errors import Idle, unknown_name_message
 from priomon_sim.scenario.model import Scenario
 
 UNASSIGNED = -1
@@ -23,7 +23,7 @@ GROUP_STREAM, REGION_STREAM = 2, 3  # keep these random numbers apart from those
 
 
 def plan_groups(
-    scenario: Scenario, names: Sequence[str], default: LinkModel, notes: list[str]
+    scenario: Scenario, names: Sequence[str], default: LinkModel, notes: list[Idle | str]
 ) -> dict[int, LinkModel]:
     """Return the uplink (`node`) and downlink (`~node`) of each node in `network.groups`."""
     groups = scenario.network.groups
@@ -45,7 +45,7 @@ def plan_groups(
 
 
 def plan_regions(
-    scenario: Scenario, names: Sequence[str], default: LinkModel, notes: list[str]
+    scenario: Scenario, names: Sequence[str], default: LinkModel, notes: list[Idle | str]
 ) -> RegionMap | None:
     """Return the regions of `network.regions`, if it is set. Raises `PriomonError`."""
     settings = scenario.network.regions
@@ -111,7 +111,7 @@ def _assign_nodes(
     selectors: Mapping[str, str | int],
     names: Sequence[str],
     random: np.random.Generator,
-    notes: list[str],
+    notes: list[Idle | str],
 ) -> NDArray[np.int32]:
     """Return, for each node, the number of the first selector that takes it, or `UNASSIGNED`.
 
@@ -137,7 +137,7 @@ def _assign_nodes(
             )
         if not wanted and targets.share and len(matching):
             notes.append(
-                f"{setting} has no node, because {selector} of {len(matching):,} is too few"
+                Idle(setting, f"has no node, because {selector} of {len(matching):,} is too few")
             )
         elif not wanted and 0 not in (targets.count, targets.share):
             raise SettingError(f"{setting}: {selector} selects none of the remaining nodes")

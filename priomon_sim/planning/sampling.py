@@ -16,6 +16,7 @@ from priomon_core.alarm_checks import (
 )
 from priomon_core.formatting import join_words
 from priomon_sim.inputs.row_means import Averaging
+from priomon_sim.scenario.errors import Idle
 from priomon_sim.scenario.model import Scenario
 
 MAX_REFRESH_SHARE = 1 / 3  # of the samples; more get a note
@@ -56,25 +57,25 @@ def note_frequent_refreshes(scenario: Scenario) -> Iterator[str]:
         )
 
 
-def note_idle_checks(scenario: Scenario) -> Iterator[str]:
+def note_idle_checks(scenario: Scenario) -> Iterator[Idle | str]:
     """Yield a note if the scenario sets `alarm_every`, but some alarms still wait for a sample."""
-    if not scenario.alarm_every or scenario.measured:
+    if scenario.alarm_every in (None, 0, DEFAULT_ALARM_EVERY_NS) or scenario.measured:
         return
     metrics = scenario.enabled_metrics()
     alarms = [metric.name for metric in metrics if has_own_threshold(metric)]
+    checked = select_checked(metrics, scenario.sample_interval, scenario.alarm_interval)
+    names = {metrics[index].name for index in checked}
     if not alarms:
-        if scenario.alarm_every != DEFAULT_ALARM_EVERY_NS:  # which `tune` writes in any case
-            yield "alarm_every has no effect, because you have set no metric's alarm"
+        yield Idle("alarm_every", "has no effect, because you have set no metric's alarm")
     elif scenario.level != "replica":
-        yield "alarm_every has no effect on a protocol without replicas"
-    elif scenario.alarm_every >= scenario.sample_interval:
+        yield Idle("alarm_every", "has no effect on a protocol without replicas")
+    elif scenario.alarm_interval >= scenario.sample_interval:
         yield "alarm_every has no effect, because it is not shorter than the sampling interval"
-    else:
-        checked = select_checked(metrics, scenario.sample_interval, scenario.alarm_every)
-        names = {metrics[index].name for index in checked}
-        if unchecked := [name for name in alarms if name not in names]:
-            yield (
-                f"alarm_every has no effect on {join_words(unchecked)}: nodes check only "
-                f"{join_words(list(QUICK_METRICS))}, and {join_words(MEAN_METRICS)} only if "
-                "samples are at least 1 s apart"
-            )
+    elif unchecked := [name for name in alarms if name not in names]:
+        idle = Idle(
+            "alarm_every",
+            f"has no effect on {join_words(unchecked)}: nodes check only "
+            f"{join_words(list(QUICK_METRICS))}, and {join_words(MEAN_METRICS)} only if "
+            "samples are at least 1 s apart",
+        )
+        yield str(idle) if names else idle

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from difflib import get_close_matches
 from functools import lru_cache
 from inspect import iscoroutinefunction, isfunction, isgeneratorfunction
 from types import FunctionType
 
+from priomon_core.errors import SettingError
 from priomon_core.filter import Filter
 from priomon_core.subclassing import is_built_in
 from priomon_sim.array_protocol import ArrayProtocol
@@ -26,7 +26,10 @@ MIN_SIMILARITY = 0.75  # includes `on_receive` for `received`
 
 @lru_cache(maxsize=64)
 def describe_mistakes(cls: type) -> tuple[str, ...]:
-    """Return a note for each method that the simulator will not run as it seems to be meant."""
+    """Return a note for each method that the simulator will not run as it seems to be meant.
+
+    Raises `SettingError` for a hook that cannot run.
+    """
     if not isinstance(cls, type) or is_built_in(cls):
         return ()
     own: dict[str, FunctionType] = {}
@@ -49,7 +52,7 @@ def describe_mistakes(cls: type) -> tuple[str, ...]:
     for name, method in own.items():
         if name in inherited or find_hook(cls, name):
             if name in callbacks:
-                notes += _describe_suspension(cls, name, method)
+                _refuse_suspension(cls, name, method)
         elif name not in used:
             missing = [each for each in callbacks if each not in own]
             if advice := _advise_on_unused(cls, name, missing):
@@ -59,11 +62,13 @@ def describe_mistakes(cls: type) -> tuple[str, ...]:
     return tuple(notes)
 
 
-def _describe_suspension(cls: type, name: str, method: FunctionType) -> Iterator[str]:
+def _refuse_suspension(cls: type, name: str, method: FunctionType) -> None:
     may_yield_report = issubclass(cls, Protocol) and name == "measure"
     if iscoroutinefunction(method) or (isgeneratorfunction(method) and not may_yield_report):
         advice = "; to wait, use set_timer" if hasattr(cls, "set_timer") else ""
-        yield f"{cls.__name__}.{name}() uses `yield` or `async`, so its code never ran{advice}"
+        raise SettingError(
+            f"{cls.__name__}.{name}() uses `yield` or `async`, so its code never runs{advice}"
+        )
 
 
 def _advise_on_unused(cls: type, name: str, missing: list[str]) -> str | None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 from unicodedata import normalize
@@ -19,24 +19,20 @@ from pydantic.json_schema import GenerateJsonSchema
 
 from priomon_core.config import CLASS_PATH
 from priomon_sim.inputs.copies import INPUTS_FOLDER
-from priomon_sim.scenario.added_groups import list_groups, warn_about_added_groups
 from priomon_sim.scenario.bare_words import allow_bare_words, expand_bare_words
 from priomon_sim.scenario.classes import find_plugins
 from priomon_sim.scenario.consistency import find_conflicts
 from priomon_sim.scenario.error_messages import explain_errors, fix_quotes_and_case
-from priomon_sim.scenario.errors import Problem, ScenarioError, warn_user
+from priomon_sim.scenario.errors import Problem, ScenarioError
 from priomon_sim.scenario.examples import TAG_KEYS
 from priomon_sim.scenario.model import Scenario as Scenario
 from priomon_sim.scenario.model import find_source_file as find_source_file
+from priomon_sim.scenario.refusals import find_doubtful_values, find_idle_mistakes
 from priomon_sim.scenario.repairs import PLACEHOLDERS, add_models
 from priomon_sim.scenario.stored_copies import read_scenario
-from priomon_sim.scenario.yaml_source import Source, format_path, parse_scalar
+from priomon_sim.scenario.yaml_source import Source
 from priomon_sim.shipped import locate_scenario
 from priomon_sim.user_code.copies import offer_copies
-
-# The folder next to a run's scenario.yaml with copies of its input files and custom classes.
-LATENCY_PATH = re.compile(r"\b(hop_)?latency\b(?!.*sigma)")
-LOSS_PATH = re.compile(r"\bloss(\.share)?$")
 
 
 class _SchemaWithoutTitles(GenerateJsonSchema):
@@ -82,36 +78,15 @@ def read_source(
     file is not valid YAML.
     """
     source = read_scenario(path)
-    groups = list_groups(source)
     problems: list[Problem] = []
     for name, text in overrides:
         try:
             source.override(name, text, trusted)
         except ScenarioError as error:
             problems += error.problems
-    warn_about_units(source)
-    warn_about_added_groups(source, groups)
     default_name = re.sub(r"[^\w.-]+", "-", normalize("NFC", path.stem)).lstrip("._-")
     source.data.setdefault("name", default_name or "scenario")
     return source, problems
-
-
-def warn_about_units(source: Source) -> None:
-    """Warn about numbers that probably lack a unit, such as `latency: 10` or `loss: 1`."""
-    for path, location in source.values.items():
-        value = source.value_at(path)
-        if isinstance(value, str):
-            value = parse_scalar(value)
-        if isinstance(value, bool) or not isinstance(value, (int, float)):
-            continue
-        name = format_path(path[2:] if path[:1] == ("groups",) else path)  # without a group's name
-        if LATENCY_PATH.search(name) and value >= 1:
-            message = f"{value:g} means {value:g} s; if you mean milliseconds, write {value:g} ms"
-        elif LOSS_PATH.search(name) and value == 1:
-            message = "1 means 100%; if you mean one percent, write 1%"
-        else:
-            continue
-        warn_user(location.problem(path, message))
 
 
 def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = ()) -> Scenario:
@@ -147,6 +122,12 @@ def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = 
     for path, message in find_conflicts(scenario, invalid_keys):
         line = add_models([str(path[-1])], source) if path[:-1] == ("workload",) else ""
         problems.append(replace(source.location_of(path).problem(path, message), example=line))
+    if source.written is not None:
+        problems += find_doubtful_values(source)
+        if not problems:
+            problems += find_idle_mistakes(
+                scenario, source, partial(validate_source, folder=folder)
+            )
     if problems:
         raise ScenarioError(problems)
     return scenario

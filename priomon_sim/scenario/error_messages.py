@@ -11,7 +11,6 @@ from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
 from priomon_core.formatting import join_words
-from priomon_sim.scenario.added_groups import list_groups
 from priomon_sim.scenario.errors import Problem, ScenarioError, describe_value, unknown_name_message
 from priomon_sim.scenario.examples import TAG_KEYS, correct_kind
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS, MetricSettings
@@ -268,3 +267,9 @@ def _object_schemas(schema: Schema, root: Schema) -> list[Schema]:
     if schema.get("type") == "array":
         return _object_schemas(schema["items"], root)
     return [schema] if schema.get("type") == "object" else []
+
+
+def list_groups(source: Source) -> list[str]:
+    """Return the names of the groups in settings that have not been validated."""
+    groups = source.data.get("groups")
+    return [*map(str, groups)] if isinstance(groups, dict) else []

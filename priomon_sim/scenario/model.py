@@ -455,6 +455,7 @@ class Scenario(Settings):
         if self._origin.fields | fixed == vars(self):
             source = deepcopy(self._origin.source)
             source.data.update(fixed)
+            source.written = None  # it has passed its checks
             return source
         # `model_copy` has changed some fields, so the original source is out of date.
         return Source(self.dump(), {}, {(): Location("settings")})

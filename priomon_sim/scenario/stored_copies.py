@@ -33,18 +33,21 @@ def read_scenario(path: Path) -> Source:
     Raises `ScenarioError`, or `StoreError` if the database beside a sweep's copy is unreadable.
     """
     source = read_yaml(path)
-    settings = source.data
-    if FORMAT_KEY in settings:
-        return source
+    if FORMAT_KEY not in source.data:
+        _convert_earlier_copy(source.data, path)
+    source.mark_as_written(is_accepted=FORMAT_KEY in source.data)
+    return source
+
+
+def _convert_earlier_copy(settings: dict[str, Any], path: Path) -> None:
     # If an edit has made the copy invalid, validation says where.
     with suppress(AttributeError, LookupError, TypeError, ValueError):
         if _is_spelled_out(settings):
             convert_spelled_out(settings)
-        elif _is_exported(settings) or _is_earlier_sweep(path, settings.get("name")):
+        elif _is_generated(settings) or _is_earlier_sweep(path, settings.get("name")):
             expand_bare_words(settings)
             convert_as_written(settings)
             _convert_ranges(settings.get("sweep", {}), settings)
-    return source
 
 
 def _is_spelled_out(settings: dict[str, Any]) -> bool:
@@ -52,8 +55,11 @@ def _is_spelled_out(settings: dict[str, Any]) -> bool:
     return has_sections and all(each.keys() >= SPELLED_OUT for each in settings["metrics"].values())
 
 
-def _is_exported(settings: dict[str, Any]) -> bool:
-    """Return whether `priomon export --scenario` wrote these settings."""
+def _is_generated(settings: dict[str, Any]) -> bool:
+    """Return whether `priomon export --scenario` or `fuzz` wrote these settings."""
+    seed = settings.get("seed")
+    if settings.get("name") in (f"seed-{seed}", f"bandwidth-{seed}"):
+        return True
     is_described_so = str(settings.get("description")).startswith("A recording of ")
     is_measured = settings.get("measured", "none") != "none"
     return is_measured or (is_described_so and settings.get("start") == "known")

@@ -18,7 +18,6 @@ from priomon_results.measure.entry import SINGULAR_UNITS, Goal, Measure
 from priomon_results.measure.names import measure_identifier
 from priomon_results.measure.purposes import BUILT_IN_PURPOSES
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.scenario.errors import warn_user
 from priomon_sim.scenario.units import DURATION, NUMBER, RATE, SIZE, Quantity
 
 GOAL_PATTERN = re.compile(
@@ -44,16 +43,16 @@ def available_measures(scenario: Scenario) -> dict[str, Measure]:
     return {measure_identifier(measure.name): measure for measure in _list_measures(scenario)}
 
 
-def warn_about_ambiguous(scenario: Scenario, chosen: Iterable[Measure]) -> None:
-    """Warn about each measure of a group that has taken another measure's identifier."""
-    measures = _list_measures(scenario) if scenario.groups else []
+def refuse_ambiguous(scenario: Scenario, chosen: Iterable[Measure]) -> None:
+    """Raise `SettingError` if a measure of a group has taken another measure's identifier."""
+    measures = _list_measures(scenario) if scenario.groups and not scenario.is_stored_copy else []
     for measure in chosen:
         identifier = measure_identifier(measure.name)
         for other in measures:
             if other.name != measure.name and measure_identifier(other.name) == identifier:
-                warn_user(
-                    f"{identifier} is ambiguous, and was read as {measure.name!r}; "
-                    f"if you mean {other.name!r}, give the group another name"
+                raise SettingError(
+                    f"{identifier} can mean {measure.name!r} or {other.name!r}; "
+                    "give the group another name"
                 )
 
 

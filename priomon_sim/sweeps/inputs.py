@@ -8,13 +8,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from priomon_results.stored_settings import FORMAT, FORMAT_KEY
 from priomon_results.sweep.outputs import locate_outputs
 from priomon_sim.experiments.input_copies import InputCopies
 from priomon_sim.experiments.outputs import write_settings
 from priomon_sim.inputs.copies import hash_file
 from priomon_sim.scenario.classes import find_classes, find_strings, names_input
-from priomon_sim.sweeps.plan import BaseScenario, Plan
+from priomon_sim.scenario.examples import TAG_KEYS
+from priomon_sim.sweeps.plan import BaseScenario, Plan, select_new_values
 from priomon_sim.user_code.loading import importing_from, portable_sources, set_aside
 from priomon_sim.user_code.sources import (
     find_outdated,
@@ -67,16 +67,20 @@ def current_code(settings: Mapping[str, Any]) -> Iterator[None]:
 def save_inputs(plan: Plan, folder: Path) -> None:
     """Save a sweep's scenario in `folder`, with copies of its files and modules.
 
-    Defaults are not spelled out, because some of them follow the settings that vary.
+    Every setting is spelled out, except for the defaults that follow a setting that varies.
     """
     inputs = InputCopies(folder)
     inputs.add(plan.scenario)
     hashes = InputHashes(plan.base)
     seen: set[str] = set()
-    for point in plan.points:
+    settings = [plan.scenario.dump()]
+    for point in select_new_values(plan.points):
+        variant = plan.base.variant(point.values, plan.scenario.seed)
+        settings.append(variant.dump())
         if new := hashes.of_values(point.values).keys() - seen:
             seen |= new
-            inputs.add(plan.base.variant(point.values, plan.scenario.seed))
+            inputs.add(variant)
+    del settings[0]["filter"]  # writing it would change the default of each metric's filter
 
     def relocate(value: Any) -> Any:
         if isinstance(value, Mapping):
@@ -90,4 +94,24 @@ def save_inputs(plan: Plan, folder: Path) -> None:
     original_folder = plan.base.folder.resolve()
     path = locate_outputs(folder, plan.scenario.name, is_live=bool(plan.testbed)).scenario
     if path.resolve() != Path(plan.base.source.location_of(()).file).resolve():
-        write_settings({FORMAT_KEY: FORMAT} | relocate(plan.base.source.data), path)
+        write_settings(relocate(_spell_out(plan.base.source.data, settings)), path)
+
+
+def _spell_out(written: Any, dumps: list[Any]) -> Any:
+    """Return the written settings, with the omitted ones on which all of the dumps agree."""
+    if not all(isinstance(each, type(written)) for each in dumps):
+        return written
+    if isinstance(written, list) and all(len(each) == len(written) for each in dumps):
+        return [_spell_out(own, others) for own, *others in zip(written, *dumps, strict=True)]
+    if not isinstance(written, dict):
+        return written
+    spelled = {}
+    for key in written | dumps[0]:
+        values = [each.get(key) for each in dumps]
+        if key in written:
+            spelled[key] = _spell_out(written[key], values)
+        elif all(value == values[0] for value in values):
+            spelled[key] = values[0]
+        elif (shared := _spell_out({}, values)) and not values[0].keys() & TAG_KEYS:
+            spelled[key] = shared  # part of a tagged section, such as a loss model, is not valid
+    return spelled

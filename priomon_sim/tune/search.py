@@ -37,7 +37,7 @@ from priomon_sim.sweeps.goals import (
     available_measures,
     find_measure,
     parse_goals,
-    warn_about_ambiguous,
+    refuse_ambiguous,
 )
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point, fill_missing_values
 from priomon_sim.sweeps.recheck import LeakCheck
@@ -109,7 +109,7 @@ def load_problem(
         objective = find_measure(minimise, measures)
     except SettingError as error:
         raise SettingError(f"--minimise {minimise}: {error}") from None
-    warn_about_ambiguous(scenario, [objective, *(goal.measure for goal in parsed_goals)])
+    refuse_ambiguous(scenario, [objective, *(goal.measure for goal in parsed_goals)])
     if all(goal.measure == objective for goal in parsed_goals):
         raise SettingError(
             f"--goal: all goals are about {minimise}, which is being minimised; "

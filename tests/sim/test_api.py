@@ -22,7 +22,7 @@ from priomon_core.strategy import Peer
 from priomon_results import files
 from priomon_results.store import Store, StoreError
 from priomon_sim import api, protocol
-from priomon_sim.scenario.errors import ScenarioError, ScenarioWarning
+from priomon_sim.scenario.errors import ScenarioError
 from tests.support import bare
 from tests.support.sim_cli import fail_runs
 from tests.support.waiting import WAIT_SECONDS
@@ -55,18 +55,9 @@ def test_keyword_settings_override_the_file(small: Path) -> None:
         sim.load(small, gossip={"fanot": 3})
 
 
-def test_errors_name_the_setting_and_warnings_point_to_the_caller() -> None:
+def test_errors_name_the_setting() -> None:
     with pytest.raises(ScenarioError, match=r"^settings: network\.latncy: unknown key"):
         sim.load(**SMALL, network={"latncy": 1})
-    with pytest.warns(
-        ScenarioWarning, match=r"^settings: network\.latency: 10 means 10 s;"
-    ) as warned:
-        sim.load(**SMALL, network={"latency": 10})
-    assert [warning.filename for warning in warned] == [__file__]
-
-
-def test_caller_needs_no_module_name() -> None:
-    assert eval("sim.load(nodes=3, duration='2 s')", {"sim": sim}).nodes == 3
 
 
 def test_table_uses_the_installed_data_frame_library(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -5,6 +5,7 @@ from itertools import count, permutations
 from random import Random
 from statistics import fmean
 
+from tests.support import bare
 from tests.support.reference import WARM_UP
 
 DURATION = 40  # s
@@ -37,7 +38,7 @@ def random_fleet(seed):
         group["metrics"] = {"cpu": {"priority": priority, "silence": random.choice([7, "auto"])}}
     spike = {"kind": "spike", "metric": "memory", "value": 200, "lasts": 4}
     stop = random.choice(["crash", "leave"])
-    return {
+    return bare.UNCHECKED | {
         "seed": seed,
         "duration": DURATION,
         "groups": groups,

@@ -29,7 +29,7 @@ def random_scenario(seed):
         {"kind": "spike", "exact": False, "nodes": 2, "metric": "cpu", "value": 100, "lasts": 5},
         {"kind": "skew", "nodes": "node4", "rate": 1.3},
     ]
-    return {
+    return bare.UNCHECKED | {
         "seed": seed,
         "nodes": 5,
         "duration": 30,

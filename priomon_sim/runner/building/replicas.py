@@ -213,10 +213,6 @@ def plan_cluster(
     if scenario.start == "seed":
         seed_node = choose_seed_node(plan, budgets)
         plan.notes.append(f"the nodes find each other through the seed {names[seed_node]}")
-    if plan.timeline.removals and scenario.detection.detector == "none":
-        plan.notes.append(
-            "`removed` has no effect without failure detection; set detection.detector to swim"
-        )
 
     return ClusterPlan(
         **vars(plan),

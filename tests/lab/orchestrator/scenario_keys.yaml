@@ -145,11 +145,11 @@ examples:
   - given: {faults.0: {at: 1 s, kind: churn, per_minute: 60, down: 1 s}}
     applied: {faults.0.per_minute: 90, faults.0.leave: 100%, faults.0.down: 2 s}
   - given: {faults.0: {at: 0 s, kind: churn, lifetime: 3 s, down: 2 s}}
-    applied: {faults.0.lifetime: 2 s, faults.0.steady: true}
+    applied: {faults.0.lifetime: 2 s, faults.0.steady: false}
   - given: {faults.0: {at: 1 s, kind: skew, nodes: 1, rate: 1.1}}
     applied: {faults.0.rate: 1.2}
   - given: {faults.0: {at: 1.1 s, kind: spike, nodes: 1, metric: cpu, value: 99, lasts: 1 s}}
-    applied: {faults.0.metric: memory, faults.0.value: 98, faults.0.exact: true}
+    applied: {faults.0.metric: memory, faults.0.value: 98, faults.0.exact: false}
 
   - given: {groups: {hubs: {count: 2}, shops: {count: 4, bandwidth: 1 Mbit/s, latency: 5 ms}}}
     applied:

@@ -75,6 +75,7 @@ def test_summary_shows_conditions_traffic_cut_and_accuracy(tmp_path):
 
 def test_notes_take_three_lines_and_details_has_the_rest(tmp_path):
     text = SMALL + "\nfilter_parameters: {n: 1}\nalarm_every: 100 ms\nsample_every: 2 min\n"
+    text += "stored_format: 2\n"
     *notes, _ = run(tmp_path, text).rpartition("\n\n")[2].splitlines()
     first = next(index for index, line in enumerate(notes) if line.startswith("note: "))
     assert len(notes[first:]) <= 3 and notes[-1].endswith("measures and notes.")

@@ -35,7 +35,8 @@ CASES = {
     },
     "rumor": {"nodes": 8, "gossip": {"strategy": "rumor"}, "network": SLOW},
     "demon": {"nodes": 4, "gossip": {"strategy": "demon"}, "network": {"loss": "20%"}},
-    "demon on slow lines": {"nodes": 4, "gossip": {"strategy": "demon"}, "network": SLOW},
+    "demon on slow lines": {"nodes": 4, "gossip": {"strategy": "demon"}, "network": SLOW}
+    | bare.UNCHECKED,
 }
 
 

@@ -193,7 +193,7 @@ def test_node_without_a_replica_reads_means_too():
     ],
 )
 def test_note_names_a_setting_that_is_idle(settings, note):
-    notes = plan_cluster(load(**settings)).notes
+    notes = plan_cluster(load(**settings, **bare.UNCHECKED)).notes
     assert [note in each for each in notes] == [True] if note else not notes
 
 

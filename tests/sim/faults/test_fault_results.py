@@ -171,7 +171,7 @@ def test_late_crash_does_not_excuse_a_partition_that_did_not_heal():
 
 @pytest.mark.parametrize(("detector", "is_delayed"), [("count", True), ("swim", False)])
 def test_agreement_that_false_deaths_delayed_is_not_blamed_on_the_fault(detector, is_delayed):
-    detection = {"detector": detector, "failures": 1}
+    detection = {"detector": detector} | ({"failures": 1} if detector == "count" else {})
     result = run(PARTITION, duration=60, detection=detection, network={"loss": "20%"})
     assert ("Later false deaths, and not the faults, delayed" in str(result)) == is_delayed
 

@@ -31,6 +31,7 @@ def load_scenario(unit, period=10, strategy="tree", detector="swim"):
         duration=60,
         gossip={"period": period, "strategy": strategy},
         detection={"detector": detector, "suspicion_unit": unit},
+        **bare.UNCHECKED,
     )
 
 

@@ -22,10 +22,7 @@ from priomon_sim.scenario.document import Scenario, load
 
 CHAOS = (
     "duration=700 s",
-    (
-        "detection={detector: swim, reconnect: 500 ms, suspicion: 1, longest_suspicion: 1, "
-        "failures: 1, heartbeat: 1 s}"
-    ),
+    "detection={detector: swim, reconnect: 500 ms, suspicion: 1, longest_suspicion: 1}",
     "faults=[{kind: crash, at: 5 s, nodes: 2, back_after: 10 s}, {kind: pause, at: 10 s, lasts: "
     "20 s, nodes: 2}, "
     "{kind: crash, at: 20 s, nodes: 1}]",

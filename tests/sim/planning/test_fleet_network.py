@@ -40,7 +40,8 @@ def test_each_path_has_the_lines_and_firewalls_of_both_ends(seed: int) -> None:
     random = Random(seed)
     groups = {name: draw_group(random) for name in "abc"}
     topology = {"kind": "complete", "allow_disconnected": True}
-    plan = plan_fleet(groups, seed=seed, topology=topology, network={"loss": "10%"})
+    settings = {"topology": topology, "network": {"loss": "10%"}} | bare.UNCHECKED
+    plan = plan_fleet(groups, seed=seed, **settings)
     links = plan.create_links()
 
     for pair in permutations(range(len(plan.names)), 2):

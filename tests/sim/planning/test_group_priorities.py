@@ -34,7 +34,7 @@ def run():
 
 
 def test_every_generation_announces_and_is_forwarded_with_its_own_settings():
-    restart = {"kind": "restart", "at": 5, "nodes": "all"}
+    restart = {"kind": "crash", "at": 5, "nodes": "all", "back_after": 1}
     driver = build_simulation(sim.load(**FLEET, faults=[restart])).driver
     generations = driver.generations
     for slot, (identity, node) in enumerate(

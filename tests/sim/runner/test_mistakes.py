@@ -31,10 +31,7 @@ def run(user_folder):
 @pytest.mark.parametrize(
     ("base", "method", "note"),
     [
-        ("Lean", "def begin(self, peers): yield", "Study.begin() uses `yield`"),
-        ("Lean", "async def received(self, peer, message): pass", "Study.received() uses"),
         ("Flood", "def leaving(self): pass", "mark it with @sim.hook"),
-        ("Lean", "@sim.hook\n    def setup(self): yield", "Study.setup() uses `yield`"),
         ("Lean", "def receive(self, peer, message): pass", "did you mean received()?"),
         ("Full", "def on_receive(self, peer, message): pass", "did you mean received()?"),
         ("Lean", "def step(self): pass", "did not call Study.step(); without a replica"),
@@ -59,9 +56,18 @@ def test_helper_gets_no_note(run, lines):
     assert "Study." not in str(run("Flood", *lines))
 
 
-def test_timer_with_yield_gets_a_warning(run):
-    with pytest.warns(RuntimeWarning, match=r"later\(\) uses `yield`"):
-        run("Lean", "def begin(self, _): self.set_timer(0, self.later)", "def later(self): yield")
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ["def begin(self, peers): yield"],
+        ["async def received(self, peer, message): pass"],
+        ["@sim.hook\n    def setup(self): yield"],
+        ["def begin(self, _): self.set_timer(0, self.later)", "def later(self): yield"],
+    ],
+)
+def test_code_that_would_never_run_is_refused(run, lines):
+    with pytest.raises(SettingError, match=r"\(\) uses `yield`"):
+        run("Lean", *lines)
 
 
 @pytest.mark.parametrize("method", ["step(self)", "receive(self, peer, message)"])

@@ -8,7 +8,6 @@ import pytest
 
 import priomon_sim as sim
 from priomon_sim.runner.building.replicas import plan_cluster
-from priomon_sim.scenario.errors import ScenarioWarning
 from tests.support import bare
 
 RECORDING = Path(__file__).parents[3] / "scenarios/traces/workstation.csv.gz"
@@ -46,15 +45,3 @@ def test_edge_with_a_bandwidth_uses_the_queue_of_the_network():
     )
     assert plan_cluster(sim.load(**small.dump())).links[0, 1].queue == 4000
     assert small.hash != large.hash
-
-
-def test_sweep_over_the_period_warns_if_it_changes_the_replay_speed(recwarn):
-    def sweep(**workload):
-        workload |= {"kind": "trace", "path": RECORDING}
-        grid = {"gossip.period": ["500 ms", "1 s"]}
-        bare.sweep(nodes=2, duration="2 s", workload=workload, grid=grid, seeds=1, quiet=True)
-
-    sweep(every="1 s")
-    assert not [warning for warning in recwarn if warning.category is ScenarioWarning]
-    with pytest.warns(ScenarioWarning, match=r"workload\.every"):
-        sweep()

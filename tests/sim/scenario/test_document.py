@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
-from contextlib import nullcontext
 from copy import deepcopy
 from pathlib import Path
 from typing import Any
@@ -17,7 +15,7 @@ from hypothesis import strategies as st
 from priomon_core.config import NO_LIMIT, SECOND, GossipSettings
 from priomon_core.metrics import BUILT_IN, Metric, Priority
 from priomon_sim.scenario.document import Scenario, load, schema
-from priomon_sim.scenario.errors import ScenarioError, ScenarioWarning
+from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.scenario.network import Bursts, Constant, Lognormal
 from priomon_sim.scenario.topology import Complete
 from priomon_sim.scenario.workload import Synthetic, Trace
@@ -151,35 +149,6 @@ def test_keys_with_an_x_prefix_can_hold_shared_yaml_anchors(tmp_path: Path) -> N
         "x-usual: &usual {loss: 5%}\n" + MINIMAL + "network: {<<: *usual, latency: 2 ms}\n",
     )
     assert loaded == scenario(tmp_path, MINIMAL + "network: {loss: 5%, latency: 2 ms}\n")
-
-
-@pytest.mark.parametrize(
-    ("text", "warning"),
-    [
-        (
-            "network: {latency: 10}",
-            "4:20: network.latency: 10 means 10 s; if you mean milliseconds, write 10 ms",
-        ),
-        (
-            "network: {latency: {kind: uniform, low: 0.5, high: '20'}}",
-            "4:52: network.latency.high: 20 means 20 s; if you mean milliseconds, ",
-        ),
-        (
-            "network: {loss: 1}",
-            "4:17: network.loss: 1 means 100%; if you mean one percent, write 1%",
-        ),
-        ("network: {loss: 100%, latency: {kind: lognormal, median: 20 ms, sigma: 1}}", None),
-    ],
-)
-def test_suspicious_numbers_without_a_unit_cause_a_warning(
-    tmp_path: Path, text: str, warning: str | None
-) -> None:
-    with (
-        nullcontext()
-        if warning is None
-        else pytest.warns(ScenarioWarning, match=re.escape(warning))
-    ):
-        scenario(tmp_path, f"{MINIMAL}{text}\n")
 
 
 def test_link_overrides_inherit_omitted_settings_from_the_network(tmp_path: Path) -> None:
@@ -650,7 +619,7 @@ VALUES: dict[str, st.SearchStrategy[Any]] = {
     "gossip": st.fixed_dictionaries(
         {},
         optional={
-            "datagram_limit": st.just("none") | st.integers(256, 65_507),
+            "datagram_limit": st.just("none") | st.integers(256 + 33, 65_507),
             "burst": st.integers(1, 99),
         },
     ),
@@ -664,7 +633,6 @@ VALUES: dict[str, st.SearchStrategy[Any]] = {
 }
 
 
-@pytest.mark.filterwarnings("ignore::priomon_sim.scenario.errors.ScenarioWarning")
 @given(chosen=st.fixed_dictionaries({}, optional=VALUES))
 @settings(
     deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=60
@@ -672,6 +640,7 @@ VALUES: dict[str, st.SearchStrategy[Any]] = {
 def test_dump_loads_as_an_equal_scenario(tmp_path: Path, chosen: dict[str, Any]) -> None:
     given_text = yaml.safe_dump(
         {"nodes": 50, "duration": "20 s", "workload": {"kind": "synthetic"}, **chosen}
+        | {"stored_format": 2}  # a random rule may replace an earlier one
     )
     first = scenario(tmp_path, given_text)
     again = scenario(tmp_path, yaml.safe_dump(first.dump()))
@@ -753,7 +722,6 @@ def corrupted(draw: st.DrawFn) -> dict[str, Any]:
 
 
 @pytest.mark.verify
-@pytest.mark.filterwarnings("ignore::priomon_sim.scenario.errors.ScenarioWarning")
 @given(data=corrupted())
 @settings(
     deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=100

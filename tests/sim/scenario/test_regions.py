@@ -115,7 +115,8 @@ def test_region_without_nodes_needs_no_latencies(tmp_path):
     with pytest.raises(PriomonError, match=r"network\.regions\.nodes: {new: 0%}"):
         describe(tmp_path, matrix)
     assert "has no node" not in describe(tmp_path, matrix, nodes={"new": "0%"})
-    assert "nodes.new has no node" in describe(tmp_path, matrix, nodes={"new": "0.3%"})
+    with pytest.raises(PriomonError, match=r"nodes\.new: has no node"):
+        describe(tmp_path, matrix, nodes={"new": "0.3%"})
 
 
 class Many(Once):

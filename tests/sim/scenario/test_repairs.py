@@ -40,7 +40,7 @@ def test_example_is_valid(read, line):
     ("guess", "line"),
     [
         ("failures: [{kind: crash, at: 5, nodes: 2}]", "faults: [{kind: crash, at: 5, nodes: 2}]"),
-        ("failures: 2", "detection: {failures: 2}"),
+        ("suspicion: 2", "detection: {suspicion: 2}"),
         ("failures: [{type: leave}]", "faults: [{at: 10 s, kind: leave, nodes: 1}]"),
         (
             "faults: [{kind: pause, at: 5, nodes: 2, for: 3}]",

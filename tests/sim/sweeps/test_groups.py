@@ -1,7 +1,6 @@
 """Tests sweeps, overrides and goals over groups, as people type them."""
 
 import json
-import warnings
 
 import pytest
 
@@ -11,7 +10,7 @@ from priomon_results.store import Store
 from priomon_results.sweep.table import read_table
 from priomon_sim.experiments.baselines import check_baseline
 from priomon_sim.scenario.document import load
-from priomon_sim.scenario.errors import ScenarioError, ScenarioWarning
+from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.scenario.groups import NodeGroup
 from priomon_sim.scenario.units import BUDGET, RATE
 from priomon_sim.sweeps.plan import load_plan
@@ -70,49 +69,39 @@ ADDITIONS = {
 
 
 @pytest.mark.parametrize("way", ADDITIONS)
-def test_added_group_gets_a_warning_only_if_its_name_is_close_to_another(file, way):
-    with pytest.warns(ScenarioWarning, match="new group 'shop'; did you mean 'shops'") as caught:
+def test_added_group_is_refused_only_if_its_name_is_close_to_another(file, way):
+    with pytest.raises(ScenarioError, match="no group 'shop'; did you mean 'shops'") as raised:
         ADDITIONS[way](file, "shop")
-    assert len(caught) == 1
-    with warnings.catch_warnings(action="error"):
-        ADDITIONS[way](file, "shops")
-        ADDITIONS[way](file, "lab")
+    assert len(raised.value.problems) == 1
+    ADDITIONS[way](file, "shops")
+    ADDITIONS[way](file, "lab")
 
 
-def test_similar_groups_that_are_written_together_or_replace_others_get_no_warning(file):
-    with warnings.catch_warnings(action="error"):
-        sim.load(duration=1, groups={"shop": SHOPS, "shops": SHOPS})
-        load(file, [("groups", "{shop: {count: 3}}")])
+def test_similar_groups_may_be_written_together_or_replace_others(file):
+    assert len(sim.load(duration=1, groups={"shop": SHOPS, "shops": SHOPS}).groups) == 2
+    assert load(file, [("groups", "{shop: {count: 3}}")]).nodes == 3
 
 
-def test_tune_warns_of_a_misspelt_group_and_of_an_ambiguous_goal(file):
-    overrides = [
-        ("groups.shop.count", "1"),
-        ("groups.critical.count", "1"),
-        ("metrics.cpu", "critical"),
-    ]
-    with pytest.warns(ScenarioWarning) as caught:
+def test_tune_refuses_an_ambiguous_goal(file):
+    overrides = [("groups.critical.count", "1"), ("metrics.cpu", "critical")]
+    with pytest.raises(SettingError, match="give the group another name"):
         load_problem(file, overrides, ["critical_reaction_time <= 1 s"], "bytes", [], 1)
-    assert "did you mean 'shops'" in str(caught[0].message)
-    assert "ambiguous" in str(caught[-1].message)
 
 
 @pytest.mark.parametrize(
     ("group", "goal"),
     [("alarm", "alarm_accuracy >= 90%"), ("critical", "critical_reaction_time <= 1 s")],
 )
-def test_goal_that_a_group_takes_over_keeps_its_meaning_with_a_warning(file, group, goal):
+def test_goal_that_a_group_takes_over_is_refused(file, group, goal):
     metrics = {"cpu": {"priority": "critical", "alarm": 90}}
     file.write_text(
         json.dumps(
             {"duration": 10, "groups": {group: SHOPS}, "metrics": metrics, "defaults": "agent"}
         )
     )
-    with pytest.warns(ScenarioWarning, match=f"ambiguous, and was read as '{group}: "):
-        plan = plan_sweep(file, grid={"gossip.period": [1]}, goal=goal)
-    assert plan.goals[0].measure.name.startswith(f"{group}: ")
-    with warnings.catch_warnings(action="error"):
-        plan_sweep(file, grid={"gossip.period": [1]}, goal=f"{group}_traffic <= 1 kB/s")
+    with pytest.raises(SettingError, match=f"can mean '{group}: "):
+        plan_sweep(file, grid={"gossip.period": [1]}, goal=goal)
+    plan_sweep(file, grid={"gossip.period": [1]}, goal=f"{group}_traffic <= 1 kB/s")
 
 
 def test_range_of_budgets(file):

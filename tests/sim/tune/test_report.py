@@ -104,7 +104,7 @@ def test_generated_agent_config_has_comments_about_omitted_settings(
     ]
     original = scenario(
         "gossip.burst=4",
-        "detection.heartbeat=1 s",
+        "detection={detector: phi, heartbeat: 1 s}",
         "metrics.heat={unit: degC, bound: 2}",
         "workload.heat={model: constant, value: 4}",
     )
@@ -115,7 +115,8 @@ def test_generated_agent_config_has_comments_about_omitted_settings(
         in text
     )
     assert "# Add the custom metric heat (degC, bound 2) together with its source." in text
-    assert "# The agents will also detect failures" in text
+    write_agent_file(scenario(), path)
+    assert "# The agents will also detect failures" in path.read_text()
 
 
 def test_detected_metric_needs_no_source(scenario, tmp_path):

@@ -39,12 +39,6 @@ def test_metric_overrides_the_parameters_of_the_scenario():
     assert shares == [pytest.approx(0.5, abs=0.1), 1, 1]
 
 
-def test_parameters_of_a_built_in_filter_get_a_note():
-    assert "no effect on the built-in filter" in repr(
-        sim.run(**SETTINGS, filter_parameters={"n": 2})
-    )
-
-
 def read_agent_metric(**entry):
     def raw(value):
         if isinstance(value, dict):

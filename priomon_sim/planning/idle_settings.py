@@ -1,15 +1,16 @@
-"""Finds the settings of a network, a topology or faults that do less than they seem to say."""
+"""Finds the settings that have no effect, and those that have less than they seem to."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Set
+from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 from itertools import chain
 
-from priomon_core.config import DETECTORS_WITH_TICKS, FILTERS, LONG_PERIOD_NS
+from priomon_core.config import DETECTORS, DETECTORS_WITH_TICKS, FILTERS, LONG_PERIOD_NS
 from priomon_core.strategy import needs_streams
 from priomon_core.tree import Tree
 from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
+from priomon_sim.faults.targets import parse_targets
 from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkModel
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.network.routes import ActiveFault, Pair
@@ -17,16 +18,33 @@ from priomon_sim.planning.gateway_notes import note_metered_gateways
 from priomon_sim.planning.network_plan import NetworkPlan, Rule
 from priomon_sim.planning.sampling import note_frequent_refreshes, note_idle_checks
 from priomon_sim.planning.timeline import Timeline
+from priomon_sim.scenario.errors import Idle
 from priomon_sim.scenario.faults import Churn, Degrade
 from priomon_sim.scenario.gossip import ALL_STRATEGIES, MetricSettings
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import Network
-from priomon_sim.user_code.hooks import find_hook
 
 ALL_REPLACED = "has no effect between neighbours, because each link has its own value"
+# The parameters that only some of the built-in strategies or detectors have.
+PARAMETER_USERS = {
+    "gossip": {
+        "flushes": ["rumor"],
+        "hot": ["rumor"],
+        "repair": ["rumor", "tree"],
+        "degree": ["tree"],
+    },
+    "detection": {
+        "indirect_probes": ["swim"],
+        "phi_threshold": ["phi"],
+        "heartbeat": ["phi"],
+        "failures": ["count"],
+    },
+}
+
+Finding = Idle | str  # a string is a note that never refuses a scenario
 
 
-def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> list[str]:
+def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> list[Finding]:
     """Return notes on the settings that have no effect, or less than they seem to."""
     return [
         *network.notes,
@@ -34,12 +52,10 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *_note_replaced_conditions(scenario, network),
         *_note_idle_conditions(scenario, network, timeline),
         *_note_idle_tcp(scenario),
-        *_note_idle_filter_parameters(scenario),
-        *note_idle_checks(scenario),
+        *note_idle_protocol(scenario),
         *note_frequent_refreshes(scenario),
-        *_note_idle_suspicion_unit(scenario),
         *_note_missing_ticks(scenario),
-        *_note_idle_faults(scenario, timeline),
+        *note_idle_faults(scenario, network.names, timeline),
         *_note_stopped_routers(scenario, network),
     ]
 
@@ -51,19 +67,19 @@ def _note_stopped_routers(scenario: Scenario, network: NetworkPlan) -> Iterator[
         yield "a node that is down or cut off forwards nothing, unlike when this file was stored"
 
 
-def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Iterator[str]:
+def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Iterator[Finding]:
     """Go through the layers from the top, and note those that no link is left for."""
     replaced: dict[str, set[Pair | int]] = defaultdict(set)  # by key: the links and lines
     for number, rule in reversed(list(enumerate(network.rules))):
         setting = f"network.links[{number}]"
         if problem := _find_missing_traffic(rule, network):
-            yield f"{setting} {problem}"
+            yield Idle(setting, problem)
         for key in scenario.network.links[number].given:
             places: set[Pair | int] = {*rule.links, *rule.paths}
             if key in QUEUE_KEYS:
                 places.update(rule.lines)
             if places and places <= replaced[key]:
-                yield f"{setting}.{key} has no effect, because later rules replace it"
+                yield Idle(f"{setting}.{key}", "has no effect, because later rules replace it")
             replaced[key] |= places
 
     for key in ("latency", "loss", "bandwidth"):
@@ -73,11 +89,11 @@ def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Itera
         replaced[key] |= edges
     for key in _changed_defaults(scenario):
         if key == "latency" and scenario.topology.hop_latency is not None:
-            yield "network.latency has no effect, because topology.hop_latency replaces it"
+            yield Idle("network.latency", "has no effect, because topology.hop_latency replaces it")
         elif (
             key in ("latency", "loss") and not scenario.groups and _regions_cover_all(network, key)
         ):
-            yield f"network.{key} has no effect, because network.regions replaces it"
+            yield Idle(f"network.{key}", "has no effect, because network.regions replaces it")
         elif _covers_all(replaced[key], key, network):
             yield f"network.{key} {ALL_REPLACED}"
     if _covers_all(replaced["latency"], "latency", network):
@@ -131,7 +147,7 @@ def _uses_tcp(scenario: Scenario) -> bool:
 
 def _note_idle_conditions(
     scenario: Scenario, network: NetworkPlan, timeline: Timeline
-) -> Iterator[str]:
+) -> Iterator[Finding]:
     """Note the conditions that need a bandwidth or datagrams, and have none."""
     degrades = list(find_degrades(scenario, timeline))
     # Each layer's setting, its keys, and the links that it applies to.
@@ -156,13 +172,15 @@ def _note_idle_conditions(
     for setting, keys, models in layers:
         queue_keys = [key for key in keys if key in ("queue", "burst")]
         if queue_keys and not is_limited_later and not any(model.bandwidth for model in models):
-            yield from (f"{setting}.{key} has no effect without a bandwidth" for key in queue_keys)
+            for key in queue_keys:
+                yield Idle(f"{setting}.{key}", "has no effect without a bandwidth")
         for key in keys:
             if key in ("queue", "duplicate", "reorder") and _uses_tcp(scenario):
-                yield f"{setting}.{key} does not apply to the TCP messages of this strategy"
+                yield Idle(f"{setting}.{key}", "does not apply to this strategy's TCP messages")
     if network.nat_groups is not None and len(set(network.nat_groups)) == 1:
-        setting = "nat" if scenario.groups else "network.routers"
-        yield f"{setting} has no effect, because no router is between two nodes"
+        own = (f"groups.{name}.nat" for name, each in scenario.groups.items() if each.nat != "none")
+        setting = next(own, "network.routers")
+        yield Idle(setting, "has no effect, because no router is between two nodes")
 
 
 def _note_idle_tcp(scenario: Scenario) -> Iterator[str]:
@@ -175,11 +193,42 @@ def _note_idle_tcp(scenario: Scenario) -> Iterator[str]:
         yield "network.tcp has no effect, except on messages that are sent with reliable=True"
 
 
-def _note_idle_suspicion_unit(scenario: Scenario) -> Iterator[str]:
-    if scenario.detection.suspicion_unit is None:
+def find_idle_parameters(scenario: Scenario, swept: Collection[str] = ()) -> Iterator[Idle]:
+    """Yield the changed or `swept` parameters of strategies and detectors that are not chosen."""
+    for section, key, kind in (
+        ("gossip", "strategy", ALL_STRATEGIES),
+        ("detection", "detector", DETECTORS),
+    ):
+        settings = getattr(scenario, section)
+        chosen, defaults = getattr(settings, key), type(settings)()
+        if chosen not in kind.built_in:
+            continue  # a user's class may read any of them
+        for name, value in settings:
+            setting, users = f"{section}.{name}", PARAMETER_USERS[section].get(name, [chosen])
+            is_asked = name != key and (setting in swept or value != getattr(defaults, name))
+            if is_asked and (chosen == "none" or chosen not in users):
+                yield Idle(setting, f"has no effect with the {key} {chosen}")
+
+
+def note_idle_protocol(scenario: Scenario) -> Iterator[Finding]:
+    """Note the idle settings of filters, of the checks of alarms, and of quick suspicions."""
+    # A metric with the scenario's filter inherits its parameters.
+    sections: dict[str, Scenario | MetricSettings] = {"": scenario}
+    if not scenario.filter_parameters:
+        sections |= {f"metrics.{name}.": metric for name, metric in scenario.metrics.items()}
+    for path, section in sections.items():
+        if section.filter_parameters and section.filter in FILTERS.built_in:
+            reason = f"has no effect on the built-in filter {section.filter}"
+            yield Idle(f"{path}filter_parameters", reason)
+    yield from note_idle_checks(scenario)
+    detection = scenario.detection
+    if detection.suspicion_unit is None:
         return
-    if note := scenario.detection.settings().explain_unused_unit(scenario.gossip.settings()):
-        yield f"detection.{note}"
+    if (scenario.gossip.strategy, detection.detector) != ("tree", "swim"):
+        reason = "has no effect without the strategy tree and the detector swim"
+        yield Idle("detection.suspicion_unit", reason)
+    elif note := detection.settings().explain_unused_unit(scenario.gossip.settings()):
+        yield f"detection.{note}"  # the period is already as short as the user asks
 
 
 def _note_missing_ticks(scenario: Scenario) -> Iterator[str]:
@@ -198,14 +247,6 @@ def _note_missing_ticks(scenario: Scenario) -> Iterator[str]:
         f"{cause} gets no ticks, so it repairs only in rounds: after loss or a fault, alarms are "
         "slower and traffic is lower than with the built-in tree and swim"
     )
-
-
-def _note_idle_filter_parameters(scenario: Scenario) -> Iterator[str]:
-    sections: list[Scenario | MetricSettings] = [scenario, *scenario.metrics.values()]
-    for section in sections:
-        if section.filter_parameters and section.filter in FILTERS.built_in:
-            yield f"filter_parameters has no effect on the built-in filter {section.filter}"
-            return
 
 
 def _exceeds_an_edge(rule: Rule, network: NetworkPlan) -> bool:
@@ -246,21 +287,22 @@ def find_degrades(
             yield number, fault, action.fault
 
 
-def _note_idle_faults(scenario: Scenario, timeline: Timeline) -> Iterator[str]:
+def note_idle_faults(
+    scenario: Scenario, names: Sequence[str], timeline: Timeline
+) -> Iterator[Finding]:
+    """Note the faults that change nothing."""
+    spiking = {id(spike) for spike, *_ in timeline.spikes}
+    has_churn = any(isinstance(fault, Churn) for fault in scenario.faults)
     for number, fault in enumerate(scenario.faults):
-        is_spiking = any(spike is fault for spike, *_ in timeline.spikes)
-        if number not in timeline.first_actions and not is_spiking:
-            yield f"faults[{number}] has no effect, because it changes no node during the run"
+        setting = f"faults[{number}]"
+        if number not in timeline.first_actions and id(fault) not in spiking:
+            idle = Idle(setting, "has no effect, because it changes no node during the run")
+            targets = parse_targets(str(fault.nodes or "all"))
+            asks_for_none = 0 in (targets.count, targets.share) or targets.is_empty_group(names)
+            is_sample = targets.share and not targets.down
+            is_by_chance = fault.kind == "churn" or (has_churn and not is_sample)
+            yield str(idle) if asks_for_none or is_by_chance else idle
         elif isinstance(fault, Degrade) and not fault.conditions.given:
-            yield f"faults[{number}] has no effect, because it sets no condition"
-        elif (
-            fault.kind == "leave" or (isinstance(fault, Churn) and fault.leave)
-        ) and not _announces_leaves(scenario):
-            yield f"faults[{number}]: a leave is the same as a crash, because nothing announces it"
-
-
-def _announces_leaves(scenario: Scenario) -> bool:
-    if scenario.detection.detector != "none":
-        return True
-    protocol = scenario.classes.get(scenario.gossip.strategy)
-    return protocol is not None and find_hook(protocol, "leaving") is not None
+            yield Idle(setting, "has no effect, because it sets no condition")
+        elif fault.kind == "leave" and fault.removed and scenario.detection.detector == "none":
+            yield Idle(f"{setting}.removed", "has no effect without failure detection")
