@@ -98,7 +98,7 @@ CORRECTIONS = (
         "0.14.0",
         "probes could be in step with the rounds, which biased the age, the lags of single nodes "
         "and the error against the samples",
-        lambda summary: summary.get("trace_hash") and summary.get("age_seconds"),
+        lambda summary: summary.get("age_seconds"),
     ),
 )
 

@@ -9,7 +9,7 @@ logged with their times. The other figures come from one spot check at random in
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterator
 from random import Random
 from typing import Any, TypeVar
 
@@ -86,6 +86,13 @@ def create_observer(
     observer.joins = JoinTracker(scenario.nodes, plan.timeline.joins)
     observer.tracking.mark_absent([*plan.timeline.joins])
     return observer
+
+
+def draw_spot_checks(scenario: Scenario) -> Iterator[int]:
+    """Yield a random time (ns) from each interval between two probes; see `Observer.spot_check`."""
+    random, every = Random(f"{scenario.seed} probes"), scenario.measure.every
+    for start in range(0, scenario.duration, every):
+        yield start + random.randint(1, min(every, scenario.duration - start))
 
 
 class ReplicaProber(Prober):
@@ -167,10 +174,8 @@ class ReplicaProber(Prober):
             listener(driver.now)
 
     def _spot_check_at_random(self) -> Generator[simpy.Event, Any, None]:
-        scenario, driver = self._simulation.scenario, self._simulation.driver
-        random, every = Random(f"{scenario.seed} probes"), scenario.measure.every
-        for start in range(0, scenario.duration, every):
-            moment = start + random.randint(1, min(every, scenario.duration - start))
+        driver = self._simulation.driver
+        for moment in draw_spot_checks(self._simulation.scenario):
             yield driver.clock.timeout(moment - driver.now)
             dispatch_events(self._simulation)  # the observer must know which nodes have restarted
             self.observer.spot_check(take_snapshot(self._simulation), driver.true_values())
