@@ -108,3 +108,11 @@ def test_decision_to_compile_counts_the_points(small, base, largest, compiles):
     sweep = f"{{grid: {{nodes: [20, {largest}]}}}}"
     plan = load_plan(small, [("nodes", str(base)), ("duration", "60"), ("sweep", sweep)])
     assert is_compiling_quicker(plan.sample_variants(), plan.count_runs()) == compiles
+
+
+def test_points_that_a_plot_leaves_out_do_not_change_its_caption(tmp_path):
+    either = [{"grid": {"faults.0.rate": [1.1, 1.2]}}, {"grid": {"nodes": [3, 4]}}]
+    faults = [{"kind": "skew", "at": 0, "nodes": "all", "rate": 1.0}]
+    sweep = sim.sweep(nodes=2, duration=2, faults=faults, sweep={"either": either, "seeds": 1})
+    sweep.plot("faults.0.rate", "bytes per node").save(tmp_path / "plot.svg")
+    assert "quartile" not in (tmp_path / "plot.svg").read_text("utf-8")
