@@ -10,7 +10,7 @@ Costs are counted at the network interface, in both directions. In each interval
 datagrams and one update of every node. If any node is unmetered, the metered ones are leaves of the
 tree and have one link. Otherwise they have up to `METERED_LINKS`. This routine traffic gets
 `ROUTINE_SHARE` of the budget. The rest is for alarms, which are sent immediately, and for repairs,
-joins and deaths.
+joins and deaths. If that does not suffice, the node saves; see account.py.
 
 Nodes without a budget also use `RateLimit` and `Backoff`.
 """
@@ -29,6 +29,9 @@ METERED_LINKS = 3
 EMPTY_PUSH_BYTES = 30
 UPDATE_BYTES = 12  # a typical update of one node
 ROUTINE_SHARE = 0.6
+RESERVE_SHARE = 1 / 31  # one day of the budget may be spent in advance; see account.py
+MAX_LEVEL = 5
+_LEVEL_STEP, _LEVELS = 1024, 8
 LINK_ALARM_BURST = 100  # token bucket size for urgent pushes over one tree link
 CONTACT_BURST = 50  # token bucket size for extra gossip exchanges that announce a death
 MAX_REPEATED = 8  # departures in reply to one digest on a metered link
@@ -64,18 +67,15 @@ def _cost(nodes: int, metered: int) -> float:
     return links * bytes_per_link / ROUTINE_SHARE
 
 
-def throttle_factor(spent: float, share: float, budget: int) -> int:
-    """Return the factor n by which a node must slow its updates to stay within its data budget.
+def level_of(incarnation: int) -> int:
+    """Return how often a metered node has doubled its send interval; see account.py."""
+    return min(incarnation // _LEVEL_STEP % _LEVELS, MAX_LEVEL)
 
-    `spent` is the number of bytes used this month, and `share` is the budget prorated to today. The
-    node sends updates with only every n-th heartbeat of the broadcast tree. The other heartbeats
-    carry a keepalive, which costs less than half as much. A node may overspend by one day's budget,
-    because starting up costs as much as several hours of operation.
-    """
-    day = budget / 31
-    if spent > share + 2 * day or spent > budget - day / 2:
-        return 12
-    return 2 if spent > share + day else 1
+
+def next_incarnation(incarnation: int, level: int) -> int:
+    """Return the next incarnation that names a level, and leaves room for refutations."""
+    steps = incarnation // _LEVEL_STEP + 1
+    return (steps + (level - steps) % _LEVELS) * _LEVEL_STEP
 
 
 class TokenBucket:

@@ -16,7 +16,7 @@ from priomon_core.shared.status import DECODE_ERRORS
 from priomon_core.state.messages import State
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.agent import Agent
-from priomon_node.client.peers import PeerClient
+from priomon_node.client.peers import PeerClient, estimate_request_bytes
 from priomon_node.network.firewalls import is_blocked
 from priomon_node.runtime.bounded_dict import BoundedDict
 from priomon_node.runtime.concurrency import Worker
@@ -30,8 +30,6 @@ MAX_PARALLEL_REQUESTS = 4
 
 # An open page keeps asking up to three questions: for processes, containers and one's history.
 METERED_BYTES_PER_SECOND = 3  # for each question, on a line with a data budget
-REQUEST_BYTES = 1300  # the packets and headers around an answer
-TLS_BYTES = 4000  # a handshake with a certificate
 MAX_KEPT_ANSWERS = 128
 
 
@@ -119,10 +117,15 @@ class MachineQueries:
         return answer
 
     def _keep(self, machine: str, query: Query, answer: Json) -> None:
-        """Keep an answer for so long that asking costs `METERED_BYTES_PER_SECOND` on average."""
-        cost = REQUEST_BYTES + TLS_BYTES * self._client.uses_tls + len(json.dumps(answer))
-        now = self._agent.now_ns()
-        until = now + cost * SECOND // METERED_BYTES_PER_SECOND
+        """Keep an answer for so long that asking costs `METERED_BYTES_PER_SECOND`, or less."""
+        agent = self._agent
+        cost = estimate_request_bytes(self._client.uses_tls) + len(json.dumps(answer))
+        if agent.identity.budget:
+            agent.count_http(cost)
+        payers = (agent.replica.latest.current(machine), agent.identity)
+        level = max(agent.replica.levels.get(each.key, 0) for each in payers if each is not None)
+        now = agent.now_ns()
+        until = now + (cost * SECOND // METERED_BYTES_PER_SECOND << level)
         self._kept[machine, query.path] = _KeptAnswer(answer, now, until)
 
     async def _fetch(self, machine: str, query: Query) -> Json:

@@ -97,14 +97,18 @@ class BudgetRules:
         budget_interval = max(self._replica.pace(self._replica.key), self._replica.pace(key))
         return budget_interval <= interval or self._random.random() * budget_interval < interval
 
-    def may_reconnect(self, key: int, is_contested: bool, now: int) -> bool:
+    def may_reconnect(self, key: int, is_contested: bool, route_pace: int, now: int) -> bool:
         """Return whether to send a ping that is due to a departed node.
 
+        `route_pace` is the send interval of a gateway on the way, which calls that node itself.
         A leaf calls an unmetered node that a peer considers alive, because it may be the root.
         """
         if is_contested and self._is_leaf() and not self._replica.has_budget(key):
             return self.may_call(now)
-        return self.may_ping(key, self._membership.settings.reconnect // RECONNECT_INTERVALS)
+        interval = self._membership.settings.reconnect // RECONNECT_INTERVALS
+        if route_pace > interval and not is_contested:
+            return self._random.random() * route_pace < interval
+        return self.may_ping(key, interval)
 
     def has_answered(self, call: Call, now: int) -> bool:
         """Return whether a ping that has waited during a stall repeats an earlier one, and note it.
@@ -156,6 +160,8 @@ class BudgetRules:
         interval = self._replica.pace(key)
         if not interval or not self._relays.is_behind_nat(key):
             return 0
+        if key in self._replica.levels:
+            interval *= 2  # its retries are rationed, and the news of its next level may get lost
         return min(max(interval, IDLE_PERIODS * self._period) * 5 // 4, MAX_SILENCE_NS)
 
     def hold_question(self, question: Claim, now: int) -> bool:

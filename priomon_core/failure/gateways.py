@@ -12,6 +12,8 @@ cluster, and the false verdicts would cost it more than the work. So:
    has opened, the gateway is spared again, and its children leave it.
 5. If several gateways lead to the same peers, all nodes move to the one with the largest budget,
    and then the smallest key. The others are spared again.
+6. While a gateway's updates arrive, the tree spans it, and each side watches its own nodes. It then
+   *rests*: it is no gossip partner, and few routine probes cross it.
 
 If all nodes without a budget are behind NAT, everybody knows the gateways from the start: they are
 the metered nodes that serve as relays (relays.py).
@@ -22,6 +24,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable, Mapping
 from random import Random
 
+from priomon_core.config import SECOND
 from priomon_core.data_budget import TokenBucket
 from priomon_core.failure.liveness import Membership
 from priomon_core.failure.reach import Reach
@@ -32,6 +35,7 @@ from priomon_core.strategy import Strategy
 
 HUB_PERIODS = 90  # a node counts as a hub for this long after it has relayed around a firewall
 BURST = 8  # requests to one metered node; more are earned slowly, as its budget allows
+REST_NS = 120 * SECOND  # a gateway rests this long after an update, plus two send intervals
 AMPLE_PERIODS = 2  # a node that may send this often can afford to help with any probe
 
 
@@ -64,6 +68,8 @@ class Gateways:
         self._hold = HUB_PERIODS * strategy.settings.period
         self._ample_pace = AMPLE_PERIODS * strategy.settings.period
         self._round_at = 0
+        self._neighbours: set[int] = set()
+        self._moved_at = 0  # when they last changed
         self._nat_relays: list[int] = []
         self._roster: object = None  # for which those were listed
         self._needed_until: dict[int, int] = {}
@@ -137,6 +143,9 @@ class Gateways:
         self._needed_until = needed
         if replica.gateways != needed.keys():  # the tree compares them by identity
             replica.gateways = frozenset(needed)
+        if neighbours != self._neighbours or not neighbours:
+            self._neighbours, self._moved_at = neighbours, now
+        self._reach.resting = {key for key in needed if self._may_rest(key, now)}
         if not replica.has_budget(own) or not all(map(replica.is_spared, neighbours)):
             return []
         pause = max(self._hold // 2, replica.pace(own))
@@ -144,6 +153,17 @@ class Gateways:
         due = [key for key in routes if key not in self._told_at]
         self._told_at |= dict.fromkeys(due, now)
         return [routes[key] for key in due]
+
+    def _may_rest(self, key: int, now: int) -> bool:
+        """Return whether a gateway has published recently, and any trouble seems to be over."""
+        replica, pace = self._replica, self._replica.pace(key)
+        slot = replica.known(key)
+        if slot is None or pace <= self._ample_pace or not self._is_alive(key):
+            return False
+        age = replica.values.age(slot, replica.versions[slot], now)
+        calm = now - max(self._moved_at, self._membership.changed_at)
+        is_over = calm > min(age, self._hold) and not self._membership.suspect_count
+        return is_over and age < REST_NS + 2 * pace
 
     def _find_metered_routes(self) -> dict[int, int]:
         """Return the metered relays that this node needs, each with a peer beyond it."""

@@ -35,13 +35,15 @@ Update = tuple[int, int, int]  # an origin's slot, the last version that was sen
 
 
 class Allowance:
-    """The tokens for urgent pushes over one link, whose send interval is `interval` ns.
+    """The tokens for urgent pushes over one link.
 
     Attributes:
+        interval: The link's send interval (ns) while neither end saves. Saving delays no alarm.
         urgent_push: The number of the last such push.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, interval: int) -> None:
+        self.interval = interval
         self.urgent_push = 0
         self._tokens = TokenBucket(LINK_ALARM_BURST + RESERVE)
         self._used_by_cause: Counter[Cause] = Counter()
@@ -49,35 +51,35 @@ class Allowance:
         self._resends = Backoff(FIRST_RETRY_NS)
         self._gap_reports = Backoff(FIRST_RETRY_NS)
 
-    def charge(self, times: Iterable[int], interval: int) -> None:
+    def charge(self, times: Iterable[int]) -> None:
         """Take a token for each push at these past `times`, which must spare the reserve."""
         for at in times:
-            self._tokens.take(interval, at)
+            self._tokens.take(self.interval, at)
 
-    def _has_spare(self, interval: int, now: int) -> bool:
+    def _has_spare(self, now: int) -> bool:
         """Return whether a token of the first half is left."""
-        return self._tokens.count(interval, now) >= RESERVE + LINK_ALARM_BURST // 2
+        return self._tokens.count(self.interval, now) >= RESERVE + LINK_ALARM_BURST // 2
 
-    def take_spare(self, interval: int, now: int) -> bool:
+    def take_spare(self, now: int) -> bool:
         """Take a token of the first half, and return whether there was one."""
-        return self._has_spare(interval, now) and self._tokens.take(interval, now)
+        return self._has_spare(now) and self._tokens.take(self.interval, now)
 
-    def try_resend(self, interval: int, now: int) -> bool:
+    def try_resend(self, now: int) -> bool:
         """Return whether to resend what the peer's ack lacks, and if so, count that."""
-        return self._has_spare(interval, now) or self._resends.try_now(MAX_RETRY_NS, now)
+        return self._has_spare(now) or self._resends.try_now(MAX_RETRY_NS, now)
 
-    def try_gap_report(self, interval: int, now: int) -> bool:
+    def try_gap_report(self, now: int) -> bool:
         """Return whether to ask the peer for missing pushes, and if so, count that."""
-        return self._has_spare(interval, now) or self._gap_reports.try_now(MAX_RETRY_NS, now)
+        return self._has_spare(now) or self._gap_reports.try_now(MAX_RETRY_NS, now)
 
-    def take_for(self, updates: list[Update], values: Values, interval: int, now: int) -> bool:
+    def take_for(self, updates: list[Update], values: Values, now: int) -> bool:
         """Take a token for a push of critical updates, and return whether they may have one."""
-        if self.take_spare(interval, now):
+        if self.take_spare(now):
             return True
         cause = min(_find_causes(updates, values), key=self._count_tokens_to_leave, default=None)
         if cause is None:
             return False
-        tokens = self._tokens.count(interval, now)
+        tokens = self._tokens.count(self.interval, now)
         if tokens > RESERVE:  # the reserve is full, so all other causes start anew
             self._used_by_cause = Counter({cause: self._used_by_cause[cause]})
             self._used_by_metric.clear()
@@ -86,7 +88,7 @@ class Allowance:
         else:
             return False
         self._used_by_cause[cause] += 1
-        return self._tokens.take(interval, now)
+        return self._tokens.take(self.interval, now)
 
     def _count_tokens_to_leave(self, cause: Cause) -> int:
         return self._used_by_metric[cause[1]] + REPEAT_WEIGHT * self._used_by_cause[cause]

@@ -102,7 +102,7 @@ class HeartbeatAlerts:
                 return Unknown("the job's pings have not arrived")
             return Clear(Reason.RECOVERED, Statement(heartbeat.name, "is no longer late"))
         if self._service.may_lack_pings() and incident.key not in view.active:
-            return Unknown("a machine that is booting may have a newer ping")
+            return Unknown("another machine may have a newer ping")
         if not view.has_majority and not self._service.was_pinged_on_this_side(heartbeat):
             return Unknown("the job reports to a machine that this one cannot reach")
         return Holds(_describe_late(heartbeat, status), may_report=view.is_permanent)

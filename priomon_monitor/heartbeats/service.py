@@ -258,7 +258,9 @@ class HeartbeatService:
         return describe_failure(heartbeat, pings, self.outputs.get(run.output_id) if run else None)
 
     def may_lack_pings(self) -> bool:
-        """Return whether a machine that may still be booting could have newer pings on its disk."""
+        """Return whether newer pings may be on a booting machine, or withheld to save data."""
+        if self._agent.identity.budget and self._agent.node.account.may_lack_entries:
+            return True
         return self._freshness.awaits_member(self._agent.now_ns())
 
     def was_pinged_on_this_side(self, heartbeat: Heartbeat) -> bool:

@@ -23,6 +23,13 @@ from priomon_node.network.peers import AgentView, predates_0_14
 MAX_RESPONSE_BYTES = 16_000_000  # the size limit for an HTTP response from a peer
 TLS_TOPIC, FINGERPRINT_KEY = "tls", "sha256"  # in the status store
 IMPORTANCE = 100
+REQUEST_BYTES = 1300  # the packets and headers around an answer
+TLS_BYTES = 4000  # a handshake with a certificate
+
+
+def estimate_request_bytes(uses_tls: bool) -> int:
+    """Return what a request to a peer costs on the line, apart from its answer's body."""
+    return REQUEST_BYTES + TLS_BYTES * uses_tls
 
 
 class PeerClient:

@@ -1,8 +1,7 @@
 """Tracks an agent's use of its monthly data budget, and of CPU, memory and bandwidth.
 
 The budget covers all datagrams sent and received in a calendar month, including headers, and the
-count survives restarts. An agent that has used more than the prorated budget sends less often, so
-that the month ends within the budget. HTTP is not counted.
+HTTP requests between agents. The count survives restarts. priomon_core/account.py keeps the limit.
 
 When the clock jumps to another month, either the old time or the new time may be wrong. The byte
 count of the old month is therefore kept, and resumes if the clock returns to that month. After a
@@ -17,17 +16,19 @@ from functools import lru_cache
 from typing import Any, NamedTuple
 
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
-from priomon_core.data_budget import budget_for, throttle_factor
+from priomon_core.data_budget import RESERVE_SHARE, budget_for
 from priomon_node.agent import Agent
-from priomon_node.cluster.gateway_warning import GATEWAY_ADVICE, GATEWAY_REASON
+from priomon_node.cluster.saving import describe_saving
 from priomon_node.platform.processes import process_memory
 from priomon_node.settings.values import format_megabytes
 from priomon_node.state.directory import SavedFile, Stored, unchanged
 
 SAVE_INTERVAL_SECONDS = 60
+SAVES_PER_RESERVE = 100  # so that a machine that keeps crashing counts its bytes too
 MAX_VALUE_AGE_NS = 15 * 60 * SECOND  # a budget that lets values get older is reported as too small
 CLOCK_JUMP_SECONDS = 3600  # a longer gap between two updates may mean that the clock was set
 MAX_SAVED_MONTHS = 4
+REJOIN_COMPARISONS = 3  # fetch the shared entries that saving has withheld
 
 
 class Month(NamedTuple):
@@ -51,7 +52,7 @@ FILE = Stored("data.json", _parse_months, (unchanged,))
 
 
 class DataUsage:
-    """Counts an agent's traffic, and throttles the agent to stay within its budget.
+    """Counts an agent's traffic, and settles its account.
 
     `budget` is in bytes per month, and 0 means unlimited. `clock` returns Unix seconds.
     """
@@ -71,12 +72,14 @@ class DataUsage:
         # The current month, followed by any months that a clock jump interrupted. Add
         # `agent.interface_bytes` to a month's `spent_bytes` to get its total.
         self._months = [Month(_month_name(clock()), clock(), 0)]
-        self._has_warned = self._was_gateway = False
+        self._has_warned = False
+        self._described: object = None  # see `_describe`
+        self.saving: str | None = None
+        """The cause and the price of overspending the budget, or None while it is kept."""
 
     def set_budget(self, budget: int) -> None:
-        """Set the monthly data budget in bytes, and stop throttling until the next `update`."""
+        """Set the monthly data budget in bytes."""
         self.budget = budget
-        self._agent.node.strategy._core_throttle_factor = 1
 
     @property
     def spent_bytes(self) -> int:
@@ -87,17 +90,12 @@ class DataUsage:
     def required_budget(self) -> int | None:
         """The smallest monthly data budget that would suffice, or None if the current one does."""
         replica = self._agent.replica
-        if replica.pace(replica.key) <= MAX_VALUE_AGE_NS:
+        if replica.base_pace(replica.key) <= MAX_VALUE_AGE_NS:
             return None
         return budget_for(MAX_VALUE_AGE_NS, replica.roster_size, replica.metered)
 
-    @property
-    def is_gateway(self) -> bool:
-        """Whether the agent carries others' traffic despite its budget, as their only path."""
-        return self._agent.replica.key in self._agent.replica.gateways
-
     def status(self) -> dict[str, Any]:
-        """Return {spent_bytes, budget_bytes, smallest_bytes, gateway} for the current month.
+        """Return {spent_bytes, budget_bytes, smallest_bytes, gateway, saving} for this month.
 
         `budget_bytes` is None if there is no budget. `smallest_bytes` is `required_budget`, which
         is None if the current budget is enough.
@@ -106,7 +104,8 @@ class DataUsage:
             "spent_bytes": self.spent_bytes,
             "budget_bytes": self.budget or None,
             "smallest_bytes": self.required_budget,
-            "gateway": self.is_gateway,
+            "gateway": self._agent.replica.key in self._agent.replica.gateways,
+            "saving": self.saving,
         }
 
     def restore(self, saved: list[Month] | None) -> None:
@@ -117,7 +116,11 @@ class DataUsage:
     @property
     def saved_file(self) -> SavedFile:
         """The state file that preserves the monthly byte counts across restarts."""
-        return SavedFile(FILE, self._file_content, lambda: self._clock() // SAVE_INTERVAL_SECONDS)
+        return SavedFile(FILE, self._file_content, self._change_marker)
+
+    def _change_marker(self) -> object:
+        step = self.budget * RESERVE_SHARE / SAVES_PER_RESERVE
+        return self._clock() // SAVE_INTERVAL_SECONDS, step and self.spent_bytes // step
 
     def _file_content(self) -> dict[str, Any]:
         current, *earlier = (
@@ -150,17 +153,17 @@ class DataUsage:
         self._months = resumed or [new, *self._months][:MAX_SAVED_MONTHS]
 
     def update(self) -> None:
-        """Start a new month if it is due, and adjust the throttle. Call this once a second."""
+        """Start a new month if it is due, and settle the account. Call this once a second."""
         now = self._clock()
         self._select_month(now)
-        if not self.budget:
+        if not (self.budget or self.saving):
             return
         current = self._months[0]
         start, end = _month_bounds(current.month)
         share = self.budget * (now - max(start, current.since)) / (end - start)
-        self._agent.node.strategy._core_throttle_factor = throttle_factor(
-            self.spent_bytes, share, self.budget
-        )
+        account = self._agent.node.account
+        account.settle(self.spent_bytes, share, self.budget, self._agent.now_ns())
+        self._describe()
         required = self.required_budget
         if required is not None and not self._has_warned:
             self._report(
@@ -173,11 +176,24 @@ class DataUsage:
                 ),
             )
         self._has_warned = required is not None
-        if self.is_gateway and not self._was_gateway:
-            self._report(
-                "data budget may be exceeded", reason=GATEWAY_REASON, advice=GATEWAY_ADVICE
-            )
-        self._was_gateway = self.is_gateway
+
+    def _describe(self) -> None:
+        """Renew `saving` if its facts have changed. Every new text is sent to all machines."""
+        node = self._agent.node
+        account, replica = node.account, node.replica
+        if not account.level:
+            if self.saving:
+                node.stores.start(REJOIN_COMPARISONS)
+            self.saving = self._described = None
+            return
+        older = account.list_older_peers()
+        facts = account.level, older, replica.key in replica.gateways, replica.roster_size > 1
+        if facts == self._described:
+            return
+        self._described = facts
+        was_saving, self.saving = self.saving, describe_saving(node, self.budget)
+        if not was_saving:
+            self._report("data budget is used too fast", reason=self.saving)
 
 
 def _month_name(now: float) -> str:

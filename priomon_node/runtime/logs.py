@@ -165,7 +165,7 @@ EVENTS = {
     "another node has this node's name": WARNING,
     "bound to another address": EventStyle(),
     "data budget is too small": WARNING,
-    "data budget may be exceeded": WARNING,
+    "data budget is used too fast": WARNING,
     "datagram dropped": EventStyle(),
     "description changed": EventStyle(),
     "members changed": EventStyle(),

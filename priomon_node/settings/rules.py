@@ -198,12 +198,14 @@ HEALTH_UNKNOWN = "health_unknown"
 STATE_FAILING = "state_failing"
 CHANNEL_FAILING = "channel_failing"
 CLOCK_WRONG = "clock_wrong"
+DATA_BUDGET = "data_budget"
 CLUSTER_DOWN = "cluster_down"
 
 # The rules about an agent's own problems; see alerts/own_problems.py.
 AGENT_RULES: dict[Rule, str] = {
     Rule(STATE_FAILING, wait=5 * MINUTE): "an agent cannot read or save its state",
     Rule(CLOCK_WRONG, wait=5 * MINUTE): "a machine's clock differs from the others by a minute",
+    Rule(DATA_BUDGET): "a machine uses its data budget too fast, and saves data",
 }
 
 # The rules that alert sources evaluate, each with its condition in words. These are about the parts

@@ -169,6 +169,11 @@ MOSTLY_WARMUP = Caveat(
 ROUGH_BUDGET = Caveat(
     "rough budget", "the time was too short to predict a month's data", _is_short_for_budget
 )
+SAVES_DATA = Caveat(
+    "saves data",
+    "a node used its data budget too fast, and slowed down",
+    lambda summary: "saving" in (summary.get("budget_basis") or {}),
+)
 OVERLOADED = Caveat(
     "inconclusive",
     "the host was overloaded, so the result is inconclusive",
@@ -199,6 +204,7 @@ CAVEATS = (
     TOO_SHORT,
     MOSTLY_WARMUP,
     ROUGH_BUDGET,
+    SAVES_DATA,
     AGENT_LOST,
     *LIVE_CAVEATS,
 )

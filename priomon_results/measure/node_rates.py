@@ -67,7 +67,9 @@ def average_traffic(rates: Iterable[NodeRates]) -> float | None:
     return fmean([sent for sent, _ in pairs], [uptime for _, uptime in pairs]) if pairs else None
 
 
-def summarise_budgets(rates: Sequence[NodeRates], budgets: Sequence[int]) -> dict[str, Any]:
+def summarise_budgets(
+    rates: Sequence[NodeRates], budgets: Sequence[int], saving_times: Sequence[int]
+) -> dict[str, Any]:
     """Return the keys `budget_used`, `budget_basis` and `UNMETERED_KEY` of a summary."""
     used = {
         node: each.budget_used for node, each in enumerate(rates) if each.budget_used is not None
@@ -77,6 +79,7 @@ def summarise_budgets(rates: Sequence[NodeRates], budgets: Sequence[int]) -> dic
     worst = max(used, key=used.__getitem__)
     interval = send_interval(budgets[worst], len(budgets), sum(map(bool, budgets))) / 1e9
     unmetered = [each for each, budget in zip(rates, budgets, strict=True) if not budget]
+    saving = {"nodes": len(saving_times), "first_seconds": min(saving_times, default=0) / 1e9}
     return {
         UNMETERED_KEY: average_traffic(unmetered),
         "budget_used": {"p50": median([*used.values()]), "max": used[worst]},
@@ -84,5 +87,6 @@ def summarise_budgets(rates: Sequence[NodeRates], budgets: Sequence[int]) -> dic
             "start_bytes": max(rates[node].start_bytes for node in used),
             "seconds": rates[worst].billed_seconds,
             "needed_seconds": max(MIN_PREDICTION_SECONDS, MIN_SEND_INTERVALS * interval),
+            **({"saving": saving} if saving_times else {}),
         },
     }

@@ -9,7 +9,7 @@ from hashlib import blake2b
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_core.data_budget import ETHERNET_HEADER_BYTES, MONTH, throttle_factor
+from priomon_core.data_budget import ETHERNET_HEADER_BYTES, MONTH
 from priomon_core.state.table import LongRow, Row, row_of
 
 TRACE_BUFFER_WORDS = 1 << 12  # 64-bit words that are hashed at a time
@@ -109,12 +109,6 @@ class Traffic:
     def budget_allowance(self, node: int, now: int) -> float:
         """Return the bytes that a node's data budget allows from the start until `now` (ns)."""
         return self.budgets[node] * now / MONTH
-
-    def throttle_factor(self, node: int, now: int) -> int:
-        """Return the factor by which a node must slow down to stay within its data budget."""
-        return throttle_factor(
-            self.budget_spent(node), self.budget_allowance(node, now), self.budgets[node]
-        )
 
 
 class DeliveryLog:

@@ -167,7 +167,6 @@ class Adapted(Scuttlebutt):
     choose = _read_from_adapter("choose")
     departed = _read_from_adapter("departed")
     guests = _read_from_adapter("guests")
-    throttle_factor = _read_from_adapter("throttle_factor")
 
     receive = _run_on_adapter("receive")
     greet = _run_on_adapter("greet")

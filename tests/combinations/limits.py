@@ -8,7 +8,6 @@ from tests.combinations.storms import StormCase
 
 ALARMS = ("alarm", "polled alarm", "return", "polled return")
 WRONG_DOWN = ("false alerts", "lost alerts")  # a false alert also lacks its all-clear
-UNSTEADY_FAULTS = ("churn", "degrade", "starve", "flap")
 
 
 def find_limit(case, promise):
@@ -23,14 +22,6 @@ def find_limit(case, promise):
         return "a node behind NAT and two firewalls can keep a verdict from its time alone"
     if case.fault == "mute" and promise == "duplicates":
         return "a node that only receives cannot share its receipts"
-    if case.fault in ("churn", "degrade") and promise == "own spending":
-        return "a metered node overspends if it keeps restarting, or loses most datagrams"
-    if case.budgets and case.fault in UNSTEADY_FAULTS and promise == "spending":
-        return "an unsteady peer makes a metered node overspend"
-    if (case.fault, case.graph, case.period, promise) == ("deaf", "ring", 60, "spending"):
-        return "a deaf server on a ring makes a metered node overspend at a long period"
-    if (case.graph, case.victim, case.period, promise) == ("vlans", "server", 60, "spending"):
-        return "a metered node pays for learning of a firewall when it loses its parent"
     if case.budgets and case.period > 1 and promise in ALARMS:
         return "a metered node repairs in rounds"
     if case.fault == "degrade" and case.victim == "server" and promise == "alarm":

@@ -4,12 +4,14 @@ A cluster has four servers and two or three devices. Only devices have data budg
 and slow lines. Every case tells the same story:
 
 1. A fault strikes the *victim*. Healthy nodes raise alarms.
-2. The fault goes on, and the spending of the devices is measured.
+2. The fault goes on.
 3. A *bystander* crashes, and the healthy nodes must declare it dead.
 4. The victim raises an alarm, and the fault ends. All views must become right again.
 
 Firewalls are there from the start, or close before the fault. No healthy node may ever declare
-another one dead, as long as healthy nodes connect the two. All times are in seconds.
+another one dead, as long as healthy nodes connect the two. No device may ever be more than its
+reserve ahead of its budget. In half of the cases, the devices save from the start. All times are in
+seconds.
 """
 
 from math import inf
@@ -19,7 +21,7 @@ from typing import NamedTuple
 import networkx as nx
 
 from priomon_core.config import SECOND
-from priomon_core.data_budget import MONTH, send_interval
+from priomon_core.data_budget import RESERVE_SHARE, send_interval
 from priomon_core.events import Died
 from priomon_core.state.messages import State
 from priomon_sim.invariants.firewalls import SHAPES, build_paths
@@ -32,9 +34,8 @@ UNIT = 3
 LOSSES = (0, 3, 20)  # in percent, on all lines and at all times
 ALARM_SECONDS = 20
 RETURN_SECONDS = 45
-MAX_SPENDING = 1.5  # as a multiple of the budget's rate
-MAX_OWN_SPENDING = 2  # for the victim, which must keep trying to reach the others
-SPENDING_INTERVALS = 8  # spending is measured over this many send intervals
+SPENT_RESERVE = 0.55  # at the start of a case in which the devices save
+SPENDING_INTERVALS = 8  # the fault goes on for this many usual send intervals
 PATIENCE = 3  # a wait ends at this multiple of its limit
 
 
@@ -110,6 +111,9 @@ class Story:
         self.interval = 0
         if case.budgets:
             self.interval = send_interval(self.budget, len(self.graph), len(self.devices)) / SECOND
+        saves = case.budgets and Random(f"saving {seed} {case}").random() < 0.5
+        lasts = round(SPENDING_INTERVALS * max(case.period, self.interval) * case.budgets)
+        self.interval *= 1 + saves
         self.turn = max(case.period, self.interval)  # between the routine datagrams of a device
 
         self.fault_at = round(max(40, 12 * case.period) + random.uniform(2, 3) * self.turn)
@@ -117,12 +121,16 @@ class Story:
         if case.graph in SHAPES:
             self.fault_at *= 3  # the nodes learn of the firewalls first
         self.settled_at = self.fault_at + round(60 + 3 * self.turn)
-        self.crash_at = self.settled_at + round(SPENDING_INTERVALS * self.turn * case.budgets)
+        self.crash_at = self.settled_at + lasts
         self.return_at = self.crash_at + round(self._limit_verdict())
         self.cluster = self._build_cluster()
         self.driver = self.cluster.driver
         self.driver.on_send = None
         self.outcomes = []
+        self._reserve = self.budget * RESERVE_SHARE
+        self._most_ahead = 0  # as a share of the reserve
+        for node in self.devices if saves else ():
+            self.driver.traffic.count_stream_bytes(node, round(SPENT_RESERVE * self._reserve))
         self.false_deaths = []  # (time, observer, event)
         self._alarm_versions = {}  # of each node's latest alarm
         self._waits = []  # (promise, start, limit, condition)
@@ -172,15 +180,15 @@ class Story:
         self._raise_alarm(self.random.choice([i for i in self.healthy if i in SERVERS]))
         self._run_to(self.fault_at + 40)
         self._raise_alarm(self.random.choice([i for i in self.healthy if i in self.devices]))
-        self._run_to(self.settled_at)
-        if self.case.budgets:
-            self._measure_spending()
+        self._run_to(self.crash_at)
         self._crash_bystander()
         self._end_fault()
         while self._waits:
             self._run_to(self.now + self.turn)
         self._run_to(self.now + 30 + 3 * self.turn)
         self._collect_false_deaths()
+        if self.case.budgets:
+            self.outcomes.append(Outcome("spending", self._most_ahead, 1))
         return [*self.outcomes, Outcome("deaths", len(self.false_deaths), 0)]
 
     def _note_change(self):
@@ -197,16 +205,9 @@ class Story:
         self._alarm_versions[origin] = self.driver.versions[slot, slot]
 
     def _measure_spending(self):
-        spent = self.driver.traffic.budget_spent
-        before = {node: spent(node) for node in self.devices}
-        self._run_to(self.crash_at)
-        allowed = self.budget * (self.crash_at - self.settled_at) * SECOND / MONTH
-        rates = {node: (spent(node) - earlier) / allowed for node, earlier in before.items()}
-        tries = (1 - self.case.loss / 100) ** -2  # until a poll and its answer both arrive
-        if self.victim in rates:
-            own_rate = rates.pop(self.victim)
-            self.outcomes.append(Outcome("own spending", own_rate, MAX_OWN_SPENDING * tries))
-        self.outcomes.append(Outcome("spending", max(rates.values()), MAX_SPENDING * tries))
+        traffic, now = self.driver.traffic, self.driver.now
+        ahead = [traffic.budget_spent(i) - traffic.budget_allowance(i, now) for i in self.devices]
+        self._most_ahead = max(self._most_ahead, max(ahead) / self._reserve)
 
     def _crash_bystander(self):
         self._collect_false_deaths()
@@ -291,6 +292,7 @@ class Story:
         while end - self.now > 1e-6:
             steps = [max(0.25, (self.now - start) / 20) for _, start, _, _ in self._waits]
             self.cluster.run(min([end - self.now, *steps]))
+            self._measure_spending()
             for wait in list(self._waits):
                 promise, start, limit, condition = wait
                 is_met = condition()

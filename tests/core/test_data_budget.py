@@ -6,13 +6,15 @@ from hypothesis import strategies as st
 
 from priomon_core.config import SECOND
 from priomon_core.data_budget import (
+    MAX_LEVEL,
     REFILL_INTERVALS,
     Backoff,
     RateLimit,
     TokenBucket,
     budget_for,
+    level_of,
+    next_incarnation,
     send_interval,
-    throttle_factor,
 )
 
 MB = 1_000_000
@@ -38,23 +40,12 @@ def test_metered_nodes_may_send_more_often_if_the_cluster_has_an_unmetered_node(
     assert 3 * send_interval(10 * MB, 20, 19) == pytest.approx(send_interval(10 * MB, 20, 20))
 
 
-@pytest.mark.parametrize(
-    ("spent", "share", "expected"),
-    [
-        (0, 0, 1),
-        (0.3, 0, 1),
-        (0.4, 0, 2),
-        (0.7, 0, 12),
-        (5.3, 5, 1),
-        (5.4, 5, 2),
-        (9.8, 9.9, 1),
-        (9.9, 10, 12),
-    ],
-)
-def test_throttle_factor_slows_a_node_that_overspends_its_data_budget(
-    spent: float, share: float, expected: int
-) -> None:
-    assert throttle_factor(spent * MB, share * MB, 10 * MB) == expected
+@pytest.mark.parametrize("level", range(MAX_LEVEL + 1))
+@pytest.mark.parametrize("incarnation", [0, 5, 1024, 5000, 10**6])
+def test_level_survives_refutations(incarnation: int, level: int) -> None:
+    following = next_incarnation(incarnation, level)
+    assert following > incarnation
+    assert level_of(following) == level_of(following + 1000) == level
 
 
 def test_token_bucket_allows_a_burst_and_refills_slowly() -> None:

@@ -5,7 +5,8 @@ import json
 import pytest
 
 from priomon_core.errors import PriomonError
-from priomon_monitor.machine_queries import METERED_BYTES_PER_SECOND, REQUEST_BYTES, TLS_BYTES
+from priomon_monitor.machine_queries import METERED_BYTES_PER_SECOND
+from priomon_node.client.peers import REQUEST_BYTES, TLS_BYTES
 from tests.support.programs import HEALTH, Cluster
 
 PROCESS = {"kind": "process", "name": "till", "cpu_percent": 5.0, "memory_bytes": 1000}

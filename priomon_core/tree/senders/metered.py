@@ -91,7 +91,7 @@ class MeteredSender(Sender):
         """Pay for a copy as for an alarm, but keep half of the tokens for the alarms themselves."""
         if link.probed_at > link.received_at:
             return False  # copies do not help against a dropout
-        return link.allowance is not None and link.allowance.take_spare(link.interval, now)
+        return link.allowance is not None and link.allowance.take_spare(now)
 
     def _try_urgent_push(self, link: Link, now: int) -> bool:
         """Return whether critical updates are waiting and may leave now. If so, pay for that."""
@@ -106,7 +106,7 @@ class MeteredSender(Sender):
                 updates.append((slot, critical.before[index], version))
         if not updates:
             return False
-        return link.allowance.take_for(updates, replica.values, link.interval, now)
+        return link.allowance.take_for(updates, replica.values, now)
 
     def _push_updates(self, link: Link, is_due: bool, always: bool, now: int) -> None:
         """Push all updates if the regular push `is_due`, and otherwise the critical ones.
@@ -123,9 +123,7 @@ class MeteredSender(Sender):
         keyed = not neighbours.shares_roster(link)
         slack = neighbours.choose_slack(link, False)
         parts: list[Entries] = []
-        # An overspending node skips pulses. All nodes skip the same ones, by the pulse's number.
-        turn = neighbours.pulses.pulse.number + (link is neighbours.parent)
-        if is_due and turn % self._strategy._core_throttle_factor == 0:
+        if is_due:
             parts = flow.pending(log, _LOW, now, keyed, NEVER, slack)
         elif is_urgent:
             parts = flow.pending(log, _CRITICAL, now, keyed, NEVER, slack)

@@ -353,6 +353,7 @@ def summarise_run(simulation: ReplicaSimulation, observer: Observer) -> Summary:
     """Return the summary of a simulation up to its current time."""
     driver = simulation.driver
     traffic = driver.traffic
+    accounts = [driver.nodes[i].account for i, budget in enumerate(traffic.budgets) if budget]
     facts = collect_run_facts(
         simulation.scenario,
         now=driver.now,
@@ -362,6 +363,7 @@ def summarise_run(simulation: ReplicaSimulation, observer: Observer) -> Summary:
         faults=simulation.dispatcher.count_faults(),
         events=driver.clock.events,
         budgets=traffic.budgets,
+        saving_times=[each.saving_since for each in accounts if each.saving_since is not None],
         bandwidths=line_bandwidths(simulation.scenario, simulation.plan),
         lines=_other_lines(simulation),
         narrowest_line=narrowest_line(simulation.plan),

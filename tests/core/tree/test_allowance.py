@@ -32,7 +32,7 @@ def simulated_store(nodes=1):
 
 class MeteredLink:
     def __init__(self, values):
-        self.values, self.allowance, self.now = values, Allowance(), 0
+        self.values, self.allowance, self.now = values, Allowance(INTERVAL), 0
         self.versions = [0] * len(values.keys)
         self.high = set()
         for slot in range(len(values.keys)):
@@ -49,7 +49,7 @@ class MeteredLink:
         self.high ^= {(slot, metric)}
         self.publish(slot, {metric: 95 if (slot, metric) in self.high else 10})
         updates = [(i, sent, self.versions[i]) for i, sent in enumerate(self.sent)]
-        if self.allowance.take_for(updates, self.values, INTERVAL, self.now):
+        if self.allowance.take_for(updates, self.values, self.now):
             self.sent = list(self.versions)
         return self.sent == self.versions
 
@@ -96,19 +96,19 @@ def test_new_link_starts_as_if_it_had_carried_the_recent_alarms(alarms, age, spa
         node.neighbours.intervals.note_urgent(node.now)
     link = node.link(len(node.keys) - 1)
     now = node.now + age * REFILL_INTERVALS * link.interval
-    assert sum(link.allowance.take_spare(link.interval, now) for _ in range(200)) == spare
+    assert sum(link.allowance.take_spare(now) for _ in range(200)) == spare
 
 
 def test_charged_link_keeps_its_reserve():
     link = MeteredLink(agent_store())
-    link.allowance.charge([0] * LINK_ALARM_BURST, INTERVAL)
+    link.allowance.charge([0] * LINK_ALARM_BURST)
     assert link.cross(FULL)
 
 
 @pytest.mark.parametrize("repair", [Allowance.try_resend, Allowance.try_gap_report])
 def test_repairs_pause_only_without_spare_tokens(repair):
-    allowance, times = Allowance(), range(10 * SECOND, 30 * SECOND, SECOND // 4)
-    assert all(repair(allowance, INTERVAL, now) for now in times)
-    allowance.charge([0] * LINK_ALARM_BURST, INTERVAL)
-    seconds = [now / SECOND for now in times if repair(allowance, INTERVAL, now)]
+    allowance, times = Allowance(INTERVAL), range(10 * SECOND, 30 * SECOND, SECOND // 4)
+    assert all(repair(allowance, now) for now in times)
+    allowance.charge([0] * LINK_ALARM_BURST)
+    seconds = [now / SECOND for now in times if repair(allowance, now)]
     assert seconds == [10, 11, 12.5, 14.75, 18.25, 22.25, 26.25]

@@ -140,11 +140,10 @@ def test_status_has_a_row_for_each_thing_that_needs_attention(priomon, monkeypat
     assert read_rows(usual | fields) - read_rows(usual) == rows
 
 
-def test_status_warns_of_a_gateway_beside_a_budget_that_is_too_small(priomon, monkeypatch):
+def test_status_warns_of_saving_beside_a_budget_that_is_too_small(priomon, monkeypatch):
     response = json.loads(priomon("status --json").output)
-    response["data"] |= {"budget_bytes": 10**6, "smallest_bytes": 12 * 10**6, "gateway": True}
+    response["data"] |= {"budget_bytes": 10**6, "smallest_bytes": 12 * 10**6, "saving": "Why."}
     monkeypatch.setattr(Client, "request", lambda *_: response)
     text = " ".join(priomon("status").output.split())
-    assert "gateway the data budget may be exceeded, because this machine is the only way" in text
-    assert "remove the budget with --data off" in text
+    assert "saving the data budget is used too fast. Why." in text
     assert "give it at least --data 12MB/month" in text

@@ -352,8 +352,8 @@ def test_answers_ping_helper_distinguishes_open_from_closed_ports(
             [(False, "The data budget is too small for 30 machines → give it at least --data 12")],
         ),
         (
-            {"data": DATA | {"gateway": True}},
-            [(None, "The data budget may be exceeded, because this machine is the only way")],
+            {"data": DATA | {"saving": "Why."}},
+            [(False, "The data budget is used too fast. Why → remove the cause")],
         ),
     ],
 )

@@ -7,9 +7,11 @@ import time
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
+from unittest.mock import Mock
 
 import pytest
 
+from priomon_core.account import Account
 from priomon_core.data_budget import send_interval
 from priomon_node.cluster.data_usage import FILE, DataUsage
 from priomon_node.network.udp import size_on_wire
@@ -26,14 +28,18 @@ class Agent:
 
     def __init__(self, budget: int, nodes: int = 20) -> None:
         self.interface_bytes = 0
-        self.node = SimpleNamespace(strategy=SimpleNamespace(_core_throttle_factor=1))
+        self.now_ns = lambda: 0
         self.replica = SimpleNamespace(
             key=1,
             gateways=frozenset(),
             roster_size=nodes,
             metered=nodes,
-            pace=lambda _: send_interval(budget, nodes, nodes) if budget else 0,
+            versions=[],
+            values=SimpleNamespace(identity=None),
+            base_pace=lambda _: send_interval(budget, nodes, nodes) if budget else 0,
         )
+        account = Account(self.replica, None, None, list, 0)
+        self.node = SimpleNamespace(account=account, replica=self.replica, stores=Mock())
 
 
 class Scenario:
@@ -77,6 +83,7 @@ def test_data_usage_survives_a_restart_and_resets_each_month(tmp_path: Path) -> 
         "budget_bytes": 10 * MB,
         "smallest_bytes": None,
         "gateway": False,
+        "saving": "Most was used before the agent's last start.",
     }
     second.now = JUNE + 30 * DAY + 1
     second.agent.interface_bytes += 7
@@ -102,9 +109,9 @@ def test_monthly_data_usage_is_restored_after_a_wrong_clock_is_corrected(
     scenario = Scenario(tmp_path, JUNE + 11 * DAY).live() if restarts else scenario
     scenario.now = JUNE + 11 * DAY
     scenario.spending.update()
-    assert (scenario.spending.spent_bytes, scenario.agent.node.strategy._core_throttle_factor) == (
+    assert (scenario.spending.spent_bytes, scenario.spending.saving) == (
         3 * MB + 1000 * len(wrong),
-        1,
+        None,
     )
     scenario.now = JUNE + 31 * DAY
     scenario.spending.update()
@@ -112,10 +119,10 @@ def test_monthly_data_usage_is_restored_after_a_wrong_clock_is_corrected(
 
 
 @pytest.mark.parametrize("ahead", [20, 40, 200])
-def test_first_start_with_a_fast_clock_does_not_throttle(tmp_path: Path, ahead: int) -> None:
+def test_first_start_with_a_fast_clock_does_not_save(tmp_path: Path, ahead: int) -> None:
     Scenario(tmp_path, JUNE + ahead * DAY).live(60, 1000)
     scenario = Scenario(tmp_path, JUNE).live(10 * DAY, 3 * MB)
-    assert scenario.agent.node.strategy._core_throttle_factor == 1
+    assert scenario.spending.saving is None
     for second in (-1, 1):
         scenario.now = JUNE + 30 * DAY + second
         scenario.spending.update()
@@ -131,14 +138,31 @@ def test_damaged_file_only_resets_the_data_usage_counter(tmp_path: Path, text: s
 
 
 @pytest.mark.parametrize(
-    ("days", "spent", "throttle_factor"),
-    [(10, 3.2, 1), (10, 3.9, 2), (10, 4.5, 12), (29.5, 9.9, 12)],
+    ("days", "spent", "level"),
+    [(0, 0.15, 0), (0, 0.17, 1), (10, 3.38, 0), (10, 3.48, 2), (10, 3.6, 5), (29.99, 9.99, 5)],
 )
-def test_agent_is_throttled_before_its_budget_runs_out(
-    tmp_path: Path, days: float, spent: float, throttle_factor: int
+def test_agent_saves_once_half_of_the_reserve_is_gone(
+    tmp_path: Path, days: float, spent: float, level: int
 ) -> None:
     scenario = Scenario(tmp_path, JUNE).live(days * DAY, round(spent * MB))
-    assert scenario.agent.node.strategy._core_throttle_factor == throttle_factor
+    assert scenario.agent.node.account.level == level
+    restarted = Scenario(tmp_path, JUNE + days * DAY).live()
+    assert restarted.agent.node.account.level == level
+    assert bool(restarted.spending.saving) == bool(level)
+
+
+def test_saving_ends_when_the_reserve_recovers_or_the_budget_is_removed(tmp_path: Path) -> None:
+    scenario = Scenario(tmp_path, JUNE).live(0, 170_000)
+    for hours, saves in ((3, True), (8, False)):
+        scenario.now = JUNE + hours * 3600
+        scenario.spending.update()
+        assert bool(scenario.spending.saving) == saves
+    scenario.agent.interface_bytes += MB
+    scenario.spending.update()
+    assert len(scenario.reported) == 2
+    scenario.spending.set_budget(0)
+    scenario.spending.update()
+    assert (scenario.spending.saving, scenario.agent.node.account.level) == (None, 0)
 
 
 def test_too_small_budget_is_reported_once_with_a_suggestion(tmp_path: Path) -> None:
@@ -153,21 +177,24 @@ def test_too_small_budget_is_reported_once_with_a_suggestion(tmp_path: Path) -> 
     assert Scenario(tmp_path, JUNE, budget=smallest).live().reported == []
 
 
-def test_gateway_with_a_budget_is_reported_each_time_that_it_becomes_one(tmp_path: Path) -> None:
-    scenario = Scenario(tmp_path, JUNE, budget=500 * MB).live()
-    for gateways in ({2}, {1}, {1}, set(), {1}):
-        scenario.agent.replica.gateways = gateways
-        scenario.spending.update()
-        assert scenario.spending.status()["gateway"] == (1 in gateways)
-    assert ["only way" in each["reason"] for each in scenario.reported] == [True, True]
+def test_gateway_is_reported_only_once_it_overspends(tmp_path: Path) -> None:
+    scenario = Scenario(tmp_path, JUNE, budget=500 * MB)
+    scenario.agent.replica.gateways = {1}
+    assert scenario.live().spending.status()["gateway"] and not scenario.reported
+    scenario.agent.interface_bytes += 10 * MB
+    scenario.spending.update()
+    assert [each["reason"] for each in scenario.reported] == [
+        "The largest part went to relaying. It is the only path between some machines."
+    ]
 
 
-def test_agent_without_a_budget_is_never_throttled(tmp_path: Path) -> None:
+def test_agent_without_a_budget_never_saves(tmp_path: Path) -> None:
     scenario = Scenario(tmp_path, JUNE, budget=0).live(DAY, 500 * MB)
     assert scenario.spending.status() == {
         "spent_bytes": 500 * MB,
         "budget_bytes": None,
         "smallest_bytes": None,
         "gateway": False,
+        "saving": None,
     }
-    assert scenario.agent.node.strategy._core_throttle_factor == 1
+    assert scenario.spending.saving is None

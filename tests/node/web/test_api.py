@@ -97,6 +97,7 @@ def test_nodes_and_status_describe_the_agent(agent: Any, app: App) -> None:
         "budget_bytes": 10_000_000,
         "smallest_bytes": None,
         "gateway": False,
+        "saving": None,
     }
     around = {
         "machine": describe_capacity(MACHINE),

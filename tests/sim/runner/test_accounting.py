@@ -110,12 +110,12 @@ def test_deliveries_of_running_and_stopped_nodes_are_counted_once(scenario):
     assert driver.updates_delivered() == delivered
 
 
-def test_node_that_overspends_its_data_budget_is_throttled(scenario):
+def test_node_that_overspends_its_data_budget_saves(scenario):
     metered = scenario("nodes=3", "duration=1 h", "data={budget: 10 MB/month, nodes: all}")
     driver = build_simulation(metered).driver
     driver.traffic.count_received(0, 5_000_000)
     driver.clock.run_to(600 * SECOND)
-    assert [node.strategy.throttle_factor > 1 for node in driver.nodes] == [True, False, False]
+    assert [node.account.level > 0 for node in driver.nodes] == [True, False, False]
 
 
 @pytest.mark.parametrize(("nodes", "count"), [("all", 8), ("25%", 2), ("1", 1), ("node3", 1)])

@@ -1,0 +1,67 @@
+"""Whole agents, of which one overspends its data budget."""
+
+import pytest
+
+from tests.monitor.heartbeats.test_service import HeartbeatSite
+
+pytestmark = pytest.mark.verify
+
+DAY_BYTES = 100_000_000 // 31
+FIRING = "PrioMon on boat uses its data budget too fast"
+
+
+@pytest.fixture
+def site():
+    with HeartbeatSite() as site:
+        site.start("n0", "n1")
+        site.start("boat", data="100MB/month")
+        site.wait(40)
+        yield site
+
+
+def overspend(site, days):
+    site["boat"].agent.count_http(round(days * DAY_BYTES))
+
+
+def read_reason(site):
+    return site["boat"].expect("GET", "/v1/status")["data"]["saving"]
+
+
+def test_alert_gives_the_cause_and_the_price_until_the_reserve_recovers(site):
+    for _ in range(6):
+        site.crash("n1")
+        site.start("n1")
+        site.wait(15)
+    overspend(site, 0.6)
+    site.wait(40)
+    assert site.titles == [FIRING]
+    assert read_reason(site) == (
+        "The largest part went to requests for other machines' pages. The machine n1 keeps "
+        "restarting or failing to answer. It saves data, so its values are older, and its crash "
+        "is noticed within about 66 s instead of 33 s."
+    )
+    assert read_reason(site) in str(site.channel.alerts)
+    overspend(site, -0.6)
+    site.wait(120)
+    assert site.titles[1:] == ["Resolved: PrioMon on boat is within its data budget again"]
+
+
+def test_beside_an_older_agent_it_keeps_its_pace_and_names_that_agent(site):
+    site["n1"].claim_release("0.13.0")
+    site.wait(30)
+    overspend(site, 0.9)
+    site.wait(200)
+    assert read_reason(site).endswith("only if you upgrade n1.")
+    assert not any(agent.replica.levels for agent in site.agents.values())
+    assert site.titles == [FIRING]
+
+
+@pytest.mark.parametrize("node", ["n0", "boat"])
+def test_saving_makes_no_punctual_job_late(site, node):
+    site.add(every="10s", grace="5s")
+    overspend(site, 0.9)
+    for _ in range(35):
+        site.ping(node=node)
+        site.wait(9)
+    assert site["n0"].agent.replica.levels
+    assert site.titles == [FIRING]
