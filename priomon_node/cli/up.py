@@ -157,10 +157,11 @@ def down() -> None:
 def _delete_invitations() -> None:
     """End the invitations of an agent that is not running. Raises `click.ClickException`."""
     file, flags = _keep_service_options(None, dict.fromkeys(READERS))
-    state_dir = load_or_exit(settings_loader(file, flags)).state_dir
+    state_dir = find_agent_paths(os.environ).state
+    with suppress(PriomonError):  # a mistake in the settings must not keep the service installed
+        state_dir = collect_warnings(settings_loader(file, flags), warn).state_dir or state_dir
     try:
-        if state_dir is not None:
-            (state_dir / INVITATIONS.name).unlink(missing_ok=True)
+        (state_dir / INVITATIONS.name).unlink(missing_ok=True)
     except OSError as error:
         raise click.ClickException(f"cannot end this machine's invitations: {error}") from None
 
@@ -184,9 +185,10 @@ def start_agent(
     adopt_sudo_user_cluster()
     settings = load_or_exit(settings_loader(file, flags))  # reload: files may have been copied
     ensure_key(settings)
-    flags = remember_options(file, flags)
+    scope, flags = flags.get("scope"), remember_options(file, flags)
     if service:
-        _start_service(settings, file, flags, root_services)
+        # The unit sets PRIOMON_SCOPE, which would override the saved option.
+        _start_service(settings, file, flags | {"scope": scope}, root_services)
     else:
         from priomon_node.measure.samples import add_detected_metrics
 

@@ -3,6 +3,7 @@
 The machines are containers with a real systemd, pipx and sudo, on a network of their own.
 """
 
+import json
 import secrets
 import shlex
 import shutil
@@ -126,7 +127,8 @@ def test_machine_joins_with_one_line_and_is_upgraded_with_another(machines, cont
     first.wait_for(NEXT_VERSION, "second")
     (copy,) = second.run("ls /opt/priomon-service").split()
     commands = second.run("grep ^ExecStart= /etc/systemd/system/priomon*.service")
-    assert commands.count(copy) == 2 and "--log-format=json" in commands
+    assert commands.count(copy) == 2
+    assert json.loads(second.run("cat /etc/priomon/options.json"))["log_format"] == "json"
 
     first.run("sudo priomon invite --end")
     second.run("pipx reinstall-all")

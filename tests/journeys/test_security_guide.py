@@ -43,7 +43,8 @@ def test_locking_out_a_stolen_machine(empty_folder):
 
         [line] = re.findall(r"URLs of checks \|.*`(priomon .*)`", (ROOT / PAGE).read_text("utf-8"))
         web.run(line.replace("NAME", "site").replace("URL", f"{URL}new --header 'X-Key: 2'"))
-        assert web.run("priomon export") == before.replace("=old", "=new") != before
+        assert web.run("priomon export") == before
+        assert f"{URL}new" in web.run("priomon export --secrets")
         web.run(commands.take("--end"))
         alerts = json.loads(web.run("priomon alerts --json"))
         assert alerts["silences"] == []

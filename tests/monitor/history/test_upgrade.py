@@ -1,9 +1,12 @@
 """An upgraded agent waits for its peers of 0.13.0, says so, and then fills its gap."""
 
+import pytest
+
 from priomon_monitor.history.fetcher import Fetched, Fetcher
 from tests.support.programs import Cluster
 
 
+@pytest.mark.verify
 def test_gap_is_reported_until_a_peer_is_upgraded():
     asked = []
 

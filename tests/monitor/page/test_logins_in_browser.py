@@ -36,7 +36,7 @@ def test_logout_after_a_failover_ends_the_login_in_all_windows(visitor, start, t
     visitor.until("#headline", "Both machines are fine")
     visitor.emulate("light", **PHONE)
     visitor.keep("reader-phone")
-    visitor.press("Log out")
+    visitor.click("#session button")
     visitor.until("#hint", "Enter the read-only password")
     driver.get(link)
     visitor.until("#wrong", "This link has been used")
@@ -56,7 +56,7 @@ def test_logout_after_a_failover_ends_the_login_in_all_windows(visitor, start, t
     other = driver.current_window_handle
 
     driver.switch_to.window(moved)
-    visitor.press("Log out")
+    visitor.click("#session button")
     visitor.until("#hint", "Enter the read-only password")
     driver.switch_to.window(other)
     visitor.until("#hint", "Enter the read-only password")  # its stream has ended

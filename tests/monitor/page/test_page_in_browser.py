@@ -508,7 +508,7 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
     visitor.until("dialog [role=alert]", "That did not work")
     visitor.click("dialog [aria-label=Close]")
     visitor.click("#session button")
-    visitor.until("#session", "Log in as admin")
+    visitor.until("#hint", "Enter the read password")
 
 
 def test_updates_of_a_thousand_machines_need_few_function_calls(
