@@ -13,7 +13,7 @@ down or this agent is restarting, a firing alert keeps firing. A pending alert s
 from __future__ import annotations
 
 from collections.abc import Container, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from math import ceil
 from typing import Any, Literal, NamedTuple, get_args
 
@@ -49,7 +49,8 @@ class Alert:
     not_before: int | None = None  # see `Holds.not_before`
     resolves: str = ""  # see `Holds.resolves`
     threshold: float | None = None  # see `Holds.threshold`
-    ended_before_restart: bool = False  # whether this agent saw the end just before it restarted
+    # Whether this agent saw the end just before it restarted.
+    ended_before_restart: bool = field(default=False, compare=False)
 
     @property
     def subject(self) -> Subject:

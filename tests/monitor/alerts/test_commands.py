@@ -162,7 +162,8 @@ def test_rule_with_a_metric_and_a_threshold_is_defined_anew(alerts: Callable[...
     anew = alerts("rule", "busy", "--metric", "cpu", "--below", "1")
     assert anew.stdout == "busy  warning   cpu is 1% or below, set for the cluster\n"
     assert anew.stderr == "the rule busy no longer has critical, --above 80, --for 10 min\n"
-    assert alerts("rule", "busy", "--metric", "cpu", "--below", "2").stderr == ""
+    again = alerts("rule", "busy", "--metric", "cpu", "--below", "2")
+    assert again.stderr == "the rule busy no longer has --below 1\n"
 
 
 def test_rule_for_a_likely_typo_is_set_with_a_warning(alerts: Callable[..., Result]) -> None:

@@ -75,6 +75,7 @@ export function useForm(given, { aliases = {}, source } = {}) {
     const changed = Object.keys(current).filter((key) => current[key] !== initial[key]);
     if (!changed.length) return undefined;
     setShown(current);
+    for (const key of changed) findControl(key)?.closest("details")?.setAttribute("open", "");
     setEdits((old) =>
       Object.fromEntries(Object.entries(old).filter(([key]) => !changed.includes(key))),
     );
