@@ -7,6 +7,7 @@ from urllib.request import urlopen
 import pytest
 from selenium.webdriver import ActionChains
 from selenium.webdriver.common.by import By
+from selenium.webdriver.support.select import Select
 
 from tests.support.axe import find_violations
 from tests.support.page_browser import LAPTOP, LARGE_PHONE, VIEWS, is_listening, open_view
@@ -174,3 +175,61 @@ def test_problems_are_grouped_under_the_root_of_their_causes(visitor, start):
     causes = [["c", "b"], ["b", "a"], ["a", None], ["d", "gone"], ["x", "y"], ["y", "x"]]
     causes.append(["again", None, "d"])
     assert visitor.driver.execute_script(script, causes) == [["a", "c", "b"], ["d"], ["x"], ["y"]]
+
+
+# Makes one machine the busiest, in every update from now on.
+MAKE_BUSY_SCRIPT = """
+const { clusterStore } = await import("./static/lib/cluster.js");
+const [name, set] = [arguments[0], clusterStore.set.bind(clusterStore)];
+clusterStore.set = (cluster) => {
+  const machine = cluster.machines.get(name);
+  const busy = { ...machine, values: machine.values.with(0, [101, 100, 100]) };
+  set({ ...cluster, machines: new Map(cluster.machines).set(name, busy) });
+};
+"""
+LABEL_GAPS_SCRIPT = """
+const boxes = [...document.querySelectorAll("nav .label")].map((it) => it.getBoundingClientRect());
+return boxes.slice(1).map(({ left }, index) => left - boxes[index].right);
+"""
+
+
+def test_phone_sorts_the_machines_and_narrows_a_chart(visitor, start):
+    def touch(kind, *shares):
+        points = [{"x": box["x"] + share * box["width"], "y": box["y"] + 20} for share in shares]
+        event = {"type": f"touch{kind}", "touchPoints": points}
+        visitor.driver.execute_cdp_cmd("Input.dispatchTouchEvent", event)
+
+    port = free_port()
+    start("-m", "tests.support.demo_cluster", "6", "--http", f"127.0.0.1:{port}", "--show=trouble")
+    visitor.site = f"http://127.0.0.1:{port}"
+    until(lambda: is_listening("127.0.0.1", port))
+    visitor.emulate("light", **LARGE_PHONE)
+    visitor.driver.execute_cdp_cmd("Emulation.setTouchEmulationEnabled", {"enabled": True})
+    open_view(visitor, "overview")
+    Select(visitor.driver.find_element(By.ID, "order")).select_by_visible_text("CPU")
+    until(lambda: visitor.evaluate("return location.hash") == "#sort=0")
+    visitor.keep("phone-order")
+    visitor.click("#machines [href='#machine=nas']")
+    visitor.click("#back")
+    visitor.until_focused("#machines a")  # which must not freeze the order
+    last = visitor.read("#machines tbody tr:last-child a")
+    visitor.driver.execute_script(MAKE_BUSY_SCRIPT, last)
+    visitor.until("#machines tbody tr:first-child a", last)
+
+    visitor.click("#machines [href='#machine=nas']")
+    visitor.read(".u-over")
+    box = visitor.evaluate(
+        """const area = document.querySelector(".u-over");
+        area.scrollIntoView({ block: "center" });
+        return area.getBoundingClientRect().toJSON();"""
+    )
+    for step in (("Start", 0.25), ("Move", 0.4), ("Move", 0.5), ("End",)):
+        touch(*step)
+    until(lambda: "span=" in visitor.evaluate("return location.hash"))
+    options = dict(parse_qsl(visitor.evaluate("return location.hash")[1:]))
+    assert int(options["span"]) == pytest.approx(900, abs=40)
+
+    visitor.evaluate("document.documentElement.style.fontSize = '150%'")
+    assert min(visitor.evaluate(LABEL_GAPS_SCRIPT)) >= 6
+    visitor.keep("phone-large-text")
+    assert visitor.complaints() == []
