@@ -23,7 +23,7 @@ CACHED_TRACES = 8
 LARGE_FILE_BYTES, LARGE_FILE_MAX_LINES = 50_000_000, 100_000
 GZIP_RATIO = 5  # which they assumed
 # The peak memory for a recording: for each row of its longest machine, and for each machine.
-ROW_BYTES, MACHINE_BYTES = 55, 2000
+ROW_BYTES, MACHINE_BYTES = 35, 2000
 
 _parsed: dict[Hashable, Trace] = {}  # the one that was used last comes last
 
