@@ -39,7 +39,7 @@ workload.columns.NAME: |
   workload:
     kind: trace
     path: hosts.csv
-    columns: {cpu: {columns: [busy], scale: 100}, memory: mem, network: rx, storage: disk}
+    columns: {cpu: {scale: 100}, network: {columns: [rx, tx], counter: true}}
 workload.NAME: |
   workload: {kind: synthetic, memory: {model: random-walk, deviation: 1, low: 20, high: 80}}
 faults: |

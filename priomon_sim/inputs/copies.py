@@ -50,8 +50,8 @@ def choose_decoding(path: Path, start: bytes) -> tuple[str, str]:
     A user's file must be Unicode. Up to 0.13.0, runs read any other file as Windows-1252 and
     replaced stray bytes, so their copies are read in that way.
     """
-    encoding, path = detect_encoding(start), path.absolute()
-    if not (_is_copy(path) or _is_copy(path.parent)):
+    encoding = detect_encoding(start)
+    if not is_stored_input(path):
         return encoding, "strict"
     try:
         getincrementaldecoder("utf-8")().decode(start)  # accepts a character that is cut off
@@ -59,6 +59,11 @@ def choose_decoding(path: Path, start: bytes) -> tuple[str, str]:
         if encoding.startswith("utf-8"):
             return "cp1252", "replace"
     return encoding, "replace"
+
+
+def is_stored_input(path: Path) -> bool:
+    """Return whether a file is a run's copy of an input, or is in the copy of a folder."""
+    return _is_copy(path.absolute()) or _is_copy(path.absolute().parent)
 
 
 @lru_cache(maxsize=8)  # a folder is hashed once, and not for each of its files

@@ -12,7 +12,7 @@ from xml.etree.ElementTree import Element, ParseError, fromstring
 import networkx as nx
 
 from priomon_core.text_files import NOT_UNICODE
-from priomon_sim.inputs.copies import choose_decoding
+from priomon_sim.inputs.copies import choose_decoding, is_stored_input
 from priomon_sim.inputs.csv_file import LFS_POINTER, LFS_START
 from priomon_sim.inputs.edge_list import parse_edge_list
 from priomon_sim.network.topology import TopologyError
@@ -88,7 +88,8 @@ def _parse_graphml(path: Path, content: bytes) -> nx.Graph:
             ) from error
         raise TopologyError(f"{path}: not GraphML; expected node and edge elements") from error
     for number, edge in enumerate(root.iterfind(".//{*}edge"), 1):
-        if not (edge.get("source", "").strip() and edge.get("target", "").strip()):
+        has_ends = edge.get("source", "").strip() and edge.get("target", "").strip()
+        if not (has_ends or is_stored_input(path)):  # up to 0.13.0, such an end became a machine
             raise TopologyError(f"{path}: edge {number} has an empty end; {NAME_BOTH_ENDS}")
     return graph
 
@@ -113,7 +114,8 @@ def _apply_defaults(graph: nx.Graph, root: Element) -> None:
 
 def _parse_gml(path: Path, content: bytes) -> nx.Graph:
     text = _decode(path, content)
-    if empty := re.search(r'\bedge\s*\[[^][]*\b(source|target)\s+"\s*"', text):
+    empty = re.search(r'\bedge\s*\[[^][]*\b(source|target)\s+"\s*"', text)
+    if empty and not is_stored_input(path):
         line = text.count("\n", 0, empty.end()) + 1
         raise TopologyError(f"{path}:{line}: an edge has an empty end; {NAME_BOTH_ENDS}")
     # The Topology Zoo has parallel edges in files that do not declare them.

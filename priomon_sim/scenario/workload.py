@@ -107,7 +107,7 @@ class Trace(Settings):
     """
     columns: OrAuto[ColumnMap] = yaml_default("auto")
     """The mapping from columns to metrics. auto: recognise the column names of `priomon lab
-    record`, `priomon history --csv`, `sadf -d`, Netdata and Grafana.
+    record`, `priomon history --csv`, `sadf -d`, Netdata, Grafana and InfluxDB.
 
     Default: auto.
     """

@@ -7,6 +7,7 @@ import pytest
 
 from priomon_core.errors import PriomonError
 from priomon_sim.inputs import graph_files
+from priomon_sim.inputs.copies import name_copy
 from priomon_sim.scenario.graph_import import import_graph, read_graph
 
 LATENCY = {"latency": "delay"}
@@ -119,3 +120,10 @@ def test_refusal_names_the_cause(tmp_path, name, text, cause):
     (tmp_path / name).write_text(text)
     with pytest.raises(PriomonError, match=cause):
         graph_files.read_graph_file(tmp_path / name)
+
+
+def test_stored_copy_with_an_empty_end_still_opens(tmp_path):
+    path = tmp_path / "inputs" / "g.graphml"
+    path.parent.mkdir()
+    path.write_text(GRAPHML.format('<edge source="a" target=""/>'))
+    assert len(graph_files.read_graph_file(path.rename(path.with_name(name_copy(path))))) == 2
