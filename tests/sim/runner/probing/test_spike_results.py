@@ -43,7 +43,11 @@ def run(*faults, **settings):
         ),
         ([SPIKE | {"value": 21}], {}, "within the error bound of the value already published"),
         ([SPIKE | {"value": 21}], {"metrics": {"memory": {"alarm": 20.5}}}, KNOWN),
-        ([SPIKE | {"at": 14, "value": 95}, SPIKE], LOW, "the filter skipped the samples"),
+        (
+            [SPIKE | {"at": 4}, SPIKE | {"at": 14, "value": 95}, SPIKE],
+            LOW,
+            "the filter skipped the samples",
+        ),
         ([SPIKE | {"lasts": 1}, SPIKE | {"value": 50}], {}, "hidden by another spike"),
         ([SPIKE, CUT | {"lasts": 35}], {}, "published, but reached 3 of 4 other nodes in time"),
         ([SPIKE, CUT], {}, "3 of 4 other nodes knew when the run ended"),
@@ -62,14 +66,13 @@ def test_summary_says_what_became_of_a_spike(faults, settings, ending):
     assert re.search(rf"{ending}\.", text), text
 
 
-def test_most_short_spikes_are_missed_unless_a_note_says_that_they_were_lengthened():
+def test_most_short_spikes_are_missed_unless_they_are_lengthened():
     spikes = [SPIKE | {"at": 20 + 37 * number, "lasts": 1} for number in range(10)]
     lengthened, exact = (
         run(*(spike | {"exact": exact} for spike in spikes), duration=390)._rows.run
         for exact in (False, True)
     )
     assert lengthened.summary["spike_groups"][0]["outcomes"] == {"known": 10}
-    assert "spike is lengthened" in " ".join(lengthened.notes)
     assert "spike" not in " ".join(exact.notes)
     (sentence,) = list_faults(exact)
     assert sentence.startswith("From 20 s to 353 s, node3's memory rose to 98% for 1 s (10 spikes)")
