@@ -6,7 +6,7 @@ The twin is not stored as a run. Its few figures are added to the summary of the
 | The run | Its twin runs |
 | --- | --- |
 | is small | afterwards in this process, and only if the filter has skipped something |
-| is large | beside it, in a fork; to finish in time, it stops early unless it was asked for |
+| is large | beside it: forked from the running simulation to stop early, or whole on request |
 | has a user's classes | first, in a fork, so that neither sees the other's variables |
 """
 
@@ -24,6 +24,8 @@ from contextlib import (
     redirect_stdout,
     suppress,
 )
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -44,7 +46,7 @@ from priomon_results.store import Store, Tables
 from priomon_sim.host.garbage import gc_disabled, watch_for_garbage
 from priomon_sim.host.progress import wait_progress
 from priomon_sim.host.resources import available_memory, usable_cores
-from priomon_sim.runner.building.replicas import Series, estimate_process_memory
+from priomon_sim.runner.building.replicas import ReplicaSimulation, Series, estimate_process_memory
 from priomon_sim.runner.interfaces import Prober, RunObserver, Simulation
 from priomon_sim.runner.probing import replicas as probes
 from priomon_sim.runner.simulate import open_replicas
@@ -58,6 +60,9 @@ MAX_SMALL_NODE_ROUNDS = 10_000
 # part has some rounds more than the longest warm-up.
 SHORTENED_SHARE = 0.4
 MIN_SHORTENED_ROUNDS = MAX_WARMUP_ROUNDS + 8
+# It shares the first rounds with its run, which cost the most. It cannot share more: on a lossy
+# network, nodes take tens of rounds to adapt their copies to the traffic without a filter.
+SHARED_ROUNDS = 2
 MEMORY_FACTOR = 3  # the run, and a twin that keeps every sample
 OOM_SCORE = Path("/proc/self/oom_score_adj")
 
@@ -65,7 +70,7 @@ Display = Callable[[Scenario], AbstractContextManager[Callable[[int], None]]]
 
 
 class Twin(RunObserver):
-    """The unfiltered twin of a scenario, which stops at `end` (ns) if that is given.
+    """The unfiltered twin of a scenario, which forks from its run and stops at `end` (ns) if given.
 
     `display` shows its progress. For `series`, see `plan_cluster`.
     """
@@ -81,17 +86,31 @@ class Twin(RunObserver):
         self.was_interrupted = False
         self._scenario = remove_filters(scenario)
         self._display = display
-        self._end = scenario.duration if end is None else end
+        self._end = end
+        if end is not None:
+            self.pause_at = min(SHARED_ROUNDS * scenario.gossip.period, end // 4)
         self._series = series
         self._quiet = quiet
         self._totals: dict[int, Totals] = {}  # of the run itself, if this twin has observed it
         self._fork: Fork[Measured | str] | None = None
         self._result: Measured | str | None = None  # a text says why the twin has failed
 
-    def start_fork(self) -> None:
+    def start_fork(self, work: Callable[[], Measured] | None = None) -> None:
         """Start the twin in another process. If there is none, it runs when it is needed."""
+
+        def work_in_fork() -> Measured | str:
+            with suppress(OSError):
+                OOM_SCORE.write_text("1000")  # if memory runs out, Linux ends the twin first
+            return _explain_failure(work or self._simulate)
+
         with suppress(OSError):
-            self._fork = Fork(self._simulate_in_fork)
+            self._fork = Fork(work_in_fork)
+
+    def pause(self, simulation: Simulation, prober: Prober) -> None:
+        """Fork the run, and let the copy go on without its filters."""
+        assert self._end and isinstance(simulation, ReplicaSimulation)
+        assert isinstance(prober, probes.ReplicaProber)
+        self.start_fork(partial(_continue_unfiltered, simulation, prober, self._end))
 
     def wait(self) -> None:
         """Wait for the other process, if there is one."""
@@ -120,26 +139,17 @@ class Twin(RunObserver):
             return {}
         try:
             self.wait()
-            result = self._result or self._simulate()
+            result = self._result or _explain_failure(self._simulate)
         except KeyboardInterrupt:
             self.was_interrupted = True
             return {CUT_KEY: not_measured("interrupted")}
         if isinstance(result, str):
             return {CUT_KEY: not_measured(f"the run without the filter failed: {result}")}
-        return {CUT_KEY: compare_with_twin(run, result, self._end < self._scenario.duration)}
+        return {CUT_KEY: compare_with_twin(run, result, self._end is not None)}
 
-    def _simulate_in_fork(self) -> Measured | str:
-        with suppress(OSError):
-            OOM_SCORE.write_text("1000")  # if memory runs out, Linux ends the twin, and not the run
-        return self._simulate()
-
-    def _simulate(self) -> Measured | str:
-        try:
-            with self._display(self._scenario) as progress, _silence(self._scenario):
-                return _simulate_until(self._scenario, self._end, self._series, progress)
-        except Exception as error:
-            kind = "" if isinstance(error, PriomonError) else f"{type(error).__name__}: "
-            return f"{kind}{error}".partition("\n")[0].rstrip(": ")
+    def _simulate(self) -> Measured:
+        with self._display(self._scenario) as progress, _silence(self._scenario):
+            return _simulate_whole(self._scenario, self._series, progress)
 
 
 @contextmanager
@@ -163,7 +173,7 @@ def start_twin(
         return
     end = choose_end(scenario) if is_large and not wanted else None
     with closing(Twin(scenario, display, end, quiet=not is_watched)) as twin:
-        if runs_beside:
+        if runs_beside and end is None:
             twin.start_fork()
         elif scenario.has_user_code and HAS_FORK:
             twin.start_fork()
@@ -244,19 +254,39 @@ def _silence(scenario: Scenario) -> Iterator[None]:
         yield
 
 
-@gc_disabled()
-def _simulate_until(
-    scenario: Scenario, end: int, series: Series | None, progress: Callable[[int], None]
-) -> Measured:
-    """Simulate a scenario up to `end` (ns) without storing it.
+def _explain_failure(work: Callable[[], Measured]) -> Measured | str:
+    try:
+        return work()
+    except Exception as error:
+        kind = "" if isinstance(error, PriomonError) else f"{type(error).__name__}: "
+        return f"{kind}{error}".partition("\n")[0].rstrip(": ")
 
-    The scenario keeps its duration, so that these seconds are those of a complete run.
-    """
+
+@gc_disabled()
+def _simulate_whole(
+    scenario: Scenario, series: Series | None, progress: Callable[[int], None]
+) -> Measured:
     gc.collect(1)  # frees the run itself
     with open_replicas(scenario, series=series) as simulation:
         prober = probes.ReplicaProber(simulation, Tables())
         prober.listeners += [watch_for_garbage(), progress] if scenario.classes else [progress]
-        simulation.driver.clock.run_to(end)
-        prober.probe_if_stopped()
-        summary = probes.summarise_run(simulation, prober.observer)
-    return Measured(summary, list_totals(prober.observer, scenario.nodes))
+        return _measure(simulation, prober, scenario.duration)
+
+
+def _continue_unfiltered(
+    simulation: ReplicaSimulation, prober: probes.ReplicaProber, end: int
+) -> Measured:
+    prober.detach()
+    for index, node in enumerate(simulation.driver.nodes):
+        metrics = simulation.plan.fleet.metrics_of(index)
+        node.set_metrics([replace(each, filter="none", filter_parameters=()) for each in metrics])
+    settled = 2 * simulation.now  # what was published earlier has arrived by then
+    summary, totals = _measure(simulation, prober, end)
+    return Measured(summary, {at: each for at, each in totals.items() if at >= settled})
+
+
+def _measure(simulation: ReplicaSimulation, prober: probes.ReplicaProber, end: int) -> Measured:
+    simulation.run_to(end)
+    prober.probe_if_stopped()
+    summary = probes.summarise_run(simulation, prober.observer)
+    return Measured(summary, list_totals(prober.observer, simulation.scenario.nodes))

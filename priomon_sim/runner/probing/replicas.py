@@ -180,6 +180,11 @@ class ReplicaProber(Prober):
             dispatch_events(self._simulation)  # the observer must know which nodes have restarted
             self.observer.spot_check(take_snapshot(self._simulation), driver.true_values())
 
+    def detach(self) -> None:
+        """Store and show nothing from now on. This is for a fork of the run."""
+        self.tables = self.observer.writer = Tables()
+        self.listeners.clear()
+
     def close(self) -> None:
         """Write the probes that wait for their batch to fill."""
         self.observer.flush_probes()

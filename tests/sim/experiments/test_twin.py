@@ -123,8 +123,14 @@ def test_twin_also_removes_the_filter_of_a_single_metric(call):
     assert summary["traffic_cut"]["factor"] == without[TRAFFIC] / summary[TRAFFIC]
 
 
-@pytest.mark.parametrize("settings", [{}, FLEET | {"measure": {"after": "50 s"}}])
-def test_shortened_twin_is_compared_over_the_seconds_that_it_names(call, large, settings):
+@pytest.mark.parametrize(
+    "settings", [{}, {"start": "known"}, FLEET | {"measure": {"after": "50 s"}}]
+)
+def test_shortened_twin_is_compared_over_the_seconds_that_it_names(
+    call, large, monkeypatch, settings
+):
+    if "groups" in settings:  # after shared rounds, other datagrams would be lost
+        monkeypatch.setattr(unfiltered, "SHARED_ROUNDS", 0)
     printed = call(duration="100 s", **settings)
     shown = re.search(r"Traffic cut (\S+)x by the filter from (\S+) s to (\S+) s", printed)
     factor, start, end = map(float, shown.groups())
@@ -136,6 +142,15 @@ def test_shortened_twin_is_compared_over_the_seconds_that_it_names(call, large, 
     cut = read_run().summary["traffic_cut"]
     for side, summary in (("with_filter", own), ("without_filter", without)):
         assert cut[side]["accuracy"] == pytest.approx(summary["truth"]["accuracy"])
+
+
+def test_forked_twin_leaves_its_run_alone_and_is_not_judged_by_shared_rounds(call, large):
+    call(duration="12 s", measure={"after": 0})
+    run = read_run()
+    assert run.summary["traffic_cut"]["seconds"] == [4.5, 12]
+    assert run.trace_hash == run_separately()["trace_hash"]
+    with Store("it.db", readonly=True) as store:
+        assert store.query("SELECT count(*) - count(DISTINCT t) FROM sample") == [(0,)]
 
 
 @pytest.mark.parametrize(
@@ -171,7 +186,7 @@ def test_large_run_gets_a_costly_twin_only_on_request(
     ],
 )
 def test_no_twin_runs_without_a_use(call, monkeypatch, options, settings, row):
-    monkeypatch.setattr(unfiltered, "_simulate_until", lambda *_: pytest.fail("a twin ran"))
+    monkeypatch.setattr(unfiltered, "_measure", lambda *_: pytest.fail("a twin ran"))
     printed = call(*options, **settings)
     assert f"Traffic cut - {row}" in printed if row else "Traffic cut" not in printed
 
@@ -227,7 +242,7 @@ def die(*_):
 def test_twin_that_fails_costs_only_its_row(call, monkeypatch, request, fault, reason, exit_code):
     if fault is die:
         request.getfixturevalue("large")
-    monkeypatch.setattr(unfiltered, "_simulate_until", fault)
+    monkeypatch.setattr(unfiltered, "_measure", fault)
     printed = call(duration="10 s", exit_code=exit_code)
     assert re.search(f"Traffic cut - not measured: .*{reason}.* Samples skipped", printed)
     assert read_run().status == "complete" and reason in Path("report.html").read_text("utf-8")
@@ -245,7 +260,7 @@ def spin(*_):
 
 unfiltered._is_small = lambda _: False
 unfiltered._has_room = lambda _: True
-unfiltered._simulate_until = spin
+unfiltered._measure = spin
 main(["it.yaml"])
 """
 
