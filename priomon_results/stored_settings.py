@@ -52,8 +52,8 @@ def convert_as_written(settings: Settings) -> None:
         _replace_auto(settings, "alarm_every", "none")
     _add_by_kind(settings, FORMER_DEFAULTS)
     for section in _walk_sections(settings):
-        if section.get("kind") == "trace":
-            _add_missing(section.get("columns"), {"node": "none"})
+        if section.get("kind") == "trace" and isinstance(section.get("columns"), dict):
+            _spell_out_columns(section["columns"])
     _count_joins(settings)
 
 
@@ -89,6 +89,15 @@ def convert_parameters(connection: sqlite3.Connection) -> None:
             convert_spelled_out(settings, is_sweep=table == "sweep")
             update = f"UPDATE {table} SET parameters = ? WHERE id = ?"
             connection.execute(update, [json.dumps(settings), row])
+
+
+def _spell_out_columns(columns: Settings) -> None:
+    """Turn off the detection of machines and of units, which naming any column used to do."""
+    _add_missing(columns, {"node": "none"})
+    for name in columns.keys() - {"node", "time"}:
+        if not isinstance(columns[name], dict):
+            columns[name] = {"columns": columns[name]}
+        _add_missing(columns[name], {"scale": 1})
 
 
 def _replace_auto(settings: Settings, key: str, value: Any) -> None:

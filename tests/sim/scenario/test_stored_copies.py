@@ -66,6 +66,13 @@ def test_earlier_shares_of_joins_referred_to_the_remaining_nodes(settings, share
     assert [fault["nodes"] for fault in faults] == expected
 
 
+def test_earlier_named_columns_had_no_detected_unit_or_machines():
+    workload = {"kind": "trace", "columns": {"time": "t", "cpu": "load"}}
+    convert_as_written({"workload": workload})
+    assert workload["columns"]["cpu"] == {"columns": "load", "scale": 1}
+    assert (workload["columns"]["node"], workload["whole_file"]) == ("none", False)
+
+
 def test_earlier_copy_of_a_sweep_keeps_its_defaults_and_its_rounded_ranges(tmp_path):
     grid = {"metrics.cpu.bound": {"from": 1, "to": 3, "points": 9}, "gossip.hot": [3]}
     latin = {"points": 2, "over": {"metrics.memory.bound": {"from": 1, "to": 9}}}
