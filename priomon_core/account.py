@@ -42,7 +42,7 @@ from priomon_core.state.messages import (
     State,
     Summary,
 )
-from priomon_core.state.peers import Directory, Outbox
+from priomon_core.state.peers import Directory, Outbox, Peer
 from priomon_core.state.replica import Replica
 from priomon_core.state.update_log import has_critical_update
 
@@ -66,7 +66,7 @@ class Share(NamedTuple):
 
 PINGS = Share("failure detection", 8, 3)
 TREE = Share("updates", 12, 3)
-REPAIR = Share("repairs", 12, 2)
+REPAIR = Share("repairs", 12, 3)
 SHARED = Share("shared state, such as heartbeats", 12, 1)
 ALERTS = Share("alerts and settings", 60, 1)
 QUERIES = Share("queries", 20, 1)
@@ -122,6 +122,7 @@ class Account:
         self._pushed_at: dict[int, int] = {}  # the last free push to each neighbour
         self._sent_at: dict[int, int] = {}
         self._probed_at: dict[int, int] = {}
+        self._replaced: set[int | None] = set()  # saving nodes at whose address another one sends
 
     # The balance
 
@@ -179,8 +180,15 @@ class Account:
         """Whether the gate may have kept shared entries from this node."""
         return self.level > 0 and self._replica.is_spared(self._replica.key)
 
-    def count_received(self, message: Message, now: int) -> None:
+    def note_received(self, message: Message, source: Peer, now: int) -> None:
         """Count a message to this node. A saving node pays for the replies that it asks for."""
+        replica = self._replica
+        if replica.levels and (key := self._directory.key_at(source)) in replica.levels:
+            self._replaced &= replica.levels.keys() - {key}
+            if key != message.sender:
+                self._replaced.add(key)
+        if not replica.has_budget(replica.key):
+            return
         share = self._count(message)
         is_reply = now - self._sent_at.get(message.sender, -NEVER) < EXCHANGE_NS
         if self.level and is_reply and share in (REPAIR, SHARED):
@@ -219,7 +227,7 @@ class Account:
         is_saving = own in replica.levels or (self.level and not self._is_carrier(own))
         if is_saving and now - self._started_at > JOINING_NS:
             return own
-        return key if key in replica.levels else None
+        return key if key in replica.levels and key not in self._replaced else None
 
     def _is_carrier(self, key: int) -> bool:
         """Return whether others may depend on a metered node for their updates."""
@@ -304,7 +312,7 @@ class Account:
         left = min(share.capacity, left + gain * (now - at) / interval)
         if left < needed:
             return False
-        self._buckets[payer, share] = max(left - cost, -2 * share.capacity), now
+        self._buckets[payer, share] = max(left - cost, -share.capacity), now
         self._forget_unknown()
         return True
 

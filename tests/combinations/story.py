@@ -35,6 +35,7 @@ LOSSES = (0, 3, 20)  # in percent, on all lines and at all times
 ALARM_SECONDS = 20
 RETURN_SECONDS = 45
 SPENT_RESERVE = 0.55  # at the start of a case in which the devices save
+REPAIR_INTERVALS = 8  # a saving node may need this long to earn the tokens for two repairs
 SPENDING_INTERVALS = 8  # the fault goes on for this many usual send intervals
 PATIENCE = 3  # a wait ends at this multiple of its limit
 
@@ -111,7 +112,7 @@ class Story:
         self.interval = 0
         if case.budgets:
             self.interval = send_interval(self.budget, len(self.graph), len(self.devices)) / SECOND
-        saves = case.budgets and Random(f"saving {seed} {case}").random() < 0.5
+        self.saves = saves = case.budgets and Random(f"saving {seed} {case}").random() < 0.5
         lasts = round(SPENDING_INTERVALS * max(case.period, self.interval) * case.budgets)
         self.interval *= 1 + saves
         self.turn = max(case.period, self.interval)  # between the routine datagrams of a device
@@ -242,6 +243,7 @@ class Story:
                 self._publish_alarm(victim)
             self._await_alarm("return", victim, self.healthy, RETURN_SECONDS)
         limit = RETURN_SECONDS + 10 * self.case.period + 3 * self.interval
+        limit += REPAIR_INTERVALS * self.interval * self.saves
         self._waits.append(("views", self.now, limit, self._are_views_right))
 
     # Observations

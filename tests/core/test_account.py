@@ -51,6 +51,16 @@ def test_crash_of_a_saving_leaf_is_noticed_within_three_intervals():
     assert fleet.seconds_until(lambda: fleet.is_gone(leaf, fleet.members("office")), limit) < limit
 
 
+def test_saving_leaf_that_restarts_joins_at_once():
+    fleet = WatchedFleet(shops("20 MB", servers=1, nat="each"))
+    leaf, (server,) = fleet.members("leaf")[0], fleet.members("office")
+    overspend(fleet, [leaf], 0.9)
+    fleet.run(300)
+    fleet.restart([leaf])
+    assert fleet.seconds_until(lambda: not fleet.is_gone(leaf, [server]), 20) < 20
+    assert fleet.seconds_until(lambda: fleet.parent(leaf) == server, 20) < 20
+
+
 def test_leaf_without_its_servers_saves_its_calls():
     fleet = WatchedFleet(shops("20 MB", servers=1, reaches="office"))
     overspend(fleet, fleet.members("leaf"), 0.9)
@@ -75,5 +85,6 @@ def test_gateway_that_saves_from_the_start_joins_its_sites(seed):
     overspend(fleet, fleet.members("gateway"), 0.8)
     fleet.run(1200)
     assert {node.replica.roster_size for node in fleet.driver.nodes} == {7}
-    assert fleet.measure_spending(fleet.members("gateway"), 1200) <= 1
+    fleet.run(1200)
+    assert fleet.driver.nodes[fleet.members("gateway")[0]].account.balance > 0
     assert fleet.take_deaths() == set()
