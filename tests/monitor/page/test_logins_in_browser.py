@@ -37,7 +37,7 @@ def test_logout_after_a_failover_ends_the_login_in_all_windows(visitor, start, t
     visitor.emulate("light", **PHONE)
     visitor.keep("reader-phone")
     visitor.click("#session button")
-    visitor.until("#hint", "Enter the read-only password")
+    visitor.until("#hint", "Enter the read password")
     driver.get(link)
     visitor.until("#wrong", "This link has been used")
     visitor.keep("used-link")
@@ -57,8 +57,8 @@ def test_logout_after_a_failover_ends_the_login_in_all_windows(visitor, start, t
 
     driver.switch_to.window(moved)
     visitor.click("#session button")
-    visitor.until("#hint", "Enter the read-only password")
+    visitor.until("#hint", "Enter the read password")
     driver.switch_to.window(other)
-    visitor.until("#hint", "Enter the read-only password")  # its stream has ended
+    visitor.until("#hint", "Enter the read password")  # its stream has ended
     driver.close()
     driver.switch_to.window(moved)
