@@ -34,7 +34,7 @@ OMITTED = {
     "join_files": True,
     "lasting_error": "none",
     "random_window": False,
-    "suspicion_unit": "none",
+    "suspicion_unit": "period",
 }
 
 pytestmark = [pytest.mark.verify, pytest.mark.essential, pytest.mark.usefixtures("empty_pictures")]
@@ -105,7 +105,8 @@ def find_changed_figures(old, new):
 def test_copy_repeats_its_run(copies, name):
     settings, summary = read_simulation(copies / name.partition("runs/")[0].rpartition("/")[0])
     settings_now, summary_now = repeat(copies / name)
-    assert settings.keys() - settings_now.keys() <= {"workload_seed"}  # a live run fixes it
+    settings.pop("workload_seed", None)  # a live run fixes it, but not in its copy
+    assert settings.keys() <= settings_now.keys()
     assert list(find_changed_settings(settings, settings_now)) == []
     assert list(find_changed_figures(summary, summary_now)) == []
 

@@ -187,7 +187,7 @@ def tune(limit, exit_code):
 
 
 def add_a_group():
-    summary = run_command("sim run fleet.yaml --set groups.shop.count=1 --json")
+    summary = run_command("sim run fleet.yaml --set groups.depot.count=1 --json")
     return {name: each["nodes"] for name, each in summary["node_groups"].items()}
 
 
