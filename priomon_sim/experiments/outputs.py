@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 import yaml
 
 from priomon_core.yaml_text import Dumper
-from priomon_results.comparison.live_runs import STRICT
 from priomon_results.files import replace_file
 from priomon_results.protected import is_input
 from priomon_results.store import Store
@@ -88,6 +87,7 @@ def write_compared_outputs(
     Raises `CompareError` if there is no verdict. The other outputs are written even then.
     """
     from priomon_results.comparison.groups import CompareError
+    from priomon_results.comparison.live_runs import STRICT
     from priomon_results.comparison.runs import compare_stores
 
     strict = bool(store.run(runs[-1]).summary.get(STRICT))

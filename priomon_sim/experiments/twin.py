@@ -27,7 +27,7 @@ from contextlib import (
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from priomon_core.errors import PriomonError
 from priomon_results.measure.summary import Summary
@@ -45,13 +45,15 @@ from priomon_results.measure.warmup import MAX_WARMUP_ROUNDS
 from priomon_results.store import Store, Tables
 from priomon_sim.host.garbage import gc_disabled, watch_for_garbage
 from priomon_sim.host.progress import wait_progress
-from priomon_sim.host.resources import available_memory, usable_cores
+from priomon_sim.host.resources import HAS_FORK, available_memory, usable_cores
 from priomon_sim.runner.building.replicas import ReplicaSimulation, Series, estimate_process_memory
 from priomon_sim.runner.interfaces import Prober, RunObserver, Simulation
 from priomon_sim.runner.probing import replicas as probes
 from priomon_sim.runner.simulate import open_replicas
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.workers.forks import HAS_FORK, Fork
+
+if TYPE_CHECKING:
+    from priomon_sim.workers.forks import Fork
 
 # A run up to both limits takes a few seconds, once compiled.
 MAX_SMALL_NODES = 300
@@ -97,6 +99,7 @@ class Twin(RunObserver):
 
     def start_fork(self, work: Callable[[], Measured] | None = None) -> None:
         """Start the twin in another process. If there is none, it runs when it is needed."""
+        from priomon_sim.workers.forks import Fork  # a small run needs none
 
         def work_in_fork() -> Measured | str:
             with suppress(OSError):

@@ -17,6 +17,7 @@ from pathlib import Path, PurePosixPath
 
 import psutil
 
+HAS_FORK = hasattr(os, "fork")
 OWN_CGROUPS = Path("/proc/self/cgroup")
 CGROUP_ROOT = Path("/sys/fs/cgroup")
 MAX_COMPILE_JOBS = 8  # the largest module limits a parallel build

@@ -31,7 +31,6 @@ from priomon_sim.workers.pools import RunTimeoutError, WorkerDiedError
 
 R = TypeVar("R")
 
-HAS_FORK = hasattr(os, "fork")
 PARENT_CHECK_SECONDS = 0.5
 # Dask starts threads for itself at any time, and the allocator of pyarrow and polars handles forks.
 UNNEEDED_THREADS = ("Dask", "jemalloc")
