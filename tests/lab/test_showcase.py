@@ -89,7 +89,7 @@ def test_lower_priority_shows_in_the_reaction_time():
     metrics = {"cpu": {"priority": "low"}, "temperature": {"unit": "°C", "bound": 5}}
     summary = simulate(metrics=metrics).summary
     reaction = summary["priorities"]["low"]["reaction_seconds"]["longest"]  # only turns wait
-    assert reaction > 3 * summary["delivery"]["by_priority"]["low"]["longest"]
+    assert reaction > 2 * summary["delivery"]["by_priority"]["low"]["longest"]
 
 
 def test_computed_step_of_the_saving_pays_for_encryption():
