@@ -286,3 +286,9 @@ def test_interrupt_names_partial_results_only_if_they_are_kept(tmp_path, has_fol
     with pytest.raises(PriomonError, match="interrupted at 1 s of 3 s") as caught:
         sim.run(nodes=2, duration="3 s", processes=[press_ctrl_c], folder=folder, quiet=True)
     assert ("partial results" in str(caught.value)) == has_folder
+
+
+def test_reopen_finds_an_earlier_run(tmp_path):
+    for seed in (4, 5):
+        sim.run(nodes=3, duration=3, seed=seed, folder=tmp_path, quiet=True)
+    assert [sim.reopen(tmp_path / "notebook.db", run=run).seed for run in (1, None)] == [4, 5]
