@@ -62,7 +62,7 @@ def log_in_as_reader(visitor: Visitor, key: Key) -> None:
     """Log in with the read password of a cluster key, which leads to the front page."""
     visitor.open("/login")
     enter_password(visitor, derive_token(key, Permission.READ))
-    visitor.until("#session", "Log out")
+    visitor.until("#session button", "Log out")
 
 
 def log_in_as_admin(visitor: Visitor, key: Key) -> None:
