@@ -95,7 +95,6 @@ GROUPS: dict[str, dict[str, Part]] = {
         "priorities": simulations.priorities,
         "period": simulations.period,
         "alarm-priority": table_from("gossip.alarm_priority --only jobs storm dropouts"),
-        "alarm-means": table_from("gossip.alarm_means"),
         "convergence": table_from("gossip.convergence"),
         "critical": table_from("gossip.critical_under_loss"),
         "group-priorities": table_from("gossip.group_priorities"),
@@ -123,8 +122,6 @@ GROUPS: dict[str, dict[str, Part]] = {
     "library": {
         "protocols": guides.protocols,
         "rumour-scaling": guides.rumour_scaling,
-        "transfers": table_from("simulator.transfers"),
-        "slow-peers": table_from("simulator.slow_peers"),
         "experiment": guides.experiment,
     },
     "live": {
