@@ -12,6 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from priomon_sim.cli.main import main
+from priomon_sim.journey.choice import ChangeFinder
 
 SCENARIO = """
 nodes: 5
@@ -120,6 +121,27 @@ def test_stored_run_gives_the_same_answers_as_its_scenario():
     for question in ("", "node1 --metric cpu --at 6s --by node0", "node1 --by node4 --at 7s"):
         stored = invoke(f"why results/cut/cut.db {question} --json")
         assert stored == invoke(f"why cut.yaml --seed 7 {question} --json")
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("question", ["node1 --metric cpu", "node2 --metric memory"])
+@pytest.mark.parametrize("at", [1, 5.2, 9])
+def test_early_answer_is_that_of_the_whole_run(monkeypatch, question, at):
+    command = f"why cut.yaml --set duration=60s {question} --at {at}s --json"
+    early = invoke(command)
+    monkeypatch.setattr(ChangeFinder, "find_settled_change", lambda *_: None)
+    assert early == invoke(command)
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("question", ["--metric cpu", "--by node0"])
+def test_stored_run_is_repeated_only_until_the_answer_unless_it_differs(question):
+    invoke("cut.yaml --set duration=60s --quiet")
+    edit_run("trace_hash = 'f00'")  # only the run's end can show that
+    invoke(command := f"why results/cut node1 {question} --at 6s")
+    with closing(sqlite3.connect("results/cut/cut.db")) as database, database:
+        database.execute("UPDATE sample SET bytes_sent = bytes_sent + 1")
+    assert "cannot be repeated" in invoke(command, exit_code=2)
 
 
 def test_run_of_an_earlier_release_is_explained_with_its_fixed_wait():
