@@ -14,7 +14,8 @@ from pyarrow import parquet
 
 from priomon_core.errors import SettingError
 from priomon_results.files import write_columns
-from priomon_results.plots.chart import PALETTE
+from priomon_results.plots.chart import PALETTE, Chart
+from priomon_results.plots.render import update_chart
 from priomon_results.stats.quantiles import interval_name, median_interval
 from priomon_results.store import Store
 from priomon_results.sweep.plots import plot_heat_map, plot_measure, plot_overview
@@ -33,6 +34,16 @@ from priomon_results.sweep.table import (
 
 MakeSweep = Callable[..., Path]
 FANOUT, LOSS = "gossip.fanout", "network.loss"
+
+
+def test_chart_is_drawn_again_only_if_its_files_show_something_else(tmp_path: Path) -> None:
+    png = tmp_path / "it.png"
+    update_chart(Chart("one", "", reason="empty"), tmp_path / "it")
+    png.write_bytes(b"kept")
+    update_chart(Chart("one", "", reason="empty"), tmp_path / "it")
+    assert png.read_bytes() == b"kept"
+    update_chart(Chart("two", "", reason="empty"), tmp_path / "it")
+    assert png.read_bytes().startswith(b"\x89PNG")
 
 
 def read(path: Path) -> SweepTable:
