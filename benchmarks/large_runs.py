@@ -8,6 +8,7 @@ installation does. The two runs take turns several times a second, so that they 
 
 import argparse
 import os
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -73,12 +74,15 @@ def measure(checkouts: list[Path], arguments: list[str]) -> list[Cost]:
         commands = []
         for index, checkout in enumerate(checkouts):
             python = sys.executable if checkout == ROOT else str(checkout / ".venv/bin/python")
-            output = ["-o", f"{folder}/{index}", "--quiet"]
-            commands.append(([python, "-m", "priomon_sim", *arguments, *output], checkout))
+            command = shlex.join(
+                [python, "-m", "priomon_sim", *arguments, "-o", f"{folder}/{index}"]
+            )
+            # --quiet would leave out the run without the filter.
+            commands.append((["sh", "-c", f"exec {command} >/dev/null"], checkout))
         try:
             usages = run_in_turns(commands)
         except subprocess.CalledProcessError as error:
-            sys.exit(f"the run failed with {error.cmd[0]}")
+            sys.exit(f"this failed: {error.cmd[-1]}")
     return [(each.ru_utime + each.ru_stime, each.ru_maxrss * 1024 / 1e6) for each in usages]
 
 
