@@ -30,6 +30,7 @@ RUN = f"{SIM} it.yaml"
 SWEEP = f"{SIM} sweep it.yaml --on serial"
 DB, SWEEP_DB = "results/it/it.db", "results/it/it-sweep.db"
 API = "-c 'import priomon_sim as sim\n{}'"
+RUN_TWICE = API.format('for each in "ab": sim.run("it.yaml", folder=each, quiet=True)')
 ONE_MESSAGE = """
 import priomon_sim as sim
 
@@ -143,7 +144,7 @@ CASES = {
     "play: seconds": Case(f"{SIM} play {DB}", long_run, 100, RUN),
     "play: nodes": Case(f"{SIM} play {DB}", cluster, 10, RUN),
     "export: seconds": Case(f"{SIM} export {DB} node_sample", long_run, 100, RUN),
-    "compare: nodes": Case(f"{SIM} compare {DB} {DB}", cluster, 10, RUN),
+    "compare: nodes": Case(f"{SIM} compare a/it.db b/it.db", cluster, 10, RUN_TWICE),
     "why: nodes": Case(f"{SIM} why it.yaml --set metrics.cpu.alarm=20", cluster, 10),
     "why: seconds": Case(f"{SIM} why {DB} node5 --metric cpu --at 20s", long_run, 100, RUN),
     "saving: nodes": Case(f"{SIM} saving it.yaml --on serial", cluster, 10),
@@ -206,12 +207,17 @@ def main(words: tuple[str, ...], against: Path | None, small: bool) -> None:
         *["Time ratio"] * bool(against),
     ]
     print(format_table(headings, []))
+    failed = []
     with TemporaryDirectory() as root:
         for name, case in CASES.items():
             if words and not any(word in name for word in words):
                 continue
             sizes = [case.size, 10 * case.size][: 1 if small or not case.size else 2]
-            costs = [measure(case, size, pythons, Path(root)) for size in sizes]
+            try:
+                costs = [measure(case, size, pythons, Path(root)) for size in sizes]
+            except subprocess.CalledProcessError:  # the command has said why
+                failed.append(name)
+                continue
             seconds, megabytes = zip(*(each[0] for each in costs), strict=True)
             cells = [
                 name,
@@ -223,6 +229,8 @@ def main(words: tuple[str, ...], against: Path | None, small: bool) -> None:
             if against:
                 cells.append(" / ".join(f"{ours[0] / theirs[0]:.2f}" for ours, theirs in costs))
             print(f"| {' | '.join(cells)} |", flush=True)
+    if failed:
+        raise click.ClickException(f"these cases failed: {'; '.join(failed)}")
 
 
 if __name__ == "__main__":
