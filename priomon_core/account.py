@@ -266,12 +266,12 @@ class Account:
             return True
         if not isinstance(message, Push) or message.begin or key not in self._neighbours():
             return False
-        if message.entries.count and message.sent_as != Purpose.RESENDS:
-            return True  # the link's regular push, or one that its allowance has paid for
         if has_critical_update(message.entries, replica.values):
             return True
         if not is_own:
-            return False
+            return False  # a leaf polls for all else, also for the nodes that have restarted
+        if message.entries.count and message.sent_as != Purpose.RESENDS:
+            return True  # the link's regular push
         if not (message.asks or message.missing or message.entries.count):
             return True  # an ack
         if now - self._pushed_at.get(key, -NEVER) < replica.pace(payer) * 3 // 4:
