@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
-# Three kinds of machines. docs/guides/fleets.md asks this fleet what a shop pays, which timeout
-# survives a dropout, and how many shops fit the data plan.
+# Three kinds of machines. docs/guides/fleets.md asks this fleet what a shop pays, and which
+# timeout survives a dropout.
 description: Office servers, shops on metered mobile lines, and cloud workers that join later.
 duration: 10 min
 

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
-# A database's CPU matters more than a kiosk's. results/latency.md compares this fleet with one
-# priority for all, on fast and on slow lines.
+# A database's CPU matters more than a kiosk's. benchmarks/gossip/group_priorities.py compares
+# this fleet with one priority for all, on fast and on slow lines.
 description: Five databases with a critical CPU among 95 kiosks with a low-priority one.
 duration: 5 min
 start: known

@@ -28,7 +28,7 @@ def page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def test_each_place_in_the_docs_has_a_part_of_its_own() -> None:
     names = [place["part"] for _, place in pages.find_places()]
-    assert "demo" in names
+    assert "readme" in names
     assert sorted(names) == sorted(figures.PARTS.keys() & names)
 
 

@@ -57,10 +57,9 @@ def explain_loss(folder: Path) -> str:
 
 
 def sweeps(folder: Path) -> None:
-    """Draw the example sweeps."""
-    for name, plot in (("fanout-loss", "fanout"), ("bounds-saving", "bounds")):
-        results = sweep(name, folder, "--set sweep.seeds=3")
-        publish_picture(results / f"plots/sweep-{plot}.png", f"sweep-{name}")
+    """Draw the example sweep."""
+    results = sweep("fanout-loss", folder, "--set sweep.seeds=3")
+    publish_picture(results / "plots/sweep-fanout.png", "sweep-fanout-loss")
 
 
 def tuning(folder: Path) -> None:
@@ -92,7 +91,7 @@ def rumour_scaling(folder: Path) -> None:
 
 def experiment(folder: Path) -> None:
     """Draw the complete experiment, simulated and on sockets."""
-    write_examples("guides/experiment.md", folder)
+    write_examples("guides/writing-protocols.md", folder)
     simulate("sweep mixed.yaml --on serial --quiet", folder)
     publish_picture(folder / "results/mixed/plots/sweep-healing.svg", "experiment-sweep")
     run_python("-m priomon_lab cluster mixed.yaml --set gossip.parameters.randomness=0.5", folder)

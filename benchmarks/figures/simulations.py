@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 
 import priomon_sim as sim
@@ -10,35 +9,17 @@ from benchmarks.failures import detection
 from benchmarks.figures.commands import simulate, sweep
 from benchmarks.figures.pages import publish_picture
 from benchmarks.tables import format_table
-from priomon_results.formatting import format_factor, format_number, format_percent
-from priomon_results.measure.saving import find_saving
-from priomon_results.measure.traffic_cut import read_cut
+from priomon_results.formatting import format_percent
 from priomon_results.store import Store
 from priomon_results.sweep.table import SweepTable, format_level, read_table
 from priomon_results.sweep.tournament import Tournament, rank_strategies
 from priomon_sim.sweeps.plan import load_plan
-
-WORKLOADS = ("idle", "typical", "busy", "recorded")  # in the order of filter-saving.yaml
 
 
 def read_sweep(results: Path) -> SweepTable:
     """Return the table of the sweep in a folder."""
     with Store(results / f"{results.name}-sweep.db", readonly=True) as store:
         return read_table(store)
-
-
-def demo(folder: Path) -> str:
-    """Return the savings and the reaction times of the demo. `ideal-tree` has its other figures."""
-    summary = json.loads(simulate("scenarios/loss20.yaml --measure-filter --json", folder))
-    cut, saving = read_cut(summary), find_saving("tree", {("tree", True): summary})
-    assert cut is not None and saving is not None
-    truth = summary["truth"]
-    change, alarm = (part["reaction_seconds"]["p50"] for part in (truth, truth["alarms"]))
-    return (
-        f"{cut.describe()}.\n"
-        f"The saving vs. JSON is {format_factor(saving.total)}: {saving.breakdown()}.\n"
-        f"The median reaction time is {change:.1f} s for a change, and {alarm:.1f} s for an alarm."
-    )
 
 
 def priorities(folder: Path) -> str:
@@ -56,26 +37,6 @@ def period(folder: Path) -> str:
     """Draw what the gossip period saves and delays, and return the link to the picture."""
     publish_picture(sweep("period", folder) / "plots/sweep-period.svg", "period")
     return "![Traffic, reaction and detection times against the period](../pictures/period.svg)"
-
-
-def filter_saving(folder: Path) -> str:
-    """Return the traffic and the accuracy of each workload, with and without the filter."""
-    points = read_sweep(sweep("filter-saving", folder)).points()
-    medians = [{measure: row.median for measure, row in point.items()} for point in points]
-    filtered, baselines = medians[: len(WORKLOADS)], medians[len(WORKLOADS) :]
-    rows = [
-        (
-            name,
-            f"{on['published']:.1f}%",
-            *(f"{format_number(run['bytes per node'])} B/s" for run in (off, on)),
-            format_factor(off["bytes per node"] / on["bytes per node"]),
-            *(f"{run['accuracy']:.1f}%" for run in (off, on)),
-        )
-        for name, on, off in zip(WORKLOADS, filtered, baselines, strict=True)
-    ]
-    headings = ["Machines", "Samples published", "Sent without the filter", "Sent with it"]
-    headings += ["Traffic cut", "Accuracy without the filter", "Accuracy with it"]
-    return format_table(headings, rows)
 
 
 def tournament(folder: Path) -> str:

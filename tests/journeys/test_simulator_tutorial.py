@@ -42,9 +42,6 @@ def test_tutorial(empty_folder):
         )
         assert after < before
 
-        assert "missed, because samples are means" in run(commands.take("burst.yaml"))
-        assert re.search(r"3 s; all knew within (0\.[89]|1\b)", run(commands.take("cpu.alarm=90")))
-
         summary = run(commands.take("bad-day.yaml"))
         assert "Detection time" in summary and "a partition cut off 8 nodes" in summary
         assert "Cut-off deaths 8 running nodes declared dead" in summary

@@ -10,7 +10,7 @@ import pytest
 from tests.support.agent_server import run
 from tests.support.programs import ALERTS, Cluster
 
-GUIDE = Path(__file__).parents[3] / "docs/guides/silences.md"
+GUIDE = Path(__file__).parents[3] / "docs/guides/alerts.md"
 
 
 @pytest.fixture

@@ -1,6 +1,5 @@
-"""The status page in a browser, and behind the real proxies of docs/guides/status-page.md."""
+"""The status page in a browser, and behind the real proxies of deploy/status-page."""
 
-import re
 import shutil
 import time
 from contextlib import closing, suppress
@@ -24,8 +23,7 @@ from tests.support.waiting import WAIT_SECONDS, until
 
 pytestmark = pytest.mark.browser
 
-GUIDE = (Path(__file__).parents[3] / "docs/guides/status-page.md").read_text("utf-8")
-BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", GUIDE, re.DOTALL))
+PROXY_FILES = Path(__file__).parents[3] / "deploy/status-page"
 DESKTOP = {"width": 1100, "height": 800, "deviceScaleFactor": 1, "mobile": False}
 
 
@@ -51,11 +49,11 @@ def agent(tmp_path_factory):
 
 
 def start_proxy(start, folder, program, first, second):
-    """Run the guide's configuration for two agents' addresses, and return the proxy's port."""
+    """Run the shipped configuration for two agents' addresses, and return the proxy's port."""
     if shutil.which(program) is None:
         pytest.skip(f"needs {program}")
     port = free_port()
-    block = BLOCKS["nginx" if program == "nginx" else "caddyfile"]
+    block = (PROXY_FILES / ("nginx.conf" if program == "nginx" else "Caddyfile")).read_text("utf-8")
     block = block.replace("10.0.0.1:7947", first).replace("10.0.0.2:7947", second)
     if program == "nginx":
         command = nginx_command(folder, block.replace("listen 80", f"listen 127.0.0.1:{port}"))
