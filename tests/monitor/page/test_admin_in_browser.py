@@ -20,7 +20,7 @@ from priomon_node.network.tokens import Permission, derive_token
 from tests.support.agent_process import Running
 from tests.support.axe import find_violations
 from tests.support.browser import PHONE, retry_while_page_changes, visiting
-from tests.support.page_browser import enter_password, ignore_host_usage
+from tests.support.page_browser import enter_password, ignore_host_usage, log_in_as_reader
 from tests.support.ports import free_port
 from tests.support.sites import Site
 from tests.support.status_page import serving_site
@@ -76,6 +76,7 @@ def cluster(tmp_path_factory):
         client = stack.enter_context(closing(Client(f"http://127.0.0.1:{nas.http}", password)))
         yield SimpleNamespace(
             url=f"http://127.0.0.1:{pi.http}",
+            key=key,
             password=password,
             get=lambda path, key: client.request("GET", path, key)[key],
             nas=nas,
@@ -153,9 +154,8 @@ def inspect(visitor, name):
             visitor.keep(f"admin-{name}-{device}")
 
 
-def test_read_only_user_gets_next_steps_and_commands(browser):
-    browser.driver.delete_all_cookies()
-    browser.open("/")
+def test_read_only_user_gets_next_steps_and_commands(browser, cluster):
+    log_in_as_reader(browser, cluster.key)
     browser.until("#next-steps", "Next steps")
     inspect(browser, "next-steps")
     browser.press("Add channel")
