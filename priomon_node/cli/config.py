@@ -49,7 +49,6 @@ FORGET_OPTION = click.Option(
 def config(file: Path | None, as_json: bool, forget: tuple[str, ...], **flags: object) -> None:
     """Print every setting with its value and origin.
 
-    It takes the same options as `run`. Flags override PRIOMON_* variables, which override the file.
     Without --config, it shows the settings of `priomon up` if that is set up on this machine. It
     also lists the metrics that were detected here.
     """

@@ -45,9 +45,8 @@ def compare(
 ) -> None:
     """Compare two groups of runs, or two sweeps.
 
-    A group consists of all complete runs that differ only in their seed. The output names
-    everything that differs between the groups: settings, release, input files and your own code.
-    It then says what got better and what got worse.
+    A group consists of all complete runs that differ only in their seed. The output names what
+    differs between the groups, and what got better or worse.
 
     With one database, live runs are compared with simulated runs of the same scenario, if it has
     both. Otherwise, the two latest scenarios, code versions or sweeps are compared.

@@ -61,9 +61,7 @@ def incidents(
     lists each message, the false alerts and duplicates, the outages that nobody reported, and each
     group's bytes of shared state. Nothing is stored.
 
-    Without one, each run simulates a cluster in which nodes crash, are partitioned, restart for an
-    upgrade, and die while sending a notification. It has about 30 incidents, and ends with a power
-    failure, after which some nodes do not come back.
+    Without one, each run has about 30 incidents: crashes, partitions, upgrades and a power failure.
 
     \b
     python -m priomon_sim incidents scenarios/fleet.yaml

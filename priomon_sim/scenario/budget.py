@@ -22,7 +22,7 @@ class Data(Settings):
     It counts both directions and all headers. No default.
     """
     nodes: Targets = "all"
-    """The nodes that have this budget, selected as in faults. Default: all."""
+    """The nodes that have this budget. Default: all."""
 
     def budgets_by_node(self, names: Sequence[str], seed: int) -> list[int]:
         """Return each node's budget in bytes per month, or 0 if it has none.

@@ -84,9 +84,7 @@ class Join(Fault):
     at: PositiveDuration
     """The time at which the nodes start. No default."""
     nodes: Targets
-    """The new nodes, selected as in other faults. A share refers to all nodes, including those of
-    other joins. No default.
-    """
+    """The new nodes. A share refers to all nodes, including those of other joins. No default."""
 
 
 class Restart(Fault):
@@ -115,7 +113,7 @@ class NetworkFault(TimedFault):
     """The settings of faults that affect the links of nodes, a site's line, or one edge."""
 
     nodes: OrNone[Targets] = yaml_default("none")  # type: ignore[assignment]
-    """The affected nodes, selected as in other faults. Set one of nodes, site and edge.
+    """The affected nodes. Set one of nodes, site and edge.
 
     Default: none.
     """
@@ -371,12 +369,12 @@ class Queries(Settings):
     Default: from(3).
     """
     targets: Targets = "all"
-    """The nodes whose state is read, selected as in faults.
+    """The nodes whose state is read.
 
     Only running nodes are used. Default: all.
     """
     readers: Targets = Field(default="all", alias="from")
-    """The nodes that read, selected in the same way. Default: all."""
+    """The nodes that read. Default: all."""
     deadline: PositiveDuration = yaml_default("2 s")
     """The timeout, after which a read returns what it has.
 

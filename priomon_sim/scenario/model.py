@@ -105,18 +105,18 @@ class Scenario(Settings):
     Default: 1.
     """
     fault_seed: OrAuto[Annotated[int, Field(ge=0, lt=2**63)]] = yaml_default("auto")
-    """The random seed of the faults' nodes and times. Set it to give all seeds the same faults.
+    """The random seed of the faults.
 
     auto: the same as seed. Default: auto.
     """
     workload_seed: OrAuto[Annotated[int, Field(ge=0, lt=2**63)]] = yaml_default("auto")
-    """The random seed of the metric values and the queries. Set it to give all seeds the same.
+    """The random seed of the metric values and the queries.
 
     auto: the same as seed. Default: auto.
     """
     groups: Groups = yaml_default({})
-    """The kinds of machines in the fleet, by name, such as {office: {count: 30}, shops: {count: 20,
-    latency: 80 ms}}. A group's name selects its members wherever nodes are selected.
+    """The kinds of machines in the fleet, by name. A group's name selects its members wherever
+    nodes are selected.
 
     Default: none.
     """
@@ -136,21 +136,19 @@ class Scenario(Settings):
     """
     filter: Filter = DEFAULT_FILTER
     """The filter that decides which samples are published, unless a metric sets its own. bounded:
-    samples that differ from the last published value by more than the error bound; weighted: the
-    same, but a low-priority metric that goes back and forth may wait for up to a minute; schedule:
-    the original prototype's rule, which compares with the previous sample; none: every sample;
-    MODULE:CLASS: your own filter.
+    changes beyond the error bound; weighted: the same, but a low-priority metric's fluctuation may
+    wait a minute; schedule: the original prototype's rule; none: every sample.
 
     Default: weighted; unless you set this, memory and storage have bounded, as in agents.
     """
     filter_parameters: FilterParameters = yaml_default({})
-    """The values of the parameters that your filter declares with sim.parameter, by name.
+    """The parameters that your filter declares with sim.parameter.
 
     Default: the filter's defaults.
     """
     metrics: dict[str, MetricSettings] = yaml_default({})
-    """The metrics that nodes measure, by name. cpu, memory, network and storage are built in, and
-    you can override their settings individually. One word sets the priority: {cpu: critical}.
+    """The metrics that nodes measure, by name. cpu, memory, network and storage are built in. One
+    word sets the priority: {cpu: critical}.
 
     A custom metric needs a unit and a bound. Default: the four built-in metrics.
     """
@@ -162,8 +160,7 @@ class Scenario(Settings):
         ),
     )
     data: OrNone[DataOrBudget] = yaml_default("none")
-    """A data budget for metered connections: an amount for all nodes, such as 10 MB/month, or
-    {budget, nodes}; none: no limit.
+    """A data budget, such as 10 MB/month for all nodes.
 
     Default: none.
     """
@@ -181,23 +178,22 @@ class Scenario(Settings):
     sample_every: OrPeriod[PositiveDuration] = yaml_default("period")
     """The interval between a node's samples; period: one per gossip period.
 
-    Each node has its own phase. If a round is about to start, the node samples just before it, so
-    that the update is sent immediately. Default: period.
+    Default: period.
     """
     alarm_every: Annotated[PositiveDuration | None, Keyword("auto", (("none", 0),))] = yaml_default(
         "auto"
     )
     """The interval at which a node checks its alarm thresholds between samples, from 1 ms.
 
-    A crossing is published at once. As in agents, this applies to memory, swap and load, and to cpu
-    and network if samples are at least 1 s apart. auto: 250 ms; none: only samples raise alarms.
+    This applies to memory, swap and load, and to cpu and network if samples are at least 1 s apart.
+    auto: 250 ms; none: only samples raise alarms.
 
     Default: auto.
     """
     together: bool = False
     """Whether all nodes start their rounds at the same time, as in synchronous theoretical models.
 
-    Otherwise, each node has its own phase. Default: false.
+    Default: false.
     """
     start: Literal["cold", "seed", "known"] = "cold"
     """The initial state. cold: nodes have their peers' addresses, but no data about each other;
@@ -209,11 +205,11 @@ class Scenario(Settings):
     detection: Detection = Detection()
     """Settings of failure detection. Default: those of an agent."""
     faults: Faults = ()
-    """The faults to inject, as a list of {at, kind, nodes, ...}. Default: none."""
+    """The faults to inject. Default: none."""
     older: OrNone[Targets] = yaml_default("none")
     """The nodes that run an older release, which supports only wire format 1.
 
-    They are selected as in faults, such as node3 or 20%. Default: none.
+    Default: none.
     """
     queries: OrNone[Queries] = yaml_default("none")
     """Quorum reads between the nodes. Default: none."""
@@ -227,10 +223,9 @@ class Scenario(Settings):
     shared_state: SharedState = yaml_default("auto")
     """Whether runs keep their changes to your global variables and class attributes.
 
-    auto or false: only `sim.run` does; isolated: no run does. In each case, your random number
-    generators are seeded, so a seed gives the same result alone as in a sweep. true: all runs do,
-    and those in the calling process leave your generators as they are, so results can depend on the
-    order of the runs. Default: auto.
+    auto or false: only `sim.run` does; isolated: no run does. true: all runs do, and your random
+    number generators may stay unseeded, so results can depend on the order of the runs. Default:
+    auto.
     """
     plots: dict[PlotName, Plot] = yaml_default({})
     """Your own plots, by file name. Changing them does not repeat a sweep's runs. Default: none."""

@@ -119,7 +119,7 @@ class Empirical(Delay):
     file: FilePath
     """A CSV file with delays in milliseconds in the column latency_ms.
 
-    The path is relative to the scenario file. No default.
+    No default.
     """
 
     def distribution(self, locate: Locate) -> Distribution:
@@ -138,7 +138,7 @@ class Bernoulli(Settings):
 
     kind: Literal["bernoulli"] = "bernoulli"
     share: Share
-    """The probability that a datagram is lost. No default."""
+    """The packet loss. No default."""
 
     def model(self, names: Sequence[str]) -> links.Loss:
         """Return the loss model that links use. `names` lists all nodes."""
@@ -158,7 +158,7 @@ class Bursts(Settings):
     apart: PositiveDuration
     """The mean time between two bursts. No default."""
     heavy: Share = yaml_default("100%")
-    """The probability that a datagram is lost during a burst. Default: 100%."""
+    """The packet loss during a burst. Default: 100%."""
     usual: Share = yaml_default("0%")
     """The background loss, which applies at all times. Default: 0%."""
     of: (
@@ -194,9 +194,9 @@ class GilbertElliott(Settings):
 
     kind: Literal["gilbert-elliott"]
     good_loss: Share = yaml_default("0%")
-    """The probability that a datagram is lost in the good state. Default: 0%."""
+    """The packet loss in the good state. Default: 0%."""
     bad_loss: Share = yaml_default("100%")
-    """The probability that a datagram is lost in the bad state. Default: 100%."""
+    """The packet loss in the bad state. Default: 100%."""
     to_bad: Share
     """The probability per datagram of switching to the bad state. No default."""
     to_good: Annotated[Share, Field(gt=0)]
@@ -315,9 +315,7 @@ class Conditions(Settings):
 class Link(Conditions):
     """The conditions of particular links in one direction. Omitted keys keep their values.
 
-    With * at one end, the bandwidth applies to the other node's whole connection. Between two named
-    nodes, it applies to that link alone. In an underlay, a rule for neighbours or with * changes
-    edges, and any other rule applies end to end.
+    With * at one end, the bandwidth applies to the other node's whole connection.
     """
 
     source: str = Field(alias="from", min_length=1)
@@ -330,8 +328,8 @@ class Group(Settings):
     """Nodes whose connections have their own bandwidth."""
 
     nodes: Targets
-    """The nodes, selected as in faults. A percentage refers to all nodes that match, and is drawn
-    from those that are in no earlier group.
+    """The nodes. A percentage refers to all nodes that match, and is drawn from those that are in
+    no earlier group.
 
     No default.
     """
@@ -348,7 +346,7 @@ class Regions(Settings):
     """A CSV file with the regions' names in its first row and column, and the latency from
     each row's region to each column's.
 
-    The path is relative to the scenario file. No default.
+    No default.
     """
     unit: Literal["us", "ms", "s"] = "ms"
     """The unit of the numbers in the file that have none of their own. Default: ms."""
@@ -380,8 +378,7 @@ class Network(Conditions):
     """The default conditions of all links, with exceptions and NAT routers."""
 
     links: Annotated[tuple[Link, ...], Field(strict=False)] = ()
-    """Exceptions for one direction each, such as {from: NAME, to: NAME, loss: 5%}. * matches any
-    node. For each key, the last match wins.
+    """Exceptions for one direction each. For each key, the last match wins.
 
     Default: none.
     """
@@ -392,7 +389,7 @@ class Network(Conditions):
     Default: none.
     """
     groups: Annotated[tuple[Group, ...], Field(strict=False)] = ()
-    """Bandwidth classes in an overlay, such as {nodes: 20%, bandwidth: 1 Mbit/s}. Default: none."""
+    """Bandwidth classes in an overlay. Default: none."""
     regions: OrNone[Annotated[Regions, Shorthand("file", str)]] = yaml_default("none")
     """The latencies between regions in an overlay, which replace latency. Default: none."""
     tcp: bool = False

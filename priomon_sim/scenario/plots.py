@@ -70,13 +70,13 @@ class Plot(Settings):
     y_scale: Literal["auto", "linear", "log"] = "auto"
     """The scale of the y axis. Default: auto."""
     x_min: OrAuto[float] = yaml_default("auto")
-    """The lower end of the x axis, as a number in the unit of the axis. Default: auto."""
+    """The lower end of the x axis, in its unit. Default: auto."""
     x_max: OrAuto[float] = yaml_default("auto")
-    """The upper end of the x axis, as a number in the unit of the axis. Default: auto."""
+    """The upper end of the x axis, in its unit. Default: auto."""
     y_min: OrAuto[float] = yaml_default("auto")
-    """The lower end of the y axis, as a number in the unit of the axis. Default: auto."""
+    """The lower end of the y axis, in its unit. Default: auto."""
     y_max: OrAuto[float] = yaml_default("auto")
-    """The upper end of the y axis, as a number in the unit of the axis. Default: auto."""
+    """The upper end of the y axis, in its unit. Default: auto."""
     labels: dict[str, Label] = yaml_default({})
     """Replacements for words in the legend and on the axes, such as {view_size: view size}.
 

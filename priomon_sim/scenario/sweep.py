@@ -80,8 +80,7 @@ class Axis(Settings):
     points: OrNone[Annotated[int, Field(ge=2)]] = yaml_default("none")
     """The number of values in a range, including both ends.
 
-    Omit it under random and latin. Intermediate values are rounded to about four digits, or to
-    integers for a setting that takes nothing else. Default: none.
+    Omit it under random and latin. Default: none.
     """
     scale: Literal["linear", "log"] = "linear"
     """The spacing of a range. linear: equal differences; log: equal ratios. Default: linear."""

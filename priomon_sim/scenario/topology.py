@@ -129,8 +129,7 @@ class RandomRegular(GeneratedTopology):
 
     kind: Literal["random-regular"]
     degree: int = Field(ge=1)
-    """The number of neighbours of each node. degree times nodes must be even. 16 keeps 1,000 nodes
-    connected at 20% packet loss.
+    """The number of neighbours of each node. degree times nodes must be even.
 
     No default.
     """
@@ -172,7 +171,7 @@ class WattsStrogatz(GeneratedTopology):
     It must be even, with half on each side. No default.
     """
     rewire: Share = yaml_default("10%")
-    """The share of edges that are rewired. 10% gives short paths and preserves clustering.
+    """The share of edges that are rewired.
 
     Default: 10%.
     """
@@ -227,9 +226,9 @@ class Grid(NumberedTopology):
 
     kind: Literal["grid"]
     rows: OrAuto[Annotated[int, Field(ge=1)]] = yaml_default("auto")
-    """The number of rows; auto: make the grid as square as possible. Default: auto."""
+    """The number of rows; auto: as square as possible. Default: auto."""
     columns: OrAuto[Annotated[int, Field(ge=1)]] = yaml_default("auto")
-    """The number of columns; auto: make the grid as square as possible. Default: auto."""
+    """The number of columns; auto: as square as possible. Default: auto."""
 
     def max_neighbours(self, nodes: int) -> int:
         return 4
@@ -393,11 +392,10 @@ class ImportedTopology(BaseTopology):
     """A graph of the user's, whose vertices have names and attributes."""
 
     vertex_attributes: VertexAttributes = False
-    """Whether to take each node's bandwidth in an overlay from the attributes of its vertex:
-    bandwidth, upload and download, or Shadow's host_bandwidth_up and host_bandwidth_down.
+    """Whether to take each node's bandwidth in an overlay from its vertex's attributes, such as
+    bandwidth or upload.
 
-    To use other attributes, give a mapping with optional units: {upload: up Mbit/s}. Default:
-    false.
+    Name others like this: {upload: up Mbit/s}. Default: false.
     """
 
     _omit_unused = omit_if_empty("vertex_data")
@@ -415,13 +413,12 @@ class GraphFile(ImportedTopology):
     path: FilePath
     """An edge list, a GML file (.gml) or a GraphML file (.graphml), optionally gzipped.
 
-    The path is relative to the scenario file. No default.
+    No default.
     """
     edge_attributes: EdgeAttributes = True
     """Whether to use the edges' direction and their attributes latency, loss and bandwidth.
 
-    To use other attributes, give a mapping with optional units: {latency: delay ms, bandwidth:
-    LinkSpeedRaw bit/s}. Default: true.
+    Name others like this: {latency: delay ms, bandwidth: LinkSpeedRaw bit/s}. Default: true.
     """
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
@@ -438,9 +435,7 @@ class InlineGraph(ImportedTopology):
     vertex_data: dict[str, dict[str, Any]] = yaml_default({})
     """The attributes of the vertices, such as {rome: {bandwidth: 10 Mbit/s}}. Default: none."""
     edges: list[Any]
-    """The edges, each [a, b] or [a, b, {latency: 20 ms, loss: 1%, bandwidth: 10 Mbit/s}]. No
-    default.
-    """
+    """The edges, each [a, b] or [a, b, {latency: 20 ms}]. No default."""
     directed: bool = False
     """Whether an edge carries datagrams only from its first vertex to its second.
 

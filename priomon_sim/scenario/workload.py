@@ -70,11 +70,9 @@ MetricColumns = Annotated[Columns, Shorthand("columns", str | list[str])]
 
 
 class ColumnMap(Settings, extra="allow"):
-    """The settings that say which columns of a recorded CSV file hold which data.
+    """The columns of a recorded CSV file.
 
-    The key `node` names the column with the machine's name, and the key `time` names the column
-    with the time. Every other key is a metric's name, and its value selects that metric's columns.
-    Whatever is left out is detected.
+    Every key except `node` and `time` is a metric's name. Whatever is left out is detected.
     """
 
     node: Annotated[str | None, Keyword("auto", (("none", ""),))] = yaml_default("auto")
@@ -93,21 +91,16 @@ class ColumnMap(Settings, extra="allow"):
 
 
 class Trace(Settings):
-    """A workload that replays metrics recorded on real machines.
-
-    A node replays the machine that has its name, if there is one. If there are more nodes than
-    recorded machines, the extra nodes start at random offsets.
-    """
+    """A workload that replays metrics recorded on real machines."""
 
     kind: Literal["trace"]
     path: FileOrFolderPath
     """The recording: a .csv or .csv.gz file, or a folder with one file per machine.
 
-    The path is relative to the scenario file. No default.
+    No default.
     """
     columns: OrAuto[ColumnMap] = yaml_default("auto")
-    """The mapping from columns to metrics. auto: recognise the column names of `priomon lab
-    record`, `priomon history --csv`, `sadf -d`, Netdata, Grafana and InfluxDB.
+    """The mapping from columns to metrics. auto: recognise their names.
 
     Default: auto.
     """
@@ -121,16 +114,14 @@ class Trace(Settings):
     simulator`.
     """
     align: Literal["time", "start"] = "time"
-    """The way in which the machines' rows are matched. time: rows that were recorded together are
-    replayed together, unless the recordings hardly overlap; start: each machine starts at its own
-    first row.
+    """time: rows that were recorded together are replayed together; start: each machine starts at
+    its first row.
 
     Default: time.
     """
     random_window: bool = False
     """Whether each seed draws the machines and the period to replay, so that the confidence
-    intervals of a sweep cover the whole recording. Names are then not matched. Otherwise, every
-    seed replays the same machines from the start.
+    intervals of a sweep cover the whole recording. Names are then not matched.
 
     Default: false.
     """
@@ -141,8 +132,8 @@ class Trace(Settings):
     Default: hold.
     """
     whole_file: bool = True
-    """Recordings are always read whole. Only in a scenario that a release up to 0.13.0 has stored,
-    false still cuts a recording above 50 MB after 100,000 lines.
+    """Has no effect, except in a scenario that an earlier release has stored: false then cuts a
+    recording above 50 MB after 100,000 lines.
 
     Default: true.
     """

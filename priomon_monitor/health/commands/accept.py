@@ -37,11 +37,10 @@ def accept(
 ) -> None:
     """Accept a known problem of a container, unit, array or disk.
 
-    ITEM on MACHINE then raises no alert unless it gets worse. The acceptance applies on all
-    machines, and ends when the item recovers. Without ITEM, this lists the accepted problems.
+    ITEM on MACHINE then raises no alert unless it gets worse. This ends when the item recovers.
+    Without ITEM, this lists the accepted problems.
 
-    To mute an alert for a set time, use `priomon alerts silence`. To never get a kind of alert,
-    switch it off with `priomon alerts rule NAME off`.
+    To mute an alert for a set time, use `priomon alerts silence`.
     """
     if item is None:
         if undo or kind:
