@@ -629,7 +629,7 @@ TABLES = {
     "value_point": "a value of such a series; read it through the view `node_values`",
     "value_span": "a period in such a series: spike, down, peer down, or considered dead by the peer",
     "headline": (
-        "a headline measure of a run from 0.11.0 on: its row of the view `headlines`, "
+        "a headline measure of a run: its row of the view `headlines`, "
         "and in `missing` the reason if it has no value"
     ),
 }
@@ -659,7 +659,7 @@ VIEWS = {
         "and its depth in the tree"
     ),
     "traffic_by_purpose": (
-        "a run from 0.12.0 on, a group (NULL without groups) and a purpose: what a node sends "
+        "a run, a group (NULL without groups) and a purpose: what a node sends "
         "for that purpose, which sums to the traffic"
     ),
     "updates": (

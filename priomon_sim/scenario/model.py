@@ -232,7 +232,7 @@ class Scenario(Settings):
     stored_format: int = Field(default=FORMAT, ge=EARLIER_FORMAT)
     """The format version of a scenario that PrioMon has stored with its results. Do not set it.
 
-    Such a copy is never refused for a setting that has no effect. Default: 2.
+    Default: 2.
     """
     # The sweep does not affect a single run, so dumps and the hash exclude it.
     sweep: OrNone[Sweep] = Field(default="none", exclude=True)  # type: ignore[assignment]
