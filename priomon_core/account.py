@@ -81,7 +81,8 @@ def _choose_share(message: Message) -> Share:
         return TREE if message.asks or message.pulse is not None else REPAIR
     if isinstance(message, Sync):
         has_alerts = message.urgent and any(item.store in ALERT_STORES for item in message.entries)
-        return ALERTS if has_alerts else SHARED
+        compared = {item.store for item in message.ranges}
+        return ALERTS if has_alerts or (compared and compared <= {*ALERT_STORES}) else SHARED
     return QUERIES if isinstance(message, Query | Answer) else REPAIR
 
 
