@@ -233,7 +233,7 @@ def changed(run, tables=(), **summary):
 def test_report_leaves_out_exactly_the_plots_without_data(make_run, tables, summary, left_out):
     runs = [changed(make_run(), tables, **summary)]
     omitted = {plot.name for plot in available_plots(runs) if not plot.applies_to(runs)}
-    assert omitted == left_out | {"traffic_by_strategy"}
+    assert omitted == left_out | {"traffic_by_strategy", "saving"}  # that needs a traffic cut
 
 
 @pytest.mark.parametrize("has_nodes", [True, False])
