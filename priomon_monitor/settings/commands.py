@@ -32,9 +32,8 @@ def settings(
 ) -> None:
     """Show or change the cluster-wide settings.
 
-    Without NAME, this lists the settings, and without VALUE it prints one. A change applies to all
-    machines. `priomon config` shows the settings of this machine. For a secret, the VALUE - reads
-    standard input.
+    Without NAME, this lists the settings, and without VALUE it prints one. `priomon config` shows
+    the settings of this machine. For a secret, the VALUE - reads standard input.
     """
     if unset and (name is None or value is not None):
         raise click.UsageError("--unset takes the name of a setting, and no value")

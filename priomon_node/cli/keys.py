@@ -27,8 +27,7 @@ from priomon_node.settings.default_paths import find_agent_paths
 def keygen(file: Path | None, as_json: bool) -> None:
     """Generate a cluster key.
 
-    The key is written to FILE or to standard output. It is 32 random bytes in base64, and every
-    node needs the same one. Its id is not secret.
+    The key is written to FILE or to standard output. Every node needs the same one.
     """
     key = Key.generate()
     if file is not None:
@@ -55,7 +54,7 @@ def keys(file: Path | None, as_json: bool) -> None:
     The keys are read from FILE, PRIOMON_KEY_FILE, PRIOMON_KEY or PRIOMON_KEYS. Without these, it
     lists the keys of `priomon up`.
 
-    The first key encrypts what this node sends, and any key decrypts what it receives.
+    The first key encrypts, and any key decrypts.
 
     To replace a key: add the new one last on every node, then move it first on every node, then
     remove the old one. After each step, run `priomon reload` on every node.

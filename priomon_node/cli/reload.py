@@ -24,9 +24,8 @@ if TYPE_CHECKING:
 def reload(agent: Client, as_json: bool) -> None:
     """Apply changed settings without a restart.
 
-    The agent reloads its settings, keys, tokens and certificate. If they contain an error, the
-    command prints it and exits with 1, and the agent keeps the previous values. Changes that need a
-    restart are listed.
+    This covers keys, tokens and the certificate too. After an error, the agent keeps the previous
+    values, and the command exits with 1. Changes that need a restart are listed.
     """
     is_local = agent.url == local_agent_url(os.environ)
     if is_local and systemd.is_service_active():

@@ -78,7 +78,7 @@ class Leave(Fault):
 
 
 class Join(Fault):
-    """Nodes that did not exist before start. The others learn their addresses through gossip."""
+    """Nodes that did not exist before start."""
 
     kind: Literal["join"]
     at: PositiveDuration
@@ -170,7 +170,7 @@ class Degrade(NetworkFault):
 
     kind: Literal["degrade"]
     conditions: Conditions
-    """The latency, loss, bandwidth and so on, as under network.
+    """The conditions, as under network.
 
     Omitted keys keep the values that each link has. No default.
     """
@@ -232,7 +232,7 @@ class Pareto(Lifetime):
 
     kind: Literal["pareto"]
     shape: float = Field(gt=1)
-    """The tail index. The closer it is to 1, the heavier the tail. No default."""
+    """The tail index. Near 1, the tail is heavy. No default."""
 
     def draw(self, random: np.random.Generator, count: int) -> NDArray[np.float64]:
         return (1 + random.pareto(self.shape, count)) * self.mean * (self.shape - 1) / self.shape
@@ -261,8 +261,7 @@ class Churn(TimedFault):
     Default: none.
     """
     lifetime: OrNone[AnyLifetime] = yaml_default("none")
-    """The time for which each node stays up, from the start of the fault or from its restart: a
-    mean duration, or a distribution selected by kind.
+    """The time for which each node stays up: a mean, or a distribution.
 
     Default: none.
     """
@@ -274,8 +273,8 @@ class Churn(TimedFault):
     Default: 30 s.
     """
     steady: bool = True
-    """Whether to start as if the churn had always gone on: some nodes go down at once, and the
-    others are partway through their lifetimes. Otherwise, all lifetimes begin together.
+    """Whether to start as if the churn had always gone on, with some nodes down. Otherwise, all
+    lifetimes begin together.
 
     Default: true.
     """
@@ -327,8 +326,8 @@ class Spike(TimedFault):
     value: float
     """The value, in the metric's unit. No default."""
     exact: bool = True
-    """Whether the spike behaves like the same values in a trace, so that samples can miss it or
-    average it. Otherwise, a short spike lasts until the next sample, and no spike is averaged.
+    """Whether samples can miss or average the spike, like a real load. Otherwise, a sample sees it
+    in full.
 
     Default: true.
     """
@@ -362,9 +361,7 @@ class Queries(Settings):
     rate: float = Field(default=1.0, gt=0, le=1e5)
     """The mean number of reads per second in the whole cluster. Default: 1."""
     level: str = "from(3)"
-    """The consistency level. local: use the reader's own copy; from(3): wait for three other nodes
-    to answer; agree(3): wait for three identical answers; majority, all: wait for that share of the
-    known nodes that have not left.
+    """The consistency level: local, from(N), agree(N), majority or all.
 
     Default: from(3).
     """

@@ -107,7 +107,7 @@ class GroupMetric(Settings):
 
 
 class NodeGroup(Settings):
-    """Machines of one kind. The members of the group shops are shops-0, shops-1 and so on."""
+    """The members of the group shops are shops-0, shops-1 and so on."""
 
     count: int = Field(ge=0)
     """The number of members, which can be 0. No default."""

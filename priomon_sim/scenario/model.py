@@ -93,14 +93,14 @@ class Scenario(Settings):
     """A PrioMon scenario: the nodes, workload, protocol, network and faults of a simulation."""
 
     name: str = Field(default="scenario", pattern=r"^[\p{L}\p{N}][\p{L}\p{M}\p{N}._-]*$")
-    """The name of the results folder, also shown in tables.
+    """The name of the results folder.
 
     Default: the file name without its extension.
     """
     description: Label = ""
     """A short description of the scenario's purpose. Default: empty."""
     seed: int = Field(default=1, ge=0, lt=2**63)
-    """The random seed. The same scenario and seed give the same run on every machine.
+    """The random seed.
 
     Default: 1.
     """
@@ -115,8 +115,7 @@ class Scenario(Settings):
     auto: the same as seed. Default: auto.
     """
     groups: Groups = yaml_default({})
-    """The kinds of machines in the fleet, by name. A group's name selects its members wherever
-    nodes are selected.
+    """The kinds of machines in the fleet, by name.
 
     Default: none.
     """
@@ -150,7 +149,7 @@ class Scenario(Settings):
     """The metrics that nodes measure, by name. cpu, memory, network and storage are built in. One
     word sets the priority: {cpu: critical}.
 
-    A custom metric needs a unit and a bound. Default: the four built-in metrics.
+    Default: the four built-in metrics.
     """
     gossip: Gossip = Field(
         default=DEFAULT_GOSSIP,
@@ -165,13 +164,12 @@ class Scenario(Settings):
     Default: none.
     """
     topology: Topology = Complete()
-    """The graph that connects the nodes, or only its kind, such as ring. Default: complete."""
+    """The graph that connects the nodes. Default: complete."""
     network: Network = Network()
     """Latency, packet loss and bandwidth. Default: 1 ms, no loss, unlimited bandwidth."""
     workload: OrNone[Workload] = yaml_default("none")
-    """The source of the metric values: a recording (kind: trace) or random models (kind:
-    synthetic). none: real agents measure their own machines, and simulated nodes use the default
-    models.
+    """The source of the metric values. none: real agents measure their own machines, and simulated
+    nodes use the default models.
 
     Default: none.
     """
@@ -218,7 +216,7 @@ class Scenario(Settings):
     measured: OrNone[FilePath] = yaml_default("none")
     """The traffic of a real cluster, in a file from `priomon export --scenario`.
 
-    The summary compares the run with it. Default: none.
+    Default: none.
     """
     shared_state: SharedState = yaml_default("auto")
     """Whether runs keep their changes to your global variables and class attributes.
@@ -228,7 +226,7 @@ class Scenario(Settings):
     auto.
     """
     plots: dict[PlotName, Plot] = yaml_default({})
-    """Your own plots, by file name. Changing them does not repeat a sweep's runs. Default: none."""
+    """Your own plots, by file name. Default: none."""
     stored_format: int = Field(default=FORMAT, ge=EARLIER_FORMAT)
     """The format version of a scenario that PrioMon has stored with its results. Do not set it.
 
@@ -236,9 +234,9 @@ class Scenario(Settings):
     """
     # The sweep does not affect a single run, so dumps and the hash exclude it.
     sweep: OrNone[Sweep] = Field(default="none", exclude=True)  # type: ignore[assignment]
-    """The variants that the subcommand `sweep` runs.
+    """The variants that `sweep` runs.
 
-    A single run ignores this section. Default: none.
+    Default: none.
     """
 
     _omit_unused = omit_if_empty("groups", "filter_parameters", "measured")

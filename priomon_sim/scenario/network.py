@@ -90,14 +90,14 @@ class Normal(Delay):
     deviation: Duration
     """The standard deviation of the delay. No default."""
     minimum: Duration = yaml_default("0 s")
-    """The lower limit. Shorter delays are raised to it. Default: 0 s."""
+    """The lower limit. Default: 0 s."""
 
     def distribution(self, locate: Locate) -> Distribution:
         return NORMAL, self.mean, self.deviation, self.minimum
 
 
 class Lognormal(Delay):
-    """Mostly short delays with a long tail, as is typical of wide-area networks."""
+    """Mostly short delays with a long tail."""
 
     kind: Literal["lognormal"]
     median: PositiveDuration
@@ -105,7 +105,7 @@ class Lognormal(Delay):
     sigma: float = Field(gt=0, le=2)
     """The standard deviation of the delay's natural logarithm.
 
-    With 0.5, 1% of the delays exceed 3.2 times the median. No default.
+    No default.
     """
 
     def distribution(self, locate: Locate) -> Distribution:
@@ -146,7 +146,7 @@ class Bernoulli(Settings):
 
 
 class Bursts(Settings):
-    """Bursty loss, as on a bad connection: periods of heavy loss alternate with normal ones.
+    """Bursty loss: periods of heavy loss alternate with normal ones.
 
     Their lengths are exponentially distributed (Gilbert 1960, Elliott 1963). They do not depend on
     the traffic, so different strategies face the same bursts.
@@ -202,7 +202,7 @@ class GilbertElliott(Settings):
     to_good: Annotated[Share, Field(gt=0)]
     """The probability per datagram of switching to the good state.
 
-    A burst lasts 1/to_good datagrams on average. No default.
+    No default.
     """
 
     def model(self, names: Sequence[str]) -> links.Loss:
@@ -229,7 +229,7 @@ Loss = Annotated[
 
 
 class Reorder(Settings):
-    """Reordering: some datagrams get an extra delay, so that later ones overtake them."""
+    """Some datagrams get an extra delay, so that later ones overtake them."""
 
     share: Share
     """The probability that a datagram is delayed. No default."""
@@ -241,17 +241,17 @@ class Conditions(Settings):
     """The network conditions in one direction of a link."""
 
     latency: Latency = yaml_default("1 ms")
-    """The one-way delay: a duration, or a distribution selected by kind.
+    """The one-way delay.
 
     Default: 1 ms, as in a data centre.
     """
     loss: Loss = yaml_default("0%")
-    """The packet loss: a percentage for independent losses, or a burst model selected by kind.
+    """The packet loss: a percentage for independent losses, or a burst model.
 
     Default: 0%.
     """
     bandwidth: OrNone[Rate] = yaml_default("none")
-    """The bandwidth of each node's connection in each direction, in bit/s or B/s.
+    """The bandwidth of each node's connection in each direction.
 
     In an underlay, it is the bandwidth of each edge, shared by all traffic that crosses it. none:
     unlimited. Default: none.
@@ -259,7 +259,7 @@ class Conditions(Settings):
     queue: Size = yaml_default("256 kB")
     """The size of the queue in front of a limited connection.
 
-    Datagrams that do not fit are dropped. Default: 256 kB, as in a home router.
+    Default: 256 kB, as in a home router.
     """
     burst: OrNone[Size] = yaml_default("none")
     """The bytes that a limited connection sends at once after it was idle, as with a token bucket.
@@ -269,7 +269,7 @@ class Conditions(Settings):
     duplicate: Share = yaml_default("0%")
     """The share of datagrams that arrive twice. Default: 0%."""
     reorder: OrNone[Reorder] = yaml_default("none")
-    """Extra reordering, as {share, extra}. Variable latency also reorders datagrams.
+    """Extra reordering.
 
     Default: none.
     """
@@ -383,8 +383,8 @@ class Network(Conditions):
     Default: none.
     """
     routers: Annotated[tuple[Targets, ...], Field(strict=False)] = ()
-    """NAT routers, each given by the nodes behind it, such as [node1*, 20%]. Nodes behind the same
-    router reach each other, but only replies get in from outside.
+    """NAT routers, each given by the nodes behind it, such as [node1*, 20%]. Only replies get in
+    from outside.
 
     Default: none.
     """

@@ -72,7 +72,7 @@ class Axis(Settings):
     """The values of one setting in a sweep, as a list or a range."""
 
     values: Annotated[tuple[Any, ...], Field(strict=False)] = ()
-    """A list of values, written as they would be in the scenario. Default: empty."""
+    """A list of values. Default: empty."""
     start: Any = Field(default="", alias="from")
     """The first value of a range, with or without a unit. Default: empty."""
     stop: Any = Field(default="", alias="to")
@@ -83,7 +83,7 @@ class Axis(Settings):
     Omit it under random and latin. Default: none.
     """
     scale: Literal["linear", "log"] = "linear"
-    """The spacing of a range. linear: equal differences; log: equal ratios. Default: linear."""
+    """The spacing of a range. Default: linear."""
 
     @property
     def is_range(self) -> bool:
@@ -208,15 +208,14 @@ class Space(Settings):
     random: OrNone[Drawn] = yaml_default("none")
     """Independent random points, uniformly distributed on each axis's scale. Default: none."""
     latin: OrNone[Drawn] = yaml_default("none")
-    """A Latin hypercube: each range is split into as many parts as there are points, and each part
-    is sampled once.
+    """A Latin hypercube, which covers each range evenly.
 
     Default: none.
     """
     either: Annotated[tuple[Space, ...], Field(strict=False)] = ()
     """The union of several sets of points.
 
-    A setting that a point omits keeps the scenario's value. Default: empty.
+    Default: empty.
     """
 
     @model_validator(mode="after")
@@ -325,8 +324,8 @@ class Sweep(Space):
     seeds: int = Field(default=6, ge=1, le=MAX_SEEDS)
     """The number of runs per point.
 
-    All points use the same consecutive seeds, starting with the scenario's. With six or more,
-    medians have 95% confidence intervals. Default: 6.
+    All points use the same seeds, starting with the scenario's. With six or more, medians have 95%
+    confidence intervals. Default: 6.
     """
     skip_where: str = ""
     """A condition for points to skip, such as `fanout > 2 and loss == 0`.

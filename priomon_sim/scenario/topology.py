@@ -43,9 +43,8 @@ class BaseTopology(Settings):
     """The settings that all topologies have."""
 
     role: Literal["overlay", "underlay"] = "overlay"
-    """The meaning of the graph. overlay: nodes gossip only with their neighbours, and every
-    datagram takes one hop; underlay: the graph is the physical network, any two nodes can gossip,
-    and a datagram follows the shortest path.
+    """The meaning of the graph. overlay: nodes gossip only with their neighbours; underlay: the
+    physical network, on which any two nodes can gossip.
 
     Default: overlay.
     """
@@ -58,7 +57,7 @@ class BaseTopology(Settings):
     allow_disconnected: bool = False
     """Whether to accept a disconnected graph.
 
-    A disconnected overlay can never converge. Default: false.
+    Default: false.
     """
 
     def max_neighbours(self, nodes: int) -> int:
@@ -109,7 +108,7 @@ class GeneratedTopology(BaseTopology):
 
 
 class Complete(BaseTopology):
-    """Every node is a neighbour of every other node, as within one data centre."""
+    """Every node is a neighbour of every other node."""
 
     kind: Literal["complete"] = "complete"
 
@@ -125,7 +124,7 @@ def _check_fewer_than_nodes(name: str, value: int, nodes: int) -> tuple[str, str
 
 
 class RandomRegular(GeneratedTopology):
-    """A random graph in which all nodes have the same degree, as with ideal peer sampling."""
+    """A random graph in which all nodes have the same degree."""
 
     kind: Literal["random-regular"]
     degree: int = Field(ge=1)
@@ -276,8 +275,8 @@ class RandomGeometric(BaseTopology):
 
     kind: Literal["random-geometric"]
     radius: OrAuto[Annotated[float, Field(gt=0, le=1.5)]] = yaml_default("auto")
-    """The maximum length of an edge, where the square's side is 1; auto: long enough that the graph
-    is almost surely connected.
+    """The maximum length of an edge, where the square's side is 1; auto: enough to connect the
+    graph.
 
     Default: auto.
     """
@@ -311,7 +310,7 @@ class Star(NumberedTopology):
 
 
 class Ring(NumberedTopology):
-    """A ring, in which each node has two neighbours. It serves as a worst case for gossip."""
+    """A ring, in which each node has two neighbours."""
 
     kind: Literal["ring"]
 

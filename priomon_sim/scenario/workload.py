@@ -51,7 +51,7 @@ class Columns(Settings):
             BeforeValidator(lambda names: (names,) if isinstance(names, str) else names),
         ]
     ] = yaml_default("auto")
-    """The names of the columns to sum, such as bytes received and bytes sent. Default: auto."""
+    """The names of the columns to sum. Default: auto."""
     scale: OrAuto[Positive] = yaml_default("auto")
     """The factor that converts the sum to the metric's unit, such as 100 from fractions to percent;
     auto: go by the columns' unit.
@@ -107,8 +107,7 @@ class Trace(Settings):
     every: Annotated[PositiveDuration | None, Keyword("period", (("recorded", AS_RECORDED),))] = (
         agent_default("recorded", bare="period")
     )
-    """The virtual time per row. period: one gossip period, so that every round has a new sample
-    (repeated samples would make any filter look good); recorded: the original interval.
+    """The virtual time per row. period: one gossip period; recorded: the original interval.
 
     A recording without times needs a duration. Default: recorded, or period with `defaults:
     simulator`.
@@ -126,8 +125,7 @@ class Trace(Settings):
     Default: false.
     """
     gaps: Literal["hold", "refuse"] = "hold"
-    """The handling of missing rows and cells. hold: repeat the last value, and report how often;
-    refuse: stop with an error.
+    """For missing rows and cells, hold: repeat the last value; refuse: stop with an error.
 
     Default: hold.
     """
