@@ -17,7 +17,7 @@ PAGE = "docs/guides/filters.md"
 
 
 def read_own_points(measure):
-    return sim.reopen("results/study/study-sweep.db").runs[measure][:3]
+    return sim.reopen("results/study/study-sweep.db").runs[measure][-3:]
 
 
 def test_sweep_edit_and_deploy_a_filter(empty_folder):
