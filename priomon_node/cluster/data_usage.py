@@ -5,7 +5,8 @@ HTTP requests between agents. The count survives restarts. priomon_core/account.
 
 When the clock jumps to another month, either the old time or the new time may be wrong. The byte
 count of the old month is therefore kept, and resumes if the clock returns to that month. After a
-jump backwards, the new month starts with the current byte count instead of zero.
+jump backwards, the new month starts with the current byte count, and as long ago as the budget
+needs to pay for it. A machine that boots in 1970 thus does not start to save.
 """
 
 from __future__ import annotations
@@ -143,8 +144,9 @@ class DataUsage:
         if now >= end:
             new = Month(name, now, -self._agent.interface_bytes)  # a total of zero
         else:
-            month_start, _ = _month_bounds(name)
-            new = Month(name, month_start, current.spent_bytes)
+            used = min(self.spent_bytes / self.budget, 1) if self.budget else 0
+            start, end = _month_bounds(name)
+            new = Month(name, now - used * (end - start), current.spent_bytes)
         has_clock_jumped = last_update is None or not 0 < now - last_update < CLOCK_JUMP_SECONDS
         if not has_clock_jumped:
             self._months = [new]
@@ -160,7 +162,7 @@ class DataUsage:
             return
         current = self._months[0]
         start, end = _month_bounds(current.month)
-        share = self.budget * (now - max(start, current.since)) / (end - start)
+        share = self.budget * (now - current.since) / (end - start)
         account = self._agent.node.account
         account.settle(self.spent_bytes, share, self.budget, self._agent.now_ns())
         self._describe()

@@ -93,9 +93,11 @@ def test_data_usage_survives_a_restart_and_resets_each_month(tmp_path: Path) -> 
     assert second.spending.spent_bytes == 5
 
 
-def test_clock_going_back_does_not_reset_data_usage(tmp_path: Path) -> None:
-    Scenario(tmp_path, JUNE + DAY).live(DAY, 3 * MB)
-    assert Scenario(tmp_path, 0.0).live().spending.spent_bytes == 3 * MB
+def test_clock_going_back_neither_resets_data_usage_nor_starts_saving(tmp_path: Path) -> None:
+    Scenario(tmp_path, JUNE).live(10 * DAY, 3 * MB)
+    booted = Scenario(tmp_path, DAY).live()
+    assert (booted.spending.spent_bytes, booted.spending.saving) == (3 * MB, None)
+    assert Scenario(tmp_path, DAY).live(60, MB).spending.saving
 
 
 @pytest.mark.parametrize("restarts", [False, True])
