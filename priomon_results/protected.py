@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -30,10 +31,14 @@ def note_input(path: Path) -> Path:
 
 
 def is_input(path: Path) -> bool:
-    """Return whether the running command has read a file, under any name."""
-    return path.is_file() and any(
-        each.exists() and each.samefile(path) for paths in _inputs for each in [*paths]
-    )
+    """Return whether the running command has read or imported a file, under any name."""
+    if not (_inputs and path.is_file()):
+        return False
+    paths = set[Path]().union(*_inputs)
+    if path.resolve().suffix == ".py":
+        files = (getattr(module, "__file__", None) for module in [*sys.modules.values()])
+        paths |= {Path(file) for file in files if isinstance(file, str)}
+    return any(each.exists() and each.samefile(path) for each in paths)
 
 
 def is_database(path: Path) -> bool:

@@ -593,3 +593,8 @@ def test_finished_run_does_not_depend_on_the_log(path, make_header):
         complete(store, make_header())
         with closing(sqlite3.connect(f"{path.as_uri()}?immutable=1", uri=True)) as without_log:
             assert without_log.execute("SELECT status FROM run").fetchall() == [("complete",)]
+
+
+def test_advised_command_quotes_the_path_once(tmp_path):
+    with Store(tmp_path / "my sweep.db") as store:
+        assert f"points '{store.path}'`" in store.advise_on_sweeps()

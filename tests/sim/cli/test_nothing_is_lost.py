@@ -54,3 +54,12 @@ def test_ctrl_c_within_an_event_gives_an_interrupted_run(monkeypatch, signals, s
     with Store("out/scenario.db", readonly=True) as store:
         [run] = store.runs()
     assert (run.status, run.summary.get("virtual_seconds")) == ("interrupted", seconds)
+
+
+def test_output_does_not_replace_the_users_module(tmp_path, monkeypatch):
+    code = "from priomon_core.tree import Tree\nclass Mine(Tree): pass\n"
+    Path("kept.py").write_text(code)
+    monkeypatch.syspath_prepend(tmp_path)
+    result = invoke("play", "scenario.yaml", "--set=gossip.strategy=kept:Mine", "-o", "kept.py")
+    assert "reads the file" in result.stderr
+    assert Path("kept.py").read_text() == code
