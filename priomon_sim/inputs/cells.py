@@ -120,7 +120,7 @@ def find_factor(unit: str, target: str) -> float | None:
     for sizes in QUANTITIES:
         if unit in sizes and target in sizes:
             return sizes[unit] / sizes[target]
-    return 1.0 if unit == target else None
+    return 1.0 if unit.lstrip("\N{DEGREE SIGN}") == target.lstrip("\N{DEGREE SIGN}") else None
 
 
 @lru_cache(maxsize=CACHED_NAMES)

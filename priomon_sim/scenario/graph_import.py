@@ -13,6 +13,7 @@ import numpy as np
 
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import numbered_names
+from priomon_sim.inputs.cells import split_unit
 from priomon_sim.network.topology import EDGE_ROWS, Edge, Graph, Positions, TopologyError
 from priomon_sim.scenario.units import DURATION, RATE, SHARE
 from priomon_sim.scenario.vertex_attributes import VertexAttributes, excuse_default, read_line_rates
@@ -92,6 +93,8 @@ def import_graph(
 
     present = {str(name) for _, _, data in edges for name in data} - {"id", "key"}
     columns = {key: _split_unit(text, present) for key, text in attributes.items()}
+    if is_strict:
+        columns = {key: _find_with_unit(*column, present) for key, column in columns.items()}
     used = {name for name, _ in columns.values()}
     if missing := used - present - {*QUANTITIES}:
         raise TopologyError(
@@ -99,7 +102,7 @@ def import_graph(
             "which is listed in topology.edge_attributes"
         )
     if is_strict and attributes is DEFAULT_ATTRIBUTES:
-        _refuse_similar_names(present, where)
+        _refuse_similar_names(present, columns, where)
     if unused := sorted(present - used):
         notes.append(f"edge attributes are not used: {', '.join(unused)} (see edge_attributes)")
     conditions: dict[Edge, dict[str, float]] = {(a, b): {} for a, b, _ in edges}
@@ -140,10 +143,20 @@ def _split_unit(text: str, present: Set[str]) -> tuple[str, str]:
     return (name, unit) if name and text not in present else (text, "")
 
 
-def _refuse_similar_names(present: Set[str], where: str) -> None:
+def _find_with_unit(name: str, unit: str, present: Set[str]) -> tuple[str, str]:
+    """Let an attribute such as `latency_ms` or `Latency (ms)` stand for a missing `latency`."""
+    found = [each for each in present if split_unit(each)[0].lower() == name]
+    if unit or name in present or len(found) != 1:
+        return name, unit
+    return found[0], split_unit(found[0])[1]
+
+
+def _refuse_similar_names(
+    present: Set[str], columns: Mapping[str, tuple[str, str]], where: str
+) -> None:
     for condition, (words, unit) in SIMILAR_NAMES.items():
         similar = sorted(name for name in present if re.search(words, name, re.IGNORECASE))
-        if similar and condition not in present:
+        if similar and columns[condition][0] not in present:
             raise TopologyError(
                 f"{where}: the edges may have their {condition} in {' or '.join(similar)}; name "
                 f"the attribute and its unit, as in `edge_attributes: {{{condition}: {similar[0]} "

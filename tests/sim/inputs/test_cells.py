@@ -2,6 +2,7 @@
 
 import pytest
 
+from priomon_sim.inputs.cells import find_factor
 from priomon_sim.inputs.latency_matrix import LatencyMatrix
 from priomon_sim.inputs.trace import read_trace
 from priomon_sim.scenario.graph_import import read_graph
@@ -40,3 +41,7 @@ def test_edge_list(save, header):
     graph = read_graph(file, 3, {"latency": "weight ms"})
     assert graph.names == ["köln", "oslo", "rome"]
     assert [graph.conditions[1, end]["latency"] for end in (0, 2)] == [125_000, 12_375_000]
+
+
+def test_degree_sign_is_optional():
+    assert [find_factor(unit, "°C") for unit in ("C", "F")] == [1, None]

@@ -49,6 +49,12 @@ def test_doubtful_values_are_refused_unless_stored(tmp_path, header, rows, messa
     assert plan_latencies(tmp_path, rows, header, stored_format=1) == [as_stored] * 2
 
 
+@pytest.mark.parametrize("header", ["latency_ms", "Latency (ms)", "latency [ms]"])
+def test_unit_in_the_name_of_an_attribute_applies_unless_stored(tmp_path, header):
+    assert plan_latencies(tmp_path, ["a,b,20"], header) == [20, 20]
+    assert plan_latencies(tmp_path, ["a,b,20"], header, stored_format=1) == [1, 1]
+
+
 def test_advice_on_a_unit_works(tmp_path):
     attributes = {"latency": "delay (ms) ms"}
     assert plan_latencies(tmp_path, ["a,b,20"], "Delay (ms)", attributes) == [20, 20]
