@@ -40,6 +40,8 @@ OMITTED_BY_KIND: dict[str, Settings] = {
     "graph": {"vertex_attributes": False},
 }
 RELEASES_WITHOUT_ALARM_CHECKS = tuple(f"0.{minor}." for minor in range(8))
+# A scenario's texts may not contain these characters. Earlier releases accepted them.
+UNPRINTABLE = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ufffe\uffff]")
 AMOUNT = re.compile(r"(\d+(?:\.\d+)?)\s*(%?)(\s+of\s+(.+))?")
 
 
@@ -55,6 +57,9 @@ def convert_as_written(settings: Settings) -> None:
         if section.get("kind") == "trace" and isinstance(section.get("columns"), dict):
             _spell_out_columns(section["columns"])
     _count_joins(settings)
+    for section in (settings, *_walk_sections(settings.get("plots"))):
+        texts = {key: text for key, text in section.items() if isinstance(text, str)}
+        section |= {key: UNPRINTABLE.sub(" ", text) for key, text in texts.items()}
 
 
 def convert_spelled_out(settings: Settings, is_sweep: bool = False) -> None:

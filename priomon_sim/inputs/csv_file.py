@@ -22,7 +22,7 @@ from priomon_sim.inputs.cells import (
     RecordError,
     split_records,
 )
-from priomon_sim.inputs.copies import choose_decoding
+from priomon_sim.inputs.copies import choose_decoding, is_stored_input
 from priomon_sim.inputs.progress import report_reading
 
 SAMPLE_LINES = 200  # the header is looked for in this many lines
@@ -65,9 +65,9 @@ class Lines:
 
     def _finish_line(self, text: str) -> str:
         room = MAX_LINE_CHARS - (len(text) - 1 - max(text.rfind("\n"), text.rfind("\r")))
-        rest = self._text.readline(room + 1)
+        rest = self._text.readline(-1 if self._file.is_stored else room + 1)
         if len(rest) > room:
-            raise self._file.error(
+            self._file.refuse_unless_stored(
                 self.count + text.count("\n") + 1,
                 f"found a line of more than {MAX_LINE_CHARS:,} characters, which is the limit",
             )
@@ -82,6 +82,7 @@ class CsvFile:
     Attributes:
         sample: Its first lines.
         separators: The separators that it may have, which is only `separator` if that is given.
+        is_stored: Whether it is a run's copy of an input.
         is_cut: Whether `records` has stopped at `max_lines`.
     """
 
@@ -90,7 +91,7 @@ class CsvFile:
         self.path = path
         self.max_lines = max_lines
         with self._open() as (_, content):
-            self.size = path.stat().st_size
+            self.size, self.is_stored = path.stat().st_size, is_stored_input(path)
             self._decoding = choose_decoding(path, content.read(START_BYTES))
         self.sample: list[str] = []
         with self.open_lines() as lines:
@@ -110,6 +111,11 @@ class CsvFile:
         """Return an error for a line, or for the whole file if `line` is 0."""
         location = f"{self.path}:{line}" if line else str(self.path)
         return TraceError(f"{location}: {message}")
+
+    def refuse_unless_stored(self, line: int, message: str) -> None:
+        """Enforce a limit. A run's copy is exempt, because it may be older than the limit."""
+        if not self.is_stored:
+            raise self.error(line, message)
 
     def records(self, separator: str) -> Iterator[tuple[int, list[str]]]:
         """Yield the line number and the cells of each non-empty record."""

@@ -341,7 +341,7 @@ class CsvTable:
             raise self.error(line, f"column {column!r}: {error}") from None
         value = float(digits + exponent) * self._find_factor(index, unit, target)
         if math.isinf(value):
-            raise self.error(line, f"column {column!r}: expected a finite number")
+            self.file.refuse_unless_stored(line, f"column {column!r}: expected a finite number")
         return value
 
     @cached_property

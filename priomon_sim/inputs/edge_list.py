@@ -26,6 +26,7 @@ from priomon_sim.inputs.cells import (
     split_records,
     to_plain_digits,
 )
+from priomon_sim.inputs.copies import is_stored_input
 from priomon_sim.network.topology import EDGE_ROWS, TopologyError
 
 # The names of the two node columns in a header, without case and punctuation.
@@ -149,7 +150,7 @@ def _read_lines(path: Path, text: str) -> list[Line]:
     for number, line in enumerate(text.splitlines(), 1):
         content = line.lstrip(SEPARATORS + ' "')
         if content and not line.lstrip().startswith(("#", "%", "sep=")):
-            if len(line) > MAX_LINE_CHARS:
+            if len(line) > MAX_LINE_CHARS and not is_stored_input(path):
                 raise TopologyError(
                     f"{path}:{number}: found a line of more than {MAX_LINE_CHARS:,} characters, "
                     "which is the limit; expected each edge on one line"

@@ -50,7 +50,7 @@ class LatencyMatrix:
         self._table = _open_table(CsvFile(path))
         is_wide = len(self._table.names) > MAX_REGIONS + 1  # the first column has their names
         if is_wide or next(islice(self._table.rows(), MAX_REGIONS, None), None):
-            raise self._table.error(
+            self._table.file.refuse_unless_stored(
                 0, f"found more than {MAX_REGIONS:,} regions, which is the limit"
             )
         if self._table.header_line:

@@ -146,7 +146,7 @@ class RowSorter:
         name = normalise_name(name)
         if name not in self._numbers:
             if len(self._numbers) == MAX_MACHINES:
-                raise self._file.error(
+                self._file.refuse_unless_stored(
                     0, f"found more than {MAX_MACHINES:,} machines, which is the limit"
                 )
             self._numbers[name] = len(self._machines)
@@ -166,7 +166,7 @@ class RowSorter:
         """Add rows: the number of each one's machine, and their lines, times and values."""
         if np.isinf(table).any():
             line = table[PLACES, np.isinf(table).any(axis=0)].min()
-            raise self._file.error(int(line), "expected a finite number")
+            self._file.refuse_unless_stored(int(line), "expected a finite number")
         table[PLACES] += self._first_place
         self._buffer.append((machines, table))
         self._buffered += len(machines)

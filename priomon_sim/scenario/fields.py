@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import os
-import re
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -33,6 +32,7 @@ from pydantic_core import CoreSchema, core_schema
 
 from priomon_core.config import CLASS_PATH, PluginKind
 from priomon_core.errors import SettingError
+from priomon_results.stored_settings import UNPRINTABLE
 from priomon_sim.faults.targets import parse_targets
 from priomon_sim.scenario.errors import describe_value
 from priomon_sim.scenario.yaml_source import UntrustedText
@@ -42,7 +42,7 @@ T = TypeVar("T")
 
 def check_printable(text: str) -> str:
     """Return a text for tables and plots. Raises `SettingError` if it has a control character."""
-    if found := re.search("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ufffe\uffff]", text):
+    if found := UNPRINTABLE.search(text):
         raise SettingError(f"found the unprintable character {found[0]!a}, expected plain text")
     return text
 

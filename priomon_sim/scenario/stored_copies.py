@@ -44,7 +44,7 @@ def _convert_earlier_copy(settings: dict[str, Any], path: Path) -> None:
     with suppress(AttributeError, LookupError, TypeError, ValueError):
         if _is_spelled_out(settings):
             convert_spelled_out(settings)
-        elif _is_generated(settings) or _is_earlier_sweep(path, settings.get("name")):
+        elif _is_generated(settings, path) or _is_earlier_sweep(path, settings.get("name")):
             expand_bare_words(settings)
             convert_as_written(settings)
             _convert_ranges(settings.get("sweep", {}), settings)
@@ -55,11 +55,11 @@ def _is_spelled_out(settings: dict[str, Any]) -> bool:
     return has_sections and all(each.keys() >= SPELLED_OUT for each in settings["metrics"].values())
 
 
-def _is_generated(settings: dict[str, Any]) -> bool:
+def _is_generated(settings: dict[str, Any], path: Path) -> bool:
     """Return whether `priomon export --scenario` or `fuzz` wrote these settings."""
     seed = settings.get("seed")
-    if settings.get("name") in (f"seed-{seed}", f"bandwidth-{seed}"):
-        return True
+    if settings.get("name") in (f"seed-{seed}", f"bandwidth-{seed}"):  # as a user's may be
+        return b"# python -m priomon_sim " in path.read_bytes()
     is_described_so = str(settings.get("description")).startswith("A recording of ")
     is_measured = settings.get("measured", "none") != "none"
     return is_measured or (is_described_so and settings.get("start") == "known")

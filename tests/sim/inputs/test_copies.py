@@ -6,10 +6,11 @@ import pytest
 
 from priomon_core.errors import PriomonError
 from priomon_sim.inputs.copies import name_copy
-from priomon_sim.inputs.csv_file import START_BYTES
+from priomon_sim.inputs.csv_file import START_BYTES, CsvFile
 from priomon_sim.inputs.graph_files import read_graph_file
 from priomon_sim.inputs.latency_matrix import LatencyMatrix
-from priomon_sim.inputs.trace import read_trace
+from priomon_sim.inputs.trace import read_delays, read_trace
+from priomon_sim.inputs.trace_columns import Columns
 
 ADVICE = "save the file as UTF-8"
 RECORDING = "time,node,cpu\n0,köln,1\n1,köln,2\n"
@@ -18,6 +19,10 @@ LONG = "time,node,cpu\n" + "".join(f"{time},oslo,1\n" for time in range(START_BY
 
 def read_machines(path):
     return read_trace(path, {"cpu": None}, time="time").nodes
+
+
+def read_load(path):
+    return read_trace(path, {"load": Columns(["cpu"])}, time="time").nodes
 
 
 FILES = [
@@ -65,3 +70,23 @@ def test_late_stray_byte_is_replaced_only_in_a_copy(tmp_path):
     with pytest.raises(PriomonError, match=ADVICE):
         read_machines(file)
     assert set(read_machines(store(file))) == {"oslo", "k\ufffdln"}
+
+
+@pytest.mark.parametrize(
+    ("limit", "text", "read"),
+    [
+        ("", "time,cpu,node\n0,1,a\n1,1e999,a\n", read_load),
+        ("", "latency_ms\n1\n4000000\n", read_delays),
+        ("trace.MAX_DELAYS", "latency_ms\n1\n2\n3\n", read_delays),
+        ("trace_store.MAX_MACHINES", f"{RECORDING.replace('ö', 'o')}0,b,1\n1,b,2\n", read_machines),
+        ("csv_file.MAX_LINE_CHARS", "time,cpu\n0,1\n1,2\n", lambda it: CsvFile(it).sample),
+        ("latency_matrix.MAX_REGIONS", "from,a,b\na,1,2\nb,2,1\n", LatencyMatrix),
+        ("edge_list.MAX_LINE_CHARS", "a b\n", read_graph_file),
+    ],
+)
+def test_limits_do_not_apply_to_a_copy(tmp_path, monkeypatch, limit, text, read):
+    if limit:
+        monkeypatch.setattr(f"priomon_sim.inputs.{limit}", 1)
+    with pytest.raises(PriomonError, match=r"the limit|finite|at most"):
+        read(file := write(tmp_path / "it.csv", text))
+    assert read(store(file))

@@ -133,3 +133,22 @@ def test_compare_names_the_changed_defaults_of_an_earlier_run(tmp_path):
 def test_copy_of_a_later_release_is_refused():
     with pytest.raises(ScenarioError, match=r"stored_format: found 3, .* update PrioMon"):
         sim.load(**SMALL, stored_format=3)
+
+
+@pytest.mark.parametrize(
+    ("comment", "defaults"),
+    [("", "agent"), ("# python -m priomon_sim check seed-3.yaml\n", "simulator")],
+)
+def test_name_alone_does_not_make_a_file_one_of_the_fuzzer(tmp_path, comment, defaults):
+    (file := tmp_path / "it.yaml").write_text(
+        comment + yaml.dump(SMALL | {"name": "seed-3", "seed": 3})
+    )
+    assert sim.load(file).defaults == defaults
+
+
+def test_earlier_copy_opens_without_its_control_characters(tmp_path):
+    settings = sim.load(**SMALL, defaults="simulator", plots={"p": {"y": "accuracy"}}).dump()
+    settings["description"] = settings["plots"]["p"]["title"] = "a\fb"
+    (file := tmp_path / "it.yaml").write_text(json.dumps(as_earlier_release(settings)))
+    scenario = sim.load(file)
+    assert scenario.description == scenario.plots["p"].title == "a b"
