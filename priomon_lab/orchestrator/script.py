@@ -28,7 +28,7 @@ from priomon_sim.faults.actions import (
 )
 from priomon_sim.faults.spikes import Spike
 from priomon_sim.faults.targets import MemberNames
-from priomon_sim.runner.building.replicas import ClusterPlan, plan_spikes
+from priomon_sim.runner.building.replicas import ClusterPlan
 from priomon_sim.runner.observers.replay import replay_faults
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault, Faults, NetworkFault
@@ -53,7 +53,7 @@ class Script:
         self._plan = plan
         self._ordered = list(plan.timeline.actions)  # as the agents know them
         self.actions = list(self._ordered)
-        self.spikes = plan_spikes(plan)
+        self.spikes = [*plan.spikes]
         self.workload = plan.create_workload()
         unknown = [np.full((1, len(plan.metrics)), np.nan)] * scenario.nodes
         self.known_values = self.workload or TrueValues(
@@ -135,7 +135,7 @@ class Script:
         Random faults choose among the running nodes, so an added crash would change their choices.
         A changed scenario therefore names the nodes and the time of every fault.
         """
-        if self.actions == self._plan.timeline.actions and self.spikes == plan_spikes(self._plan):
+        if self.actions == self._plan.timeline.actions and self.spikes == self._plan.spikes:
             return self._scenario
         written = TypeAdapter(Faults).validate_python(
             [*self._node_faults(), *self._spike_faults(), *self._unplanned_partitions()]

@@ -146,11 +146,6 @@ class ComparisonRow:
         }
 
 
-def compare_summaries(a: Sequence[Summary], b: Sequence[Summary]) -> list[ComparisonRow]:
-    """Compare two groups of run summaries on every measure that all of the runs have."""
-    return [_compare_measure(measure, a, b) for measure in compared_measures([*a, *b])]
-
-
 def compare_groups(a: Group, b: Group, strict: bool = False) -> list[ComparisonRow]:
     """Compare the medians of two groups, or a single live run with the range of its simulations.
 

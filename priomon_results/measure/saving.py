@@ -68,7 +68,6 @@ FILTER_IDEA = "filter"
 NO_DIGEST_IDEA = "no digest"
 WORST_METRIC_ERROR = next(entry for entry in COMMON_ENTRIES if entry.name == "error")
 BASELINE_BEHAVIOUR = "sends all state as JSON in every round"
-BASELINE_DESCRIPTION = f"which {BASELINE_BEHAVIOUR}"
 DOCUMENT_KEYS = (
     "total",
     "by_encoding",

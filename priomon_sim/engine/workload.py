@@ -49,13 +49,6 @@ class WorkloadRows(NamedTuple):
     summary: dict[str, Any]  # the entries that it adds to the run's summary
 
 
-def true_values(
-    scenario: Scenario, workload: Workload, metrics: Sequence[Metric], every: int
-) -> tuple[list[Series], int, list[str]]:
-    """Return every node's rows of values, the duration of a row, and notes on their source."""
-    return create_rows(scenario, workload, metrics, every)[:3]
-
-
 def create_rows(
     scenario: Scenario,
     workload: Workload,

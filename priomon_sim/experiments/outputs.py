@@ -23,10 +23,10 @@ if TYPE_CHECKING:
     from priomon_results.comparison.runs import Comparison
 
 
-def write_scenario(scenario: Scenario, path: Path, about: Iterable[str] = ()) -> None:
+def write_scenario(scenario: Scenario, path: Path) -> None:
     """Write a scenario as YAML with every setting spelled out. Raises `OutputError`."""
     if not is_input(path):  # a stored copy can run in its own folder
-        write_settings(scenario.dump(path.parent), path, about)
+        write_settings(scenario.dump(path.parent), path)
 
 
 def save_inputs(scenario: Scenario, folder: Path) -> None:

@@ -48,7 +48,7 @@ def has_only_firewalls(plan: ClusterPlan, loss: float) -> bool:
     import networkx as nx
 
     actions = [action for _, action in plan.timeline.actions]
-    if loss > MAX_LOSS or any(plan.nat_groups or ()) or is_sparse(plan.peers):
+    if loss > MAX_LOSS or any(plan.network.nat_groups or ()) or is_sparse(plan.peers):
         return False
     if not all(isinstance(action, CutLinks | StopNode) for action in actions):
         return False

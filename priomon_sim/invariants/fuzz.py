@@ -13,7 +13,7 @@ violation.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -29,7 +29,6 @@ from priomon_sim.invariants.rules import convergence_time
 from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.units import DURATION
-from priomon_sim.workers.pools import compute_all
 
 ScenarioData = dict[str, Any]
 WARMUP_SECONDS = 5.0  # before the first fault
@@ -76,16 +75,6 @@ def check_seed(seed: int) -> SeedResult:
     if result.finding is None:
         return SeedResult(seed, result, None)
     return SeedResult(seed, result, shrink(data, result.finding))
-
-
-def fuzz(
-    seeds: Sequence[int], jobs: int, job: Callable[[int], SeedResult] = check_seed
-) -> Iterator[SeedResult]:
-    """Check seeds in `jobs` processes, and yield the results as they finish.
-
-    Raises `WorkerDiedError` if a process dies.
-    """
-    return compute_all(job, seeds, jobs)
 
 
 def shrink(data: ScenarioData, violation: Violation) -> tuple[ScenarioData, Violation]:

@@ -26,7 +26,6 @@ from priomon_sim.scenario.error_messages import explain_errors, fix_quotes_and_c
 from priomon_sim.scenario.errors import Problem, ScenarioError
 from priomon_sim.scenario.examples import TAG_KEYS
 from priomon_sim.scenario.model import Scenario as Scenario
-from priomon_sim.scenario.model import find_source_file as find_source_file
 from priomon_sim.scenario.refusals import find_doubtful_values, find_idle_mistakes
 from priomon_sim.scenario.repairs import PLACEHOLDERS, add_models
 from priomon_sim.scenario.stored_copies import read_scenario

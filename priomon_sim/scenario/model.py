@@ -7,7 +7,6 @@ from collections.abc import Callable, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field
 from hashlib import blake2b
-from inspect import getfile
 from json import dumps
 from pathlib import Path
 from random import Random
@@ -512,12 +511,3 @@ class Scenario(Settings):
         self.model_dump(mode="json", context=collect)
         files = {path: hash_file(self.locate(path)) for path in paths}
         return files | {name: hash_class(cls) for name, cls in self.classes.items()}
-
-
-def find_source_file(cls: type) -> Path | None:
-    """Return the file that defines a class, or None if there is none, as in a notebook."""
-    try:
-        file = Path(getfile(cls))
-    except (OSError, TypeError):
-        return None
-    return file if file.is_file() else None

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 import priomon_sim as sim
-from priomon_results.comparison.agreement import compare_groups, compare_summaries
+from priomon_results.comparison.agreement import compare_groups
 from priomon_results.measure.catalog import reported_entries
 from priomon_results.report import seeds_section
 from priomon_results.schema import MIGRATIONS
@@ -14,6 +14,7 @@ from priomon_results.store import Store
 from priomon_results.sweep.plots import plot_heat_map
 from priomon_results.sweep.table import read_table
 from tests.support import bare
+from tests.support.comparisons import compare_summaries
 
 SETTINGS = {
     "nodes": 4,

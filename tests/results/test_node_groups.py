@@ -8,7 +8,6 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.metrics import CPU
-from priomon_results.comparison.agreement import compare_summaries
 from priomon_results.measure.fleet import Fleet, Group, weigh_groups
 from priomon_results.measure.latency import Latencies
 from priomon_results.overview.groups import group_lag_section, group_section
@@ -21,6 +20,7 @@ from priomon_sim.cli.tables import print_overview
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS
 from priomon_sim.sweeps.goals import available_measures, parse_goals
 from tests.support import bare
+from tests.support.comparisons import compare_summaries
 
 FLEET = {
     "duration": 30,

@@ -9,7 +9,6 @@ import yaml
 from click.testing import CliRunner
 
 import priomon_sim as sim
-from priomon_results.comparison.agreement import compare_summaries
 from priomon_results.comparison.corrections import CORRECTIONS
 from priomon_results.comparison.trade import weigh_change
 from priomon_results.formatting import format_factor
@@ -29,6 +28,7 @@ from priomon_results.overview.groups import describe_worst_lags, name_straggler
 from priomon_results.overview.tables import overview_rows
 from priomon_sim.cli.main import main
 from priomon_sim.sweeps.goals import available_measures, find_measure, parse_goals
+from tests.support.comparisons import compare_summaries
 from tests.support.reference import random_scenario
 
 pytestmark = pytest.mark.essential

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from itertools import groupby
@@ -31,13 +31,10 @@ from priomon_sim.engine.lifecycle import EventDriver
 from priomon_sim.engine.queries import QueryLoad
 from priomon_sim.engine.row_starts import ReadingPlan
 from priomon_sim.engine.true_values import TrueValues
-from priomon_sim.faults.actions import (
-    TimedAction,
-)
+from priomon_sim.faults.actions import TimedAction
 from priomon_sim.faults.spikes import Spike
 from priomon_sim.host.resources import available_memory
 from priomon_sim.inputs.row_means import Averaging
-from priomon_sim.network import links
 from priomon_sim.network.identities import node_identities
 from priomon_sim.planning.default_notes import note_undelayed_metrics
 from priomon_sim.planning.plan import Plan, create_plan
@@ -54,7 +51,6 @@ from priomon_sim.scenario.workload import DEFAULT_MODELS, Workload
 from priomon_sim.suggestions import ADVICE_PREFIX
 
 Series = Sequence[NDArray[np.float64]]
-LinkOverrides = dict[tuple[int, int], links.LinkModel]  # by (source, target)
 
 # Estimates of memory use. The first two were measured with `tree`, the most memory-hungry strategy.
 PAIR_BYTES = 32  # per pair of node generations
@@ -81,13 +77,8 @@ class ClusterPlan(Plan):
     row_lengths: list[int]
     phases: list[int] | None  # None if the series are real agents' samples
     averagings: list[Averaging | None]
-    spikes: Sequence[tuple[int, Spike]] = ()  # each with one of its nodes
+    spikes: list[tuple[int, Spike]]  # each with one of its nodes
     workload_summary: dict[str, Any] = field(default_factory=dict)  # see `WorkloadRows`
-    link: links.LinkModel  # the default model
-    lines: dict[int, links.LinkModel]  # see `Links`
-    links: LinkOverrides
-    hops: Callable[[int, int], int] | None  # see `Links`
-    nat_groups: list[int] | None  # see `Links`
     legacy_nodes: frozenset[int]  # see `Driver`
     budgets: list[int]  # by node: its data budget in bytes per month, or 0
     seed_node: int | None = None  # with `start: seed`
@@ -132,7 +123,7 @@ class ClusterPlan(Plan):
             self.series,
             self.row_lengths,
             self.phases,
-            plan_spikes(self),
+            self.spikes,
             is_sampled=self.phases is None,
             averaging=self.averagings,
             readings=None if self.phases is None else self._plan_readings(),
@@ -146,7 +137,7 @@ class ClusterPlan(Plan):
     @property
     def per_cable(self) -> bool:
         """Whether messages are routed over graph edges that have their own network conditions."""
-        return self.hops is not None and bool(self.graph.conditions)
+        return self.network.hops is not None and bool(self.graph.conditions)
 
     @property
     def peak_memory(self) -> int:
@@ -227,11 +218,6 @@ def plan_cluster(
         spikes=expand_spikes(scenario, plan.timeline, row_lengths),
         workload_summary=workload_summary,
         phases=None if is_sampled else phases,
-        link=network.default,
-        links=network.overrides,
-        lines=network.lines,
-        hops=network.hops,
-        nat_groups=network.nat_groups,
         legacy_nodes=frozenset(scenario.older_nodes(names, network.nat_groups)),
         seed_node=seed_node,
         history_bytes=_history_bytes(scenario),
@@ -280,7 +266,7 @@ def build_replicas(scenario: Scenario, plan: ClusterPlan) -> ReplicaSimulation:
         detection=scenario.detection.settings(),
         generations=plan.timeline.generations,
         reads=scenario.queries is not None,
-        nat_groups=plan.nat_groups,
+        nat_groups=plan.network.nat_groups,
         tcp=scenario.network.tcp,
         legacy_nodes=plan.legacy_nodes,
         budgets=plan.budgets,
@@ -348,11 +334,6 @@ def _check_series(series: Series, nodes: int, metrics: int) -> None:
             f"series: found {len(series)}{detail}; "
             f"expected one for each of {nodes} nodes, with at least one sample of {metrics} metrics"
         )
-
-
-def plan_spikes(plan: ClusterPlan) -> list[tuple[int, Spike]]:
-    """Return the scenario's `spike` faults, each with one of its nodes."""
-    return list(plan.spikes)
 
 
 def choose_workload(scenario: Scenario) -> Workload:

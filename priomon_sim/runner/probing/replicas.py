@@ -322,8 +322,8 @@ def line_bandwidths(scenario: Scenario, plan: ClusterPlan) -> list[Bandwidth]:
         return []
     bandwidths = []
     for node in range(scenario.nodes):
-        uplink = plan.lines.get(node, plan.link)
-        downlink = plan.lines.get(~node, plan.link)
+        uplink = plan.network.lines.get(node, plan.network.default)
+        downlink = plan.network.lines.get(~node, plan.network.default)
         bandwidths.append(Bandwidth(uplink.bandwidth, downlink.bandwidth))
     return bandwidths
 
@@ -344,12 +344,12 @@ def narrowest_line(plan: ClusterPlan) -> Line | None:
     names = plan.names
     lines = [
         (model.bandwidth, f"from {names[source]} to {names[target]}")
-        for (source, target), model in plan.links.items()
+        for (source, target), model in plan.network.overrides.items()
     ]
-    for line, model in plan.lines.items():
+    for line, model in plan.network.lines.items():
         where = f"the uplink of {names[line]}" if line >= 0 else f"the downlink of {names[~line]}"
         lines.append((model.bandwidth, where))
-    usual = plan.link.bandwidth or math.inf
+    usual = plan.network.default.bandwidth or math.inf
     narrower = [Line(speed, where) for speed, where in lines if speed and speed < usual]
     return min(narrower, default=None)
 

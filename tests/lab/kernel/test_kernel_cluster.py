@@ -12,8 +12,8 @@ import psutil
 import pytest
 
 import priomon_sim as sim
-from priomon_results.comparison.agreement import compare_summaries
 from tests.lab.cli.test_cluster import has_live_rows
+from tests.support.comparisons import compare_summaries
 from tests.support.waiting import WAIT_SECONDS, until
 
 pytestmark = [pytest.mark.verify, pytest.mark.usefixtures("kernel_network")]

@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from priomon_results.comparison.agreement import ComparisonRow, compare_groups, compare_summaries
+from priomon_results.comparison.agreement import ComparisonRow, compare_groups
 from priomon_results.comparison.groups import (
     CompareError,
     check_comparable,
@@ -31,6 +31,7 @@ from priomon_results.plots.delivery import plot_priorities
 from priomon_results.plots.run import OVERLAYS, draw_comparison
 from priomon_results.schema import Run, RunRows
 from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, welch_p_value
+from tests.support.comparisons import compare_summaries
 
 MakeRun = Callable[..., RunRows]
 Groups = Mapping[str, Sequence[RunRows]]

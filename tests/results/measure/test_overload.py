@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from priomon_results.comparison.agreement import compare_groups, compare_summaries
+from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.runs import Comparison
 from priomon_results.overview.run import sentences
+from tests.support.comparisons import compare_summaries
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from pydantic import TypeAdapter, ValidationError
 
 from priomon_core.config import SECOND
-from priomon_sim.engine.workload import replay_note, replay_series, synthetic_series, true_values
+from priomon_sim.engine.workload import create_rows, replay_note, replay_series, synthetic_series
 from priomon_sim.inputs.trace import Trace
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.workload import MetricModel, Model, Series
@@ -68,7 +68,7 @@ def test_trace_replay_speed_follows_the_setting_and_is_reported(
     )
     scenario = load(file)
     assert scenario.workload is not None
-    values, step, notes = true_values(
+    values, step, notes, _ = create_rows(
         scenario, scenario.workload, scenario.enabled_metrics(), SECOND
     )
     assert [values[0][second * SECOND // step, 0] for second in range(6)] == steps

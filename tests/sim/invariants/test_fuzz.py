@@ -18,7 +18,6 @@ from priomon_sim.invariants.fuzz import (
     WARMUP_SECONDS,
     SeedResult,
     check_seed,
-    fuzz,
     parse_scenario,
     random_scenario,
     recovery_seconds,
@@ -29,7 +28,7 @@ from priomon_sim.invariants.fuzz import (
 from priomon_sim.runner.building.replicas import build_simulation, plan_cluster
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.faults import Fault
-from priomon_sim.workers.pools import WorkerDiedError
+from priomon_sim.workers.pools import WorkerDiedError, compute_all
 
 SEEDS = range(1, 61)
 SMALL = 12  # nodes; such scenarios run quickly
@@ -121,7 +120,7 @@ def test_small_generated_scenarios_violate_no_invariants(
 ) -> None:
     small = [seed for seed, data in scenarios.items() if data["nodes"] <= SMALL]
     assert len(small) >= 24
-    for outcome in fuzz(small[:count], 1):
+    for outcome in compute_all(check_seed, small[:count], 1):
         assert outcome.smallest is None, f"seed {outcome.seed}: {outcome.result}"
         assert outcome.result.converged_after is not None
 
@@ -209,12 +208,15 @@ def test_invalid_scenario_is_not_runnable(
 
 @pytest.mark.verify
 def test_parallel_results_equal_serial_ones() -> None:
-    assert sorted(fuzz([3, 6], 2), key=lambda one: one.seed) == [check_seed(3), check_seed(6)]
+    assert sorted(compute_all(check_seed, [3, 6], 2), key=lambda one: one.seed) == [
+        check_seed(3),
+        check_seed(6),
+    ]
 
 
 def test_dead_worker_is_reported() -> None:
     with pytest.raises(WorkerDiedError, match="fewer --jobs"):
-        list(fuzz([1, 2], 2, os._exit))
+        list(compute_all(os._exit, [1, 2], 2))
 
 
 def test_slow_network_scenarios_are_checked_for_false_deaths(scenarios):

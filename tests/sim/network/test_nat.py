@@ -60,7 +60,9 @@ def test_legacy_nodes_are_not_used_as_relays(older: str) -> None:
     driver, legacy = simulation.driver, simulation.plan.legacy_nodes
     driver.clock.run_to(scenario.duration)
     assert legacy and not any(
-        simulation.plan.nat_groups[node] for node in legacy if simulation.plan.nat_groups
+        simulation.plan.network.nat_groups[node]
+        for node in legacy
+        if simulation.plan.network.nat_groups
     )
     assert (driver.versions[driver.slots][:, driver.slots] > 0).all()
     assert [

@@ -56,7 +56,7 @@ def test_each_path_has_the_lines_and_firewalls_of_both_ends(seed: int) -> None:
         assert plan.network.allows(*pair) == links.can_connect(*pair) == is_open
         survival = 0.9 * np.prod([1 - line["loss"] for line in lines])
         assert links.routes.link_model(*pair).loss.usual == pytest.approx(1 - survival)
-    assert not plan.links, "nothing is stored by pair"
+    assert not plan.network.overrides, "nothing is stored by pair"
 
 
 @pytest.mark.parametrize(
@@ -76,7 +76,9 @@ def test_latency_shifts_every_quantile(latency: dict[str, Any], tmp_path: Path) 
 
     for share in (0.01, 0.5, 0.99):
         shifted = delay_quantile(plan.network.model((0, 1)).latency, share)
-        assert shifted - delay_quantile(plan.link.latency, share) == pytest.approx(80 * MS, abs=1)
+        assert shifted - delay_quantile(plan.network.default.latency, share) == pytest.approx(
+            80 * MS, abs=1
+        )
 
 
 def test_the_fast_path_treats_each_datagram_as_the_general_one_does() -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from priomon_node.settings.agent import load as load_agent
-from priomon_sim.experiments.outputs import write_scenario
+from priomon_sim.experiments.outputs import write_scenario, write_settings
 from priomon_sim.scenario.document import Scenario, load
 from priomon_sim.tune.report import agent_settings, write_agent_file
 
@@ -18,7 +18,7 @@ Make = Callable[..., Scenario]
 
 def test_written_scenario_has_comments_and_loads_unchanged(scenario: Make, tmp_path: Path) -> None:
     original = scenario("gossip.fanout=3", "metrics.cpu.silence=7 s", "detection.detector=swim")
-    write_scenario(original, tmp_path / "out.yaml", ["from somewhere", "met: all"])
+    write_settings(original.dump(), tmp_path / "out.yaml", ["from somewhere", "met: all"])
     assert (
         (tmp_path / "out.yaml")
         .read_text()

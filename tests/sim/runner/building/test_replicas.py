@@ -192,7 +192,9 @@ def test_links_use_the_configured_loss_bandwidth_duplication_and_reordering(
 
 def test_links_use_the_configured_burst_loss(build: Callable[..., ReplicaSimulation]) -> None:
     built = build("network.loss={kind: bursts, lasts: 1 s, apart: 4 s, heavy: 90%, usual: 1%}")
-    assert built.plan.link.loss == Loss(0.01, 0.9, 1_000 * MILLISECOND, 4_000 * MILLISECOND)
+    assert built.plan.network.default.loss == Loss(
+        0.01, 0.9, 1_000 * MILLISECOND, 4_000 * MILLISECOND
+    )
 
 
 def test_link_override_applies_to_one_direction(build: Callable[..., ReplicaSimulation]) -> None:
