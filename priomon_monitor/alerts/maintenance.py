@@ -7,7 +7,7 @@ whether a window is open, so maintenance begins on time even during a partition.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -178,11 +178,6 @@ def put_plans(config: Store, plans: Sequence[Plan], now: int, unix_now: float) -
         life = FOREVER if plan.cron else min(ceil(window.end - unix_now), MAX_LIFE_SECONDS)
         changes.append(Change(KEY_PREFIX + plan.id, _encode(plan), life))
     config.write(changes, now)
-
-
-def remove_plans(config: Store, plans: Iterable[Plan], now: int) -> None:
-    """Remove plans."""
-    config.remove([KEY_PREFIX + plan.id for plan in plans], now)
 
 
 def _encode(plan: Plan) -> str:

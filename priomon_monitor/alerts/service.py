@@ -75,8 +75,8 @@ class Alerting:
         self.shared_config = SharedConfig(agent, self.evaluator, self.dispatcher, keyring)
         self.watchdog = Watchdog(agent, self.evaluator, self.dispatcher, self.shared_config)
         self.evaluator.problem_sources.append(self.watchdog.warnings)
-        self.saved_backlogs: Backlogs | None = None
-        """The backlogs in the restored file, or None if there was no file."""
+        self.saved_backlogs: Backlogs = {}
+        """The backlogs in the restored file."""
         clock = wrong_clock.WrongClock(agent)
         self.own_problems.watch(CLOCK_WRONG, "clock", clock.find, wrong_clock.RECOVERY)
         self.state_file = SavedFile(ALERTS_FILE, self._content, self._change_mark)

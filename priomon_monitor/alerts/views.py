@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence, Set
 from operator import itemgetter
-from typing import NamedTuple
 
 from priomon_core.alerting.incidents import CUT_OFF
 from priomon_core.config import SECOND
@@ -162,10 +161,8 @@ def list_silences(agent: Agent, node: str | None = None) -> Json:
     silences = silences_in_effect(agent.node, now, unix_now)
     plans = list_plans(agent.node.stores.config, now)
     if node is not None:
-        tags: list[str] = []
-        for machine in collect_machines(agent).values():
-            if machine.name == node:
-                tags += machine.labels[1:]
+        machines = collect_machines(agent).values()
+        tags = [tag for each in machines if each.name == node for tag in each.labels[1:]]
         silences = [silence for silence in silences if silence.covers(node, tags)]
         plans = [plan for plan in plans if plan.silence.covers(node, tags)]
     planned = [
@@ -188,15 +185,8 @@ def list_silences(agent: Agent, node: str | None = None) -> Json:
     }
 
 
-class Typo(NamedTuple):
-    """A field of a silence that matches nothing, and the error message."""
-
-    field: str
-    message: str
-
-
-def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> Typo | None:
-    """Return the reason why a silence would match nothing, or None.
+def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> tuple[str, str] | None:
+    """Return the field of a silence that matches nothing and the error message, or None.
 
     A mistyped silence would let notifications through during maintenance. Patterns with wildcards
     are not checked.
@@ -209,9 +199,9 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> Typo
     cluster_wide |= _local_check_names(machines)
     if not matching and silence.nodes in cluster_wide:
         if silence.subject:
-            return Typo("subject", f"{silence.nodes} is not a machine; leave out {silence.subject}")
+            return "subject", f"{silence.nodes} is not a machine; leave out {silence.subject}"
     elif not matching and not is_pattern(silence.nodes):
-        return Typo("nodes", _describe_unknown_machine(silence.nodes, machines, cluster_wide))
+        return "nodes", _describe_unknown_machine(silence.nodes, machines, cluster_wide)
 
     if silence.subject and matching and not is_pattern(silence.subject):
         parts = _part_names(evaluator, matching)
@@ -221,10 +211,8 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> Typo
             else:
                 hint = "it reports no file systems, so silence the whole machine"
             if silence.subject.startswith("/"):
-                return Typo(
-                    "subject", f"{silence.nodes} has no file system at {silence.subject}; {hint}"
-                )
-            return Typo(
+                return "subject", f"{silence.nodes} has no file system at {silence.subject}; {hint}"
+            return (
                 "subject",
                 f"{silence.nodes} reports nothing called {silence.subject}; {hint}. The names of "
                 f"healthy containers, units and disks are not shared; for one of those, write "
@@ -236,8 +224,7 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> Typo
         if metric.alarm is not None:
             rule_names.append(alarm_name(metric.name))
     if silence.rule and silence.rule not in rule_names:
-        expected = f"one of {', '.join(rule_names)}"
-        return Typo("rule", f"there is no rule {silence.rule}; expected {expected}")
+        return "rule", f"there is no rule {silence.rule}; expected one of {', '.join(rule_names)}"
     return None
 
 

@@ -14,10 +14,10 @@ from priomon_monitor.checks.definitions import (
     parse_definition,
 )
 from priomon_monitor.checks.redacted import restore_secrets
+from priomon_monitor.configuration.names import suggest_or
 from priomon_node.agent import Agent
 from priomon_node.cluster.encrypted_table import EncryptedTable
 from priomon_node.network.keys import Keyring
-from priomon_node.settings.values import suggest_name
 
 REVISION_BYTES = 3
 # A stored check with headers or conditions can have its target under this key.
@@ -48,9 +48,7 @@ class CheckCatalog:
         """Return the check with this name. Raises `UnknownCheckError`."""
         if name in self.definitions:
             return self.definitions[name]
-        advice = "`priomon check list` shows all checks"
-        if suggestion := suggest_name(name, self.definitions):
-            advice = f"did you mean {suggestion}?"
+        advice = suggest_or(name, self.definitions, "`priomon check list` shows all checks")
         raise UnknownCheckError(f"there is no shared check named {name!r}; {advice}")
 
     def with_changes(self, name: str, changes: Mapping[str, Any]) -> CheckDefinition:

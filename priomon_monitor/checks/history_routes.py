@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
@@ -22,16 +23,14 @@ if TYPE_CHECKING:
     from priomon_node.agent import Agent
 
 
+@dataclass(frozen=True)
 class CheckHistoryApi:
     """The request handlers."""
 
-    def __init__(
-        self, agent: Agent, checks: CheckService, history: History | None, queries: MachineQueries
-    ) -> None:
-        self._agent = agent
-        self._checks = checks
-        self._history = history
-        self._queries = queries
+    agent: Agent
+    checks: CheckService
+    history: History | None
+    queries: MachineQueries
 
     @endpoint("GET /v1/checks/{name}/history")
     async def get_check_history(self, request: Request) -> Json:
@@ -41,11 +40,11 @@ class CheckHistoryApi:
         probing machines whose records are included in the highest response times.
         """
         name = request.path_params["name"]
-        rows = self._checks.rows()
+        rows = self.checks.rows()
         kinds = [subject_kind(row) for row in rows if (row["node"], row["name"]) == (None, name)]
-        period = read_period(request, self._agent.unix_time())
+        period = read_period(request, self.agent.unix_time())
         for kind in kinds or ("check", "heartbeat"):  # a removed one still has a history
-            result = await query_chart(self._history, subject_key(kind, name), request, period)
+            result = await query_chart(self.history, subject_key(kind, name), request, period)
             if kinds or result["metrics"] or result["events"]:
                 sources = await self._add_maxima(name, result, period)
                 return result | {
@@ -57,24 +56,24 @@ class CheckHistoryApi:
 
     async def _add_maxima(self, check: str, chart: Json, period: Period) -> list[str]:
         series = chart["metrics"].get(maxima.METRIC)
-        if series is None or check not in self._checks.catalog.definitions:
+        if series is None or check not in self.checks.catalog.definitions:
             return []
-        probing = {result["node"] for result in self._checks.row(check)["results"]}
+        probing = {result["node"] for result in self.checks.row(check)["results"]}
         known = [
-            self._agent.identity,
-            *(each for each in live_peers(self._agent) if not each.budget),
+            self.agent.identity,
+            *(each for each in live_peers(self.agent) if not each.budget),
         ]
         machines = [each.name for each in known if each.name in probing]
         return await maxima.add_maxima(
-            series, require_history(self._history), self._queries, machines, check, period
+            series, require_history(self.history), self.queries, machines, check, period
         )
 
     @endpoint("GET /v1/checks/{name}/maxima")
     async def get_check_maxima(self, request: Request) -> Json:
         """Return this machine's highest response times to an agent that draws a check's history."""
-        now = self._agent.unix_time()
+        now = self.agent.unix_time()
         period = read_period(request, now, latest=2 * now)  # the peer's clock may be ahead
         highest = await maxima.read_maxima(
-            require_history(self._history), request.path_params["name"], period
+            require_history(self.history), request.path_params["name"], period
         )
-        return {"node": self._agent.identity.name, "maxima": highest}
+        return {"node": self.agent.identity.name, "maxima": highest}

@@ -40,9 +40,6 @@ class CheckSection(Section[CheckDefinition]):
     def read(self) -> Iterable[CheckDefinition]:
         return self._catalog.definitions.values()
 
-    def name(self, item: CheckDefinition) -> str:
-        return item.name
-
     def parse(self, name: str, fields: Fields) -> CheckDefinition:
         return self._catalog.prepare(parse_definition(fields, name))
 

@@ -82,7 +82,7 @@ class CheckService:
             self._references,
             self._probe,
         )
-        self._scheduler = Scheduler(agent, self._probe, connectivity)
+        self.scheduler = Scheduler(agent, self._probe, connectivity)
         self._policy = policy
         self._run_probe = probe or partial(run_probe, fallback=self.address_of_member)
         self.trials = Trials(
@@ -96,7 +96,7 @@ class CheckService:
         self._published: object = None  # the inputs of the last `_publish`
         self._state_times = StateTimes()
         self._hosts = MemberHosts()
-        evaluator.muting.instruments.append(shared_check_instrument(self._scheduler))
+        evaluator.muting.instruments.append(shared_check_instrument(self.scheduler))
         evaluator.dependencies.sources.append(self._declare_dependencies)
         evaluator.dependencies.exists[CHECK] = self.catalog.exists
         departed = self._departed_ballots
@@ -111,11 +111,7 @@ class CheckService:
         """Apply a new value of the setting `check_networks`."""
         if policy != self._policy:
             self._policy = policy
-            self._scheduler.expedite_all()
-
-    async def run(self) -> None:
-        """Run the probes that `poll` has queued, until cancelled."""
-        await self._scheduler.run()
+            self.scheduler.expedite_all()
 
     def pop_slowest(self) -> Mapping[str, float]:
         """Return this machine's highest response time for each check since the last call."""
@@ -129,10 +125,10 @@ class CheckService:
         sees_majority = self._may_judge()
         self._publish()
         self.trials.poll()
-        self._scheduler.update(*self._read())
+        self.scheduler.update(*self._read())
         if sees_majority != self._saw_majority:
             self._saw_majority = sees_majority
-            self._scheduler.expedite_all()
+            self.scheduler.expedite_all()
 
     def _may_judge(self) -> bool:
         """Return whether this agent sees a majority, or has long enough been without one."""
@@ -142,7 +138,7 @@ class CheckService:
 
     def _publish(self) -> None:
         agent = self._agent
-        votes = self._scheduler.votes(self._hosts)
+        votes = self.scheduler.votes(self._hosts)
         generation = agent.identity.generation
         inputs = votes, generation, self._policy
         if inputs == self._published:
@@ -205,10 +201,6 @@ class CheckService:
         if result.cause is None:
             self._slowest[check.name] = max(result.seconds, self._slowest.get(check.name, 0.0))
         return result
-
-    def last_result(self, name: str) -> ProbeResult | None:
-        """Return the result of a check's latest probe, if the check is assigned to this machine."""
-        return self._scheduler.last_result(name)
 
     def address_of_member(self, name: str) -> str | None:
         """Return the IP address at which this agent reaches the member of this name, or None."""

@@ -40,7 +40,7 @@ async def start_checks(
     def apply_networks(settings: AgentSettings) -> None:
         checks.set_policy(NetworkPolicy(settings.check_networks))
 
-    lifecycle.tasks |= {"probes": checks.run, "gaps in the uptime": backfill.run}
+    lifecycle.tasks |= {"probes": checks.scheduler.run, "gaps in the uptime": backfill.run}
     lifecycle.periodic_checks |= {"shared checks": checks.poll, "uptime": recorder.poll}
     lifecycle.saved_files.append(checks.uptime.saved_file)
     lifecycle.reload_steps.append(ReloadStep(apply_networks, ("check_networks",)))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
@@ -20,27 +21,20 @@ SYNC_TIMEOUT_SECONDS = 30
 SYNC_POLL_SECONDS = 0.2
 
 
+@dataclass(frozen=True)
 class Completeness:
     """Tells whether an agent has received all of `configuration`, and can read it."""
 
-    def __init__(
-        self,
-        agent: Agent,
-        configuration: Configuration,
-        freshness: Freshness,
-        shared_state: SharedState,
-        state: StateDirectory,
-    ) -> None:
-        self._agent = agent
-        self._configuration = configuration
-        self._freshness = freshness
-        self._shared_state = shared_state
-        self._state = state
+    agent: Agent
+    configuration: Configuration
+    freshness: Freshness
+    shared_state: SharedState
+    state: StateDirectory
 
     @property
     def is_isolated(self) -> bool:
         """Whether the agent is cut off from most of the cluster."""
-        return self._freshness.isolated_since is not None
+        return self.freshness.isolated_since is not None
 
     async def wait_until_in_sync(self, is_patient: bool = True) -> str:
         """Wait until the agent has had the chance to receive the configuration, if `is_patient`.
@@ -49,7 +43,7 @@ class Completeness:
         """
         with suppress(TimeoutError):
             async with asyncio.timeout(SYNC_TIMEOUT_SECONDS if is_patient else 0):
-                while not self._freshness.is_in_sync(self._agent.now_ns()):
+                while not self.freshness.is_in_sync(self.agent.now_ns()):
                     await asyncio.sleep(SYNC_POLL_SECONDS)
                 return ""
         if self.is_isolated:
@@ -69,15 +63,15 @@ class Completeness:
         """Describe the parts of the configuration that the agent has, but cannot read."""
         counts = {
             entries.description: len(entries.unreadable())
-            for entries in self._shared_state.encrypted
+            for entries in self.shared_state.encrypted
         }
-        for section in self._configuration.plan().sections.values():
+        for section in self.configuration.plan().sections.values():
             counts |= section.count_unreadable()
         problems = [
             f"this agent cannot read {count} of the cluster's {description}"
             for description, count in counts.items()
             if count
         ]
-        if not self._state.is_intact(STORES["config"]):
+        if not self.state.is_intact(STORES["config"]):
             problems.append(f"the state file {STORES['config'].name} is damaged or unreadable")
         return [f"{problem}; see `priomon doctor`" for problem in problems]

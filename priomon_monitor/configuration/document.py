@@ -55,7 +55,7 @@ def _read_entry(plan: Plan, section: Section[Any], name: str, entry: object, pat
         return
     for key, value in fields.items():
         if warning := describe_ambiguity(key, value):
-            plan.warn(str(Problem((*path, key), warning)))
+            plan.warnings.append(str(Problem((*path, key), warning)))
     plan.put(section, item, path)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import Any
 
 from priomon_core.errors import FieldError, SettingError
@@ -12,7 +13,7 @@ from priomon_node.settings.fields import (
     declare,
     list_items,
 )
-from priomon_node.settings.values import RawValue, list_of
+from priomon_node.settings.values import RawValue, list_of, suggest_name
 
 MAX_NAME_BYTES = 63
 NAME_PATTERN = re.compile(r"\w[\w.-]*")
@@ -41,3 +42,9 @@ def _parse_dependencies(raw: RawValue) -> tuple[str, ...]:
         if not (isinstance(item.value, str) and item.value.strip().isprintable()):
             raise SettingError("expected names of machines, checks or heartbeats")
     return list_of(str)(raw)
+
+
+def suggest_or(name: str, known: Iterable[str], advice: str) -> str:
+    """Return "did you mean NAME?" if `name` looks like a typo, and otherwise `advice`."""
+    suggestion = suggest_name(name, known)
+    return f"did you mean {suggestion}?" if suggestion else advice

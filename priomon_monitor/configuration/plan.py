@@ -63,14 +63,11 @@ class Change(NamedTuple):
             {} if item is None else section.dump_redacted(item) for item in items
         )
         label = section.label(self.before if self.after is None else self.after)
+        action = "add" if self.before is None else "remove" if self.after is None else "change"
         return {
             "section": section.key,
             "item": f"{section.noun} {label}",
-            "action": "add"
-            if self.before is None
-            else "remove"
-            if self.after is None
-            else "change",
+            "action": action,
             "fields": {
                 key: {"before": shown_old.get(key), "after": shown_new.get(key)}
                 for key in section.fields
@@ -104,7 +101,7 @@ class Plan:
         """The items that the cluster will have."""
         self.listed: dict[tuple[str, str], Path] = {}
         """The place of each item that was given to `put`, by section and label."""
-        self._warnings: list[str] = []
+        self.warnings: list[str] = []
         self.problems: list[Problem] = []
         self._unreadable: list[tuple[Section[Any], str]] = []  # to be removed
 
@@ -115,7 +112,7 @@ class Plan:
         """Plan to add or replace an item."""
         label = section.label(item)
         if section.is_over(item):
-            self._warnings.append(f"the {section.noun} {label} is over, and was skipped")
+            self.warnings.append(f"the {section.noun} {label} is over, and was skipped")
             return
         if (section.key, label) in self.listed:
             self.report(path, f"found the {section.noun} {label} twice")
@@ -136,10 +133,6 @@ class Plan:
             note = Problem((), f"stopped reading after {MAX_PROBLEMS} mistakes")
             raise DocumentError([note, *self.problems])
         self.problems.append(Problem(path, message, error))
-
-    def warn(self, text: str) -> None:
-        """Record a warning for `find_warnings`."""
-        self._warnings.append(text)
 
     def validate(self) -> None:
         """Complete the plan. Raises a `DocumentError` with all mistakes."""
@@ -200,7 +193,7 @@ class Plan:
 
     def find_warnings(self) -> list[str]:
         """Return warnings about what may be a typo, or refer to a machine that has not joined."""
-        warnings = list(self._warnings)
+        warnings = list(self.warnings)
         machines = self._list_machines()
         labels = {label for each in machines.values() for label in each}
         names: set[str] = set()
@@ -238,7 +231,7 @@ class Plan:
             for error in self._list_conflicts(key, label, self.wanted):
                 # Two admins can create a conflict at the same time. Its items must stay editable.
                 if str(error) in map(str, self._list_conflicts(key, label, self.current)):
-                    self._warnings.append(str(Problem(path, _without_field(error))))
+                    self.warnings.append(str(Problem(path, _without_field(error))))
                 else:
                     self.report(path, _without_field(error), error)
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
@@ -16,11 +17,10 @@ from starlette.responses import JSONResponse, Response
 from priomon_monitor.configuration import ENCRYPTION_PURPOSE, FORMAT_VERSION
 from priomon_monitor.configuration.plan import DocumentError
 from priomon_monitor.configuration.service import Configuration
-from priomon_node.network.tokens import Permission
 from priomon_node.runtime.types import Json
 from priomon_node.settings.values import MAX_FILE_BYTES, truncate_problems
 from priomon_node.web.access import ADMIN_REQUIRED_ERROR
-from priomon_node.web.endpoints import endpoint, read_json_body
+from priomon_node.web.endpoints import endpoint, is_admin, read_json_body
 from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
@@ -30,18 +30,13 @@ if TYPE_CHECKING:
 MAX_DOCUMENT_BYTES = 2 * MAX_FILE_BYTES
 
 
+@dataclass(frozen=True)
 class ConfigurationApi:
     """The request handlers."""
 
-    def __init__(
-        self,
-        configuration: Configuration,
-        completeness: Completeness,
-        keyring: Callable[[], Keyring | None],
-    ) -> None:
-        self._configuration = configuration
-        self._completeness = completeness
-        self._keyring = keyring
+    configuration: Configuration
+    completeness: Completeness
+    keyring: Callable[[], Keyring | None]
 
     def register(self, registry: Registry) -> None:
         """Add the endpoints."""
@@ -52,7 +47,7 @@ class ConfigurationApi:
     async def export(self, request: Request) -> Json:
         """Return the configuration without secrets, and the reasons why it may be incomplete."""
         incomplete = await self._prepare_export(request)
-        document = self._configuration.export(with_secrets=False)
+        document = self.configuration.export(with_secrets=False)
         return {
             "version": FORMAT_VERSION,
             "configuration": document,
@@ -64,10 +59,10 @@ class ConfigurationApi:
     async def export_encrypted(self, request: Request) -> Json:
         """Return the configuration with its secrets, encrypted with the cluster key."""
         incomplete = await self._prepare_export(request)
-        keyring = self._keyring()
+        keyring = self.keyring()
         if keyring is None:
             raise HTTPException(409, "the cluster has no key, and so it has no secrets")
-        text = json.dumps(self._configuration.export(with_secrets=True))
+        text = json.dumps(self.configuration.export(with_secrets=True))
         encrypted = keyring.encrypt(text, ENCRYPTION_PURPOSE)
         return {"version": FORMAT_VERSION, "encrypted": encrypted, "incomplete": incomplete}
 
@@ -82,25 +77,25 @@ class ConfigurationApi:
                 "dry_run": bool(dry_run),
                 **others,
             } if not others:
-                await self._completeness.require_sync()
+                await self.completeness.require_sync()
             case _:
                 expected = '{"configuration": DOCUMENT, "prune": false, "dry_run": false}'
                 raise HTTPException(400, f"expected {expected}")
         try:
-            result = self._configuration.apply(document, prune, dry_run)
+            result = self.configuration.apply(document, prune, dry_run)
         except DocumentError as error:
             summary = "; ".join(truncate_problems(error.problems))
             problems = [{"path": path, "message": text} for path, text, _ in error.mistakes]
             return JSONResponse({"error": summary, "problems": problems}, 400)
-        result["warnings"] += self._completeness.find_unreadable()
+        result["warnings"] += self.completeness.find_unreadable()
         return result
 
     async def _prepare_export(self, request: Request) -> list[str]:
         """Return the reasons why this agent may lack a part of the configuration."""
-        if request.auth is not Permission.COMMAND:  # a check's URL may hold a token
+        if not is_admin(request):  # a check's URL may hold a token
             raise HTTPException(403, ADMIN_REQUIRED_ERROR)
         # The last machine of a cluster must still be able to export what it has.
-        is_patient = not self._completeness.is_isolated
-        problem = await self._completeness.wait_until_in_sync(is_patient)
-        unreadable = self._completeness.find_unreadable()
+        is_patient = not self.completeness.is_isolated
+        problem = await self.completeness.wait_until_in_sync(is_patient)
+        unreadable = self.completeness.find_unreadable()
         return [f"this agent {problem}", *unreadable] if problem else unreadable

@@ -61,9 +61,9 @@ class Section(ABC, Generic[Item]):
     def read(self) -> Iterable[Item]:
         """Return the items that the cluster has."""
 
-    @abstractmethod
-    def name(self, item: Item) -> str:
-        """Return the name under which a document lists an item."""
+    def name(self, item: Any) -> str:
+        """Return the name under which a document lists an item, by default its attribute `name`."""
+        return str(item.name)
 
     def label(self, item: Item) -> str:
         """Return the text that identifies an item. It is shown to users."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
@@ -29,11 +29,11 @@ from priomon_monitor.heartbeats.service import (
 )
 from priomon_node.client.peers import PeerClient
 from priomon_node.network.peers import live_peers
-from priomon_node.network.tokens import Permission
 from priomon_node.runtime.types import Json
 from priomon_node.web.access import ADMIN_REQUIRED_ERROR, PING_PREFIX
 from priomon_node.web.endpoints import (
     endpoint,
+    is_admin,
     read_json_body,
     read_unvalidated_json,
 )
@@ -48,31 +48,22 @@ if TYPE_CHECKING:
 
 MAX_PING_BODY_BYTES = 8 * MAX_OUTPUT_BYTES  # JSON takes up to six bytes for a byte of output
 MAX_FALLBACKS = 2
+MAX_RECENT_RUNS = 20  # of each job
 RESULTS = {START: "running", UNFINISHED: "unfinished", SUCCESS: "succeeded"}
 
 
+@dataclass(frozen=True)
 class HeartbeatsApi:
     """The request handlers for heartbeats."""
 
-    def __init__(
-        self,
-        agent: Agent,
-        service: HeartbeatService,
-        job_output: OutputExchange,
-        configuration: Configuration,
-        completeness: Completeness,
-        shared_state: SharedState,
-        peer_client: PeerClient,
-        page_url: Callable[[], str],
-    ) -> None:
-        self._agent = agent
-        self._service = service
-        self._job_output = job_output
-        self._configuration = configuration
-        self._completeness = completeness
-        self._shared_state = shared_state
-        self._peer_client = peer_client
-        self._page_url = page_url
+    agent: Agent
+    service: HeartbeatService
+    job_output: OutputExchange
+    configuration: Configuration
+    completeness: Completeness
+    shared_state: SharedState
+    peer_client: PeerClient
+    page_url: Callable[[], str]
 
     def register(self, registry: Registry) -> None:
         """Add the endpoints, and the other paths under which pings are accepted."""
@@ -83,7 +74,7 @@ class HeartbeatsApi:
         registry.metrics.append(self._list_series)
 
     def _list_series(self) -> Iterator[Family]:
-        service, unix_now = self._service, self._agent.unix_time()
+        service, unix_now = self.service, self.agent.unix_time()
         runs = {name: last_success(service.runs(job)) for name, job in service.heartbeats.items()}
         yield gauge(
             "priomon_heartbeat_last_success_timestamp_seconds",
@@ -94,7 +85,7 @@ class HeartbeatsApi:
     @endpoint("GET /v1/heartbeats")
     def list_heartbeats(self, request: Request) -> Json:
         """Return all heartbeats. Only admins get their ping URLs."""
-        heartbeats = self._service.heartbeats.values()
+        heartbeats = self.service.heartbeats.values()
         return {"heartbeats": [self._describe(request, each) for each in heartbeats]}
 
     @endpoint("POST /v1/heartbeats")
@@ -107,9 +98,9 @@ class HeartbeatsApi:
         fields = await read_json_body(request)
         may_replace = pop_flag(fields, "replace", default=True)
         fields["notify_output"] = fields.get("notify_output") or None  # "" and [] mean false
-        name = parse_heartbeat(fields, self._agent.unix_time()).name  # report mistakes at once
+        name = parse_heartbeat(fields, self.agent.unix_time()).name  # report mistakes at once
         await self._wait_until_in_sync()
-        previous = self._service.heartbeats.get(name)
+        previous = self.service.heartbeats.get(name)
         if previous is not None and not may_replace:
             return refuse_clash("name", f"a heartbeat named {name} exists", name)
         if previous is not None and fields.get("paused") is None:
@@ -121,42 +112,54 @@ class HeartbeatsApi:
         """Change some fields of a heartbeat: {"every": "2h"}. null resets a field."""
         changes = await read_json_body(request)
         await self._wait_until_in_sync()
-        heartbeat = self._service.get(request.path_params["name"])
-        fields = merge_changes(heartbeat, changes, self._agent.unix_time())
+        heartbeat = self.service.get(request.path_params["name"])
+        fields = merge_changes(heartbeat, changes, self.agent.unix_time())
         return self._save(request, heartbeat.name, fields)
 
     def _save(self, request: Request, name: str, fields: Json) -> Json:
-        heartbeat = self._service.prepare(name, fields, self._agent.unix_time())
-        plan = self._configuration.change("heartbeats", [heartbeat])
+        heartbeat = self.service.prepare(name, fields, self.agent.unix_time())
+        plan = self.configuration.change("heartbeats", [heartbeat])
         described = self._describe(request, heartbeat)
         return {"heartbeat": described, "fallbacks": self._find_fallbacks(), **plan.report_result()}
 
     @endpoint("GET /v1/heartbeats/{name}/runs")
     def list_runs(self, request: Request) -> Json:
         """Return a heartbeat and its runs, the latest first."""
-        heartbeat = self._service.get(request.path_params["name"])
-        runs = [describe_run(run, self._agent.unix_time()) for run in self._service.runs(heartbeat)]
+        heartbeat = self.service.get(request.path_params["name"])
+        runs = [describe_run(run, self.agent.unix_time()) for run in self.service.runs(heartbeat)]
         return {"heartbeat": self._describe(request, heartbeat), "runs": runs}
+
+    @endpoint("GET /v1/recent-runs")
+    def list_recent_runs(self, request: Request) -> Json:
+        """Return the last runs of each job, and the time at which the next one is due."""
+        service, now = self.service, self.agent.unix_time()
+        jobs = []
+        for name, heartbeat in service.heartbeats.items():
+            due_in = service.status(heartbeat).due_in_seconds
+            runs = [describe_run(run, now) for run in service.runs(heartbeat)[:MAX_RECENT_RUNS]]
+            due = None if due_in is None else round(now + due_in)
+            jobs.append({"name": name, "due": due, "runs": runs})
+        return {"jobs": jobs}
 
     @endpoint("GET /v1/heartbeats/{name}/runs/{run}/output")
     async def read_output(self, request: Request) -> Json:
         """Return the last lines of a failed run's output to an admin."""
-        if request.auth is not Permission.COMMAND:
+        if not is_admin(request):
             raise HTTPException(403, f"output may contain secrets, so {ADMIN_REQUIRED_ERROR}")
-        heartbeat = self._service.get(request.path_params["name"])
+        heartbeat = self.service.get(request.path_params["name"])
         run_id = request.path_params["run"]
-        run = next((run for run in self._service.runs(heartbeat) if run.id == run_id), None)
+        run = next((run for run in self.service.runs(heartbeat) if run.id == run_id), None)
         if run is None or not run.output_id:
             raise HTTPException(404, f"{heartbeat.name} has no run {run_id!r} with output")
         try:
-            return {"output": (await self._job_output.read(heartbeat, run)).splitlines()}
+            return {"output": (await self.job_output.read(heartbeat, run)).splitlines()}
         except OutputError as error:
             raise HTTPException(503, str(error)) from None
 
     @endpoint(f"GET {ENCRYPTED_PATH}/{{id}}")
     def read_encrypted_output(self, request: Request) -> Json:
         """Return output that this agent has to another agent, encrypted with the cluster's key."""
-        encrypted = self._job_output.encrypt(request.path_params["id"])
+        encrypted = self.job_output.encrypt(request.path_params["id"])
         if encrypted is None:
             raise HTTPException(404, "that agent no longer has it")
         return {"encrypted": encrypted}
@@ -165,15 +168,15 @@ class HeartbeatsApi:
     def remove_heartbeat(self, request: Request) -> Json:
         """Remove a heartbeat. Its URL stops working."""
         name = request.path_params["name"]
-        return remove_subject(self._configuration, self._agent, "heartbeats", name)
+        return remove_subject(self.configuration, self.agent, "heartbeats", name)
 
     @endpoint("POST /v1/heartbeats/{name}/pause")
     async def pause_heartbeat(self, request: Request) -> Json:
         """Pause a heartbeat, or resume it with {"paused": false}."""
         name = request.path_params["name"]
         paused = pop_flag(await read_json_body(request), "paused", default=True)
-        self._configuration.change("heartbeats", [replace(self._service.get(name), paused=paused)])
-        return {"heartbeat": self._describe(request, self._service.get(name))}
+        self.configuration.change("heartbeats", [replace(self.service.get(name), paused=paused)])
+        return {"heartbeat": self._describe(request, self.service.get(name))}
 
     @endpoint("POST /v1/heartbeats/{name}/ping")
     async def ping_by_name(self, request: Request) -> Json:
@@ -186,7 +189,7 @@ class HeartbeatsApi:
         details = self._read_details(
             request, str(body.get("output") or "").encode(errors="replace")
         )
-        return await self._record(self._service.get(request.path_params["name"]), event, details)
+        return await self._record(self.service.get(request.path_params["name"]), event, details)
 
     @endpoint(f"GET {PING_PREFIX}{{token:path}}")
     @endpoint(f"POST {PING_PREFIX}{{token:path}}")
@@ -208,34 +211,34 @@ class HeartbeatsApi:
         return PingDetails(
             request.query_params.get("rid", ""),
             ping_requests.read_seconds(request.query_params),
-            ping_requests.name_client(request, self._agent),
+            ping_requests.name_client(request, self.agent),
             output,
         )
 
     def _find_fallbacks(self) -> list[str]:
         """Return the URLs of other agents that jobs can ping, preferring the oldest members."""
-        agent, own_url = self._agent, self._page_url()
+        agent, own_url = self.agent, self.page_url()
         if not own_url:
             return []  # the other agents probably listen only on loopback too
         members = agent.registry.members
         peers = [peer for peer in live_peers(agent) if peer.name in members and not peer.budget]
         peers.sort(key=lambda peer: (members[peer.name].joined, peer.name))
-        urls = dict.fromkeys(map(self._peer_client.url_of, peers))
+        urls = dict.fromkeys(map(self.peer_client.url_of, peers))
         return [url for url in urls if url and url != own_url][:MAX_FALLBACKS]
 
     def _find_by_token(self, token: str) -> Heartbeat:
         """Return the heartbeat that has this token, or raise a 404 or 503."""
-        heartbeat = self._service.find_by_url(token)
+        heartbeat = self.service.find_by_url(token)
         if heartbeat is not None:
             return heartbeat
-        if not self._service.is_in_sync():
+        if not self.service.is_in_sync():
             reason = "this agent may not know all heartbeats yet; try again, or use another agent"
             raise HTTPException(503, reason)
         raise HTTPException(404, "no heartbeat has this URL; `priomon heartbeat list` shows them")
 
     async def _wait_until_in_sync(self) -> None:
         """Wait until the agent has had the chance to receive all heartbeats, or raise a 503."""
-        if problem := await self._completeness.wait_until_in_sync():
+        if problem := await self.completeness.wait_until_in_sync():
             raise HTTPException(
                 503,
                 f"nothing was changed: this agent {problem}, so it could replace the URL of a "
@@ -245,22 +248,22 @@ class HeartbeatsApi:
     async def _record(self, heartbeat: Heartbeat, event: str, details: PingDetails) -> Json:
         """Record a job's ping, send it to the other agents, and save it before responding."""
         try:
-            self._service.ping(heartbeat, event, details)
+            self.service.ping(heartbeat, event, details)
         except TooManyPingsError as error:
             headers = {"retry-after": str(PING_INTERVAL_SECONDS)}
             raise HTTPException(429, str(error), headers) from None
         # The reason for a failure is not for the holder of a token; it is in the agent's log.
-        if await self._shared_state.commit_pings() is not None:
+        if await self.shared_state.commit_pings() is not None:
             raise HTTPException(507, "the ping is in effect, but this machine could not save it")
-        return {"ok": True} if self._service.sees_majority() else {"ok": True, "is_cut_off": True}
+        return {"ok": True} if self.service.sees_majority() else {"ok": True, "is_cut_off": True}
 
     def _describe(self, request: Request, heartbeat: Heartbeat) -> Json:
-        row = self._service.row(heartbeat)
+        row = self.service.row(heartbeat)
         schedule = heartbeat.schedule
         path = url = None
-        if request.auth is Permission.COMMAND:
+        if is_admin(request):
             path = PING_PREFIX + heartbeat.token
-            if page_url := self._page_url():
+            if page_url := self.page_url():
                 url = page_url + path
         return {
             "name": heartbeat.name,
@@ -274,7 +277,7 @@ class HeartbeatsApi:
             "paused": heartbeat.paused,
             "state": row["state"],
             "reason": row["reason"],
-            "due_in_seconds": self._service.status(heartbeat).due_in_seconds,
+            "due_in_seconds": self.service.status(heartbeat).due_in_seconds,
             "ping_path": path,
             "ping_url": url,
         }

@@ -40,9 +40,6 @@ class HeartbeatSection(Section[Heartbeat]):
     def read(self) -> Iterable[Heartbeat]:
         return self._service.heartbeats.values()
 
-    def name(self, item: Heartbeat) -> str:
-        return item.name
-
     def parse(self, name: str, fields: Fields) -> Heartbeat:
         return self._service.prepare(name, fields, REFERENCE_UNIX_SECONDS)
 

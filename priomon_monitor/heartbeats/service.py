@@ -14,6 +14,7 @@ from priomon_core.config import SECOND
 from priomon_core.errors import FieldError, PriomonError, SettingError
 from priomon_core.state.identity import origin_key
 from priomon_monitor.checks.views import CheckView, check_view
+from priomon_monitor.configuration.names import suggest_or
 from priomon_monitor.heartbeats.definitions import KIND, Heartbeat, hash_token, parse_heartbeat
 from priomon_monitor.heartbeats.output import OutputStore, clean_output
 from priomon_monitor.heartbeats.pings import PingDetails, PingLog, Pings, run_limit
@@ -24,7 +25,6 @@ from priomon_node.agent import Agent
 from priomon_node.cluster.encrypted_table import EncryptedTable
 from priomon_node.network.keys import Keyring
 from priomon_node.runtime.redaction import HIDDEN
-from priomon_node.settings.values import suggest_name
 
 # Every ping is written to all disks of the cluster, so an agent limits them for each heartbeat.
 PING_BURST = 20
@@ -92,9 +92,7 @@ class HeartbeatService:
         """Return the heartbeat with this name. Raises `UnknownHeartbeatError`."""
         if name in self.heartbeats:
             return self.heartbeats[name]
-        advice = "`priomon heartbeat list` shows all heartbeats"
-        if suggestion := suggest_name(name, self.heartbeats):
-            advice = f"did you mean {suggestion}?"
+        advice = suggest_or(name, self.heartbeats, "`priomon heartbeat list` shows all heartbeats")
         raise UnknownHeartbeatError(f"there is no heartbeat named {name!r}; {advice}")
 
     def find_by_token(self, token: str) -> Heartbeat | None:

@@ -31,6 +31,7 @@ from priomon_core.config import SECOND
 from priomon_core.encoding import put_varint
 from priomon_core.errors import PriomonError
 from priomon_core.metrics import MAX_LEVEL, MAX_METRICS, Metric
+from priomon_core.shared.status import DECODE_ERRORS
 from priomon_node.cluster.readings import finite_value
 
 TICK_NS = SECOND // 10  # the age of a gossiped value is no more precise than this
@@ -293,14 +294,7 @@ def decode_metrics(text: str) -> tuple[Metric, ...]:
             )
             for name, unit, bound, scale, floor, signed in rows
         )
-    except (
-        ValueError,
-        TypeError,
-        AttributeError,
-        LookupError,
-        OverflowError,
-        RecursionError,
-    ) as error:
+    except DECODE_ERRORS as error:
         raise TrackError(f"invalid list of metrics: {error}") from None
 
 

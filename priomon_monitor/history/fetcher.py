@@ -44,7 +44,6 @@ class Fetched:
     """The outcome of fetching a period."""
 
     spans: int = 0
-    is_complete: bool = False  # whether it went back to the period's start, or the file is full
     gaps: list[Gap] = field(default_factory=list)  # in the peer's own history
 
 
@@ -93,9 +92,7 @@ class Fetcher:
             if is_first:
                 fetched.gaps = list(decode_gaps(response.get("gaps")))
                 await history.add([], decode_earlier_incidents(response, since))
-            if span is None:
-                return
-            if span.start + tier.span <= since:
+            if span is None or span.start + tier.span <= since:
                 break
             if node is not None:
                 span = select_node(span, node)
@@ -112,7 +109,6 @@ class Fetcher:
             before = span.start
             fetched.spans += 1
             await asyncio.sleep(REQUEST_PAUSE_SECONDS)
-        fetched.is_complete = True
 
     def _request_span(
         self, url: str, path: str, tier: Tier, before: float

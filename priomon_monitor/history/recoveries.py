@@ -37,9 +37,7 @@ class Recoveries:
         self._agent = agent
         self._ledger = ledger
         self._find_period = find_period
-        self._ended_at: dict[
-            str, int
-        ] = {}  # of the alerts that were resolved at the last look (ns)
+        self._ended_at: dict[str, int] = {}  # of the alerts resolved at the last look (ns)
 
     def find_end(self, incident: str) -> int | None:
         """Return the Unix time at which an open incident's condition ended, if it has."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from math import ceil
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -20,12 +21,14 @@ from priomon_node.web.endpoints import (
 from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
+    from priomon_monitor.history.incidents import IncidentLog
     from priomon_monitor.history.service import History
     from priomon_node.agent import Agent
 
 
 DAY_SECONDS = 86_400.0
 MAX_POINTS = 2000
+NO_HISTORY = "this agent keeps no history; set `state_dir`, and set `history` to a size"
 
 
 class Period(NamedTuple):
@@ -36,41 +39,39 @@ class Period(NamedTuple):
     points: int
 
 
+@dataclass(frozen=True)
 class HistoryApi:
     """The request handlers. `require_machine` raises a 404 for an unknown machine's name."""
 
-    def __init__(
-        self, agent: Agent, history: History | None, require_machine: Callable[[str], str]
-    ) -> None:
-        self._agent = agent
-        self._history = history
-        self._require_machine = require_machine
+    agent: Agent
+    history: History | None
+    require_machine: Callable[[str], str]
 
     def register(self, registry: Registry) -> None:
         """Add the endpoints, and the state of the history to the agent's status."""
         registry.endpoints.append(self)
-        history = self._history
+        history = self.history
         registry.status["history"] = lambda _: None if history is None else history.status()
 
     @endpoint("GET /v1/history/{name:machine}")
     async def get_node_history(self, request: Request) -> Json:
         """Return a node's history: ?seconds=3600&until=UNIX&points=300&metric=cpu."""
         result = await query_chart(
-            self._history,
+            self.history,
             request.path_params["name"],
             request,
-            read_period(request, self._agent.unix_time()),
+            read_period(request, self.agent.unix_time()),
         )
         # A removed machine still has a history, so the name is checked only if nothing was found.
         if not result["metrics"] and not result["events"]:
-            self._require_machine(request.path_params["name"])
+            self.require_machine(request.path_params["name"])
         return result
 
     @endpoint("GET /v1/happened")
     async def list_past_events(self, request: Request) -> Json:
         """Return the past events of all nodes: ?seconds=86400&until=UNIX."""
-        period = period_parameters(request, DAY_SECONDS, self._agent.unix_time())
-        return await require_history(self._history).events(*period)
+        period = period_parameters(request, DAY_SECONDS, self.agent.unix_time())
+        return await require_history(self.history).events(*period)
 
     @endpoint("GET /v1/history")
     async def export_history(self, request: Request) -> Json:
@@ -79,15 +80,35 @@ class HistoryApi:
         tier = tiers.get(request.query_params.get("tier", ""))
         if tier is None:
             raise HTTPException(400, f"tier: expected one of {', '.join(tiers)}")
-        now = self._agent.unix_time()
+        now = self.agent.unix_time()
         before = number_parameter(request, "before", now, 2 * now)
         incidents_before = 0.0
         if "incidents_before" in request.query_params:
             incidents_before = number_parameter(request, "incidents_before", now, 2 * now)
         node = request.query_params.get("node") or None
-        history = require_history(self._history)
+        history = require_history(self.history)
         try:
             return await history.export_span(tier, before, node, incidents_before)
+        except OSError as error:
+            raise HTTPException(503, str(error)) from None
+
+
+class IncidentsApi:
+    """The request handler for incidents."""
+
+    def __init__(self, agent: Agent, incidents: IncidentLog | None) -> None:
+        self._agent = agent
+        self._incidents = incidents
+
+    @endpoint("GET /v1/incidents")
+    async def list_incidents(self, request: Request) -> Json:
+        """Return open and past incidents: ?seconds=86400&until=UNIX&about=NAME."""
+        if self._incidents is None:
+            raise HTTPException(409, NO_HISTORY)
+        since, until = period_parameters(request, DAY_SECONDS, self._agent.unix_time())
+        about = request.query_params.get("about")
+        try:
+            return await self._incidents.query(since, until, about)
         except OSError as error:
             raise HTTPException(503, str(error)) from None
 
@@ -95,8 +116,7 @@ class HistoryApi:
 def require_history(history: History | None) -> History:
     """Return the agent's history. Raises a 409 if it keeps none."""
     if history is None:
-        advice = "set `state_dir`, and set `history` to a size"
-        raise HTTPException(409, f"this agent keeps no history; {advice}")
+        raise HTTPException(409, NO_HISTORY)
     return history
 
 

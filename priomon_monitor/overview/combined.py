@@ -1,6 +1,6 @@
 """The overview that the page and `priomon top` show: the machines, and the checks.
 
-This adds the following to the overview of `priomon_monitor.overview.machines.build_overview`:
+This adds the following to the overview of `priomon_monitor.overview.machines`:
 
 - `checks`: the rows of /v1/checks, problems first. A partial overview usually has `changed_checks`
   instead, or neither if no check has changed.

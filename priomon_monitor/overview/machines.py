@@ -1,4 +1,11 @@
-"""The summary of all machines that the web page and `priomon top` show, and its changes."""
+"""The summary of all machines that the web page and `priomon top` show, and its changes.
+
+- `headline`: one sentence on the cluster's health.
+- `notices`: the current problems, each with the `severity` "bad" or "warn".
+- `metrics`: {name, unit, bound, scale, floor, listed}. The `listed` ones get a column.
+- `nodes`: as in `describe_machine` but without generation and version, problems first. `values`
+  has [value, low, high] or None for each metric. `severity` is one of `SEVERITIES`.
+"""
 
 from __future__ import annotations
 
@@ -32,21 +39,6 @@ SIGNIFICANT_DIGITS = 5  # values in the overview are rounded to this precision
 SEVERITIES = ("bad", "warn", "fine", "gone")  # in the order in which machines are listed
 
 
-def build_overview(agent: Agent, notices: Sequence[Json], exempt: Container[str] = ()) -> Json:
-    """Return the summary of the cluster that the web page and `priomon top` show.
-
-    - `headline`: one sentence on the cluster's health.
-    - `notices`: the current problems, each with the `severity` "bad" or "warn".
-    - `metrics`: {name, unit, bound, scale, floor, listed}. The `listed` ones get a column.
-    - `nodes`: as in `describe_machine` but without generation and version, problems first. `values`
-      has [value, low, high] or None for each metric. `severity` is one of `SEVERITIES`.
-
-    `exempt` names the machines that are down but that no alert rule covers.
-    """
-    _, overview = OverviewTracker().changes_since(0, agent, notices, exempt)
-    return overview
-
-
 class _TrackedMachine(NamedTuple):
     machine: Machine
     severity: str
@@ -77,7 +69,8 @@ class OverviewTracker:
 
         A partial overview has only the changed `nodes`, no `metrics`, and `notices` only if they
         changed. The overview is complete if `revision` is 0, if a machine has disappeared since, or
-        if the list of metrics has changed.
+        if the list of metrics has changed. `exempt` names the machines that are down but that no
+        alert rule covers.
         """
         self._revision += 1
         self._machines = collect_machines(agent, self._machines)

@@ -6,6 +6,7 @@ The renaming is recorded like that of a machine, with the keys that the history 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.cluster import renames
@@ -23,30 +24,24 @@ if TYPE_CHECKING:
     from priomon_node.agent import Agent
 
 
+@dataclass(frozen=True)
 class CheckRenamer:
     """Renames the checks and heartbeats in `configuration`."""
 
-    def __init__(
-        self,
-        agent: Agent,
-        configuration: Configuration,
-        checks: CheckService,
-        heartbeats: HeartbeatService,
-    ) -> None:
-        self._agent = agent
-        self._configuration = configuration
-        self._checks = checks
-        self._heartbeats = heartbeats
+    agent: Agent
+    configuration: Configuration
+    checks: CheckService
+    heartbeats: HeartbeatService
 
     def exists(self, name: str) -> bool:
         """Return whether a check or heartbeat exists, even if this agent cannot read it."""
-        return self._checks.catalog.exists(name) or self._heartbeats.is_stored(name)
+        return self.checks.catalog.exists(name) or self.heartbeats.is_stored(name)
 
     def rename(self, old: str, new: str, unix_now: float, dry_run: bool) -> Renamed:
         """Rename a check or heartbeat, and all references to it. Raises `PriomonError`."""
         if self.exists(new):
             raise FieldError("new", f"there is a check or heartbeat named {new!r} already")
-        agent, configuration = self._agent, self._configuration
+        agent, configuration = self.agent, self.configuration
         plan = configuration.plan()
         section = _find_section(plan, old)
         renamed = section.parse(new, section.dump(plan.current[section.key][old]))
@@ -68,13 +63,13 @@ class CheckRenamer:
 
         The new ones then start without a past, and nothing is deleted. Raises `StoreFullError`.
         """
-        agent = self._agent
+        agent = self.agent
         config, now, unix_now = agent.node.stores.config, agent.now_ns(), agent.unix_time()
         for section, before, after in changes:
             if before is not None or section.noun not in KINDS:
                 continue
             name = section.name(after)
-            if self.exists(name) or not self._checks.uptime.has_record(name):
+            if self.exists(name) or not self.checks.uptime.has_record(name):
                 continue
             for kind in KINDS:
                 old, new = subject_key(kind, name), subject_key(kind, name + REMOVED_SUFFIX)
@@ -88,9 +83,9 @@ class CheckRenamer:
 
     def move_uptime(self, unix_now: float) -> None:
         """Give each check and heartbeat the uptime that this agent has under its former names."""
-        recorded = renames.list_renames(self._agent.node.stores.config, self._agent.now_ns())
-        names = [*self._checks.catalog.definitions, *self._heartbeats.heartbeats]
-        self._checks.uptime.follow_renames(Renames(recorded, names), unix_now)
+        recorded = renames.list_renames(self.agent.node.stores.config, self.agent.now_ns())
+        names = [*self.checks.catalog.definitions, *self.heartbeats.heartbeats]
+        self.checks.uptime.follow_renames(Renames(recorded, names), unix_now)
 
 
 def _find_section(plan: Plan, name: str) -> Section[Any]:

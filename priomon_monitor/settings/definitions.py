@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import SplitResult, urlsplit
 
 from priomon_core.errors import FieldError, SettingError
-from priomon_node.settings.values import suggest_name
+from priomon_monitor.configuration.names import suggest_or
 
 if TYPE_CHECKING:
     from priomon_core.shared.store import Store
@@ -85,9 +85,9 @@ def parse_cluster_setting(name: str, value: object) -> str:
     Line breaks become spaces, unless the setting has lines. Raises `FieldError`.
     """
     if name not in CLUSTER_SETTINGS:
-        advice = f"expected one of {', '.join(CLUSTER_SETTINGS)}"
-        if suggestion := suggest_name(name, CLUSTER_SETTINGS):
-            advice = f"did you mean {suggestion}?"
+        advice = suggest_or(
+            name, CLUSTER_SETTINGS, f"expected one of {', '.join(CLUSTER_SETTINGS)}"
+        )
         raise FieldError(name, f"there is no such cluster-wide setting; {advice}")
     if not isinstance(value, str | None):
         raise FieldError(name, f"expected text, found {value!r}")

@@ -7,9 +7,8 @@ from starlette.requests import Request
 from priomon_monitor.configuration.service import Configuration
 from priomon_monitor.settings.section import Setting
 from priomon_monitor.settings.store import ClusterSettings, redact_setting
-from priomon_node.network.tokens import Permission
 from priomon_node.runtime.types import Json
-from priomon_node.web.endpoints import endpoint, read_json_body
+from priomon_node.web.endpoints import endpoint, is_admin, read_json_body
 from priomon_node.web.registry import Registry
 
 
@@ -31,7 +30,7 @@ class SettingsApi:
         values = self._settings.read()
         return {
             "settings": {name: redact_setting(name, value) for name, value in values.items()},
-            "may_change": request.auth is Permission.COMMAND,
+            "may_change": is_admin(request),
         }
 
     @endpoint("POST /v1/settings")

@@ -48,9 +48,6 @@ class SettingSection(Section[Setting]):
         values = self._settings.read()
         return [Setting(name, value) for name, value in values.items() if value]
 
-    def name(self, item: Setting) -> str:
-        return item.name
-
     def dump_redacted(self, item: Setting) -> Fields:
         return {"value": redact_setting(*item)}
 

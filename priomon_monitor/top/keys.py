@@ -29,17 +29,8 @@ def handle_key(key: str, view: View, overview: Json, page: int) -> View:
 
     nodes = visible_nodes(overview, view)
     index = selected_index(nodes, view)
-    moves = {
-        "up": -1,
-        "down": 1,
-        "page up": -page,
-        "page down": page,
-        "home": -len(nodes),
-        "end": len(nodes),
-    }
-    if key in moves and nodes:
-        index = min(max(index + moves[key], 0), len(nodes) - 1)
-        return replace(view, selected=machine_id(nodes[index]))
+    if nodes and (moved := _move(key, index, len(nodes), page)) is not None:
+        return replace(view, selected=machine_id(nodes[moved]))
     match key:
         case "left":
             return _cycle_order(view, overview, -1)
@@ -60,18 +51,16 @@ def handle_key(key: str, view: View, overview: Json, page: int) -> View:
     return view
 
 
+def _move(key: str, index: int, count: int, page: int) -> int | None:
+    """Return the position in a list after a key press, or None if the key does not move."""
+    moves = {"up": -1, "down": 1, "page up": -page, "page down": page, "home": -count, "end": count}
+    return min(max(index + moves[key], 0), count - 1) if key in moves else None
+
+
 def _handle_checks_key(key: str, view: View, first: int, count: int) -> View:
     """Handle a key press on the checks screen. `first` is the index of the top visible check."""
-    moves = {
-        "up": -1,
-        "down": 1,
-        "page up": -CHECKS_PER_PAGE,
-        "page down": CHECKS_PER_PAGE,
-        "home": -count,
-        "end": count,
-    }
-    if key in moves:
-        return replace(view, first_check=min(max(first + moves[key], 0), count - 1))
+    if (moved := _move(key, first, count, CHECKS_PER_PAGE)) is not None:
+        return replace(view, first_check=moved)
     if key in ("escape", "c"):
         return replace(view, first_check=None)
     return replace(view, help=key == "?")

@@ -56,14 +56,15 @@ class ThisMachine:
             self._take_sample(now)
         values = self._samples[-1].values
         notices = [
-            self._notice(metric, value)
+            self._notice(metric, "bad", f"is at {value:.0f}%")
             for metric, value in values.items()
             if value is not None and _exceeds_threshold(metric, value)
         ]
-        severity = "bad" if notices else "fine"
-        if unmeasured := self._unmeasured_notices():
-            severity = "bad" if notices else "warn"
-            notices += unmeasured
+        notices += [
+            self._notice(metric.name, "warn", f"is not measured: {reason}")
+            for metric in BUILT_IN
+            if (reason := self._machine.missing.get(metric.name)) is not None
+        ]
         node: Json = {
             "name": self._name,
             "address": "",
@@ -72,7 +73,7 @@ class ThisMachine:
             "state_seconds": None,
             "age_seconds": None,
             "self": True,
-            "severity": severity,
+            "severity": notices[0]["severity"] if notices else "fine",
             "values": [None if value is None else [value] * 3 for value in values.values()],
         }
         return {
@@ -102,29 +103,14 @@ class ThisMachine:
         values = {metric.name: measured.get(metric.name) for metric in self._metrics}
         self._samples.append(_Sample(now, values))
 
-    def _notice(self, metric: str, value: float) -> Json:
+    def _notice(self, metric: str, severity: str, predicate: str) -> Json:
         return {
             "node": self._name,
-            "severity": "bad",
-            "text": f"{metric} is at {value:.0f}%",
+            "severity": severity,
+            "text": f"{metric} {predicate}",
             "since_seconds": 0.0,
             "metric": metric,
         }
-
-    def _unmeasured_notices(self) -> list[Json]:
-        """Return a notice with the reason for each built-in metric that cannot be measured."""
-        missing = self._machine.missing
-        return [
-            {
-                "node": self._name,
-                "severity": "warn",
-                "text": f"{metric.name} is not measured: {missing[metric.name]}",
-                "since_seconds": 0.0,
-                "metric": metric.name,
-            }
-            for metric in BUILT_IN
-            if metric.name in missing
-        ]
 
     def details(self, name: str, points: int) -> Details:
         """Return the last `points` samples and the file systems."""

@@ -286,7 +286,7 @@ class DemoCluster:
         """Generate the history, then update all machines every second."""
         if self.history is not None:
             self.replay_history(self.history)
-            self._program.monitor.alerting.evaluator.set_local_rules(
+            self._program.monitor.alerting.evaluator.rulebook.set_local(
                 [replace(rule, wait=0.0) for rule in RULES]
             )
         if self.content:

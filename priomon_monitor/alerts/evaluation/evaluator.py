@@ -126,14 +126,6 @@ class AlertEvaluator:
         """All rules in order of precedence: the cluster's, then this machine's."""
         return self.rulebook.rules
 
-    def set_local_rules(self, rules: Sequence[Rule]) -> None:
-        """Replace the rules from this machine's settings."""
-        self.rulebook.set_local(rules)
-
-    def set_shared_rules(self, rules: Sequence[Rule]) -> None:
-        """Replace the cluster-wide rules."""
-        self.rulebook.set_shared(rules)
-
     def add_source(self, source: AlertSource) -> None:
         """Let a feature raise alerts about its own subjects, such as checks."""
         self.observer.add(source)

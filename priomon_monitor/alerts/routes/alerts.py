@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
@@ -26,16 +27,14 @@ if TYPE_CHECKING:
     from priomon_node.agent import Agent
 
 
+@dataclass(frozen=True)
 class AlertsApi:
     """The request handlers."""
 
-    def __init__(
-        self, agent: Agent, evaluator: AlertEvaluator, dispatcher: Dispatcher, shared: SharedConfig
-    ) -> None:
-        self._agent = agent
-        self._evaluator = evaluator
-        self._dispatcher = dispatcher
-        self._shared = shared
+    agent: Agent
+    evaluator: AlertEvaluator
+    dispatcher: Dispatcher
+    shared: SharedConfig
 
     def register(self, registry: Registry) -> None:
         """Add the endpoints."""
@@ -46,9 +45,9 @@ class AlertsApi:
     def list_alerts(self, request: Request) -> Json:
         """Return the alerts, silences, channels and rules, and whether the caller is an admin."""
         return {
-            "alerts": views.list_alerts(self._agent, self._evaluator),
-            **views.list_silences(self._agent),
-            "channels": self._channels(request),
+            "alerts": views.list_alerts(self.agent, self.evaluator),
+            **views.list_silences(self.agent),
+            "channels": views.list_channels(self.dispatcher, self.shared, is_admin(request)),
             "rules": self._rules(),
             "may_change": is_admin(request),
         }
@@ -63,7 +62,7 @@ class AlertsApi:
         may_replace = pop_flag(body, "replace", default=True)
         match body:
             case {"remove": str(name)}:
-                self._shared.remove_rule(name, body.get("nodes", ()), body.get("subjects", ()))
+                self.shared.remove_rule(name, body.get("nodes", ()), body.get("subjects", ()))
                 return {"rules": self._rules(), "warnings": []}
             case {"rule": str()}:
                 return self._set_rule(body, may_replace)
@@ -72,13 +71,13 @@ class AlertsApi:
     def _set_rule(self, body: Json, may_replace: bool) -> Json | Response:
         """Add or change a rule. `replaced` in the answer has the values that it no longer has."""
         wanted = read_scope(body)
-        self._shared.apply()
+        self.shared.apply()
         before = self._find_rule(wanted)
         if before and not may_replace:
             reason = f"the rule {describe_scope(wanted)} exists; choose another name, or edit it"
             return refuse_clash("rule", reason, before)
         try:
-            warnings = self._shared.set_rule(body, inherits=may_replace)
+            warnings = self.shared.set_rule(body, inherits=may_replace)
         except FieldError:
             raise  # the response names the field
         except SettingsError as error:
@@ -89,11 +88,8 @@ class AlertsApi:
 
     def _find_rule(self, wanted: Rule) -> Json:
         """Return the row of the rule that is in effect for a scope, or {}."""
-        rows = zip(self._evaluator.rules, self._rules(), strict=True)
+        rows = zip(self.evaluator.rules, self._rules(), strict=True)
         return next((row for rule, row in rows if rule.scope == wanted.scope), {})
 
-    def _channels(self, request: Request) -> list[Json]:
-        return views.list_channels(self._dispatcher, self._shared, is_admin(request))
-
     def _rules(self) -> list[Json]:
-        return views.list_rules(self._agent, self._evaluator, self._shared)
+        return views.list_rules(self.agent, self.evaluator, self.shared)

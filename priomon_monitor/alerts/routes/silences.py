@@ -27,10 +27,9 @@ from priomon_monitor.alerts.silences import (
 )
 from priomon_monitor.configuration.edits import pop_flag, refuse_clash
 from priomon_monitor.configuration.service import Configuration
-from priomon_node.network.tokens import Permission
 from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import normalize_mount_point
-from priomon_node.web.endpoints import RejectedField, endpoint, read_json_body
+from priomon_node.web.endpoints import RejectedField, endpoint, is_admin, read_json_body
 from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
@@ -61,7 +60,7 @@ class SilencesApi:
     def list_silences(self, request: Request) -> Json:
         """Return all silences and plans, or with ?node=web-3 those that cover one node."""
         listed = views.list_silences(self._agent, request.query_params.get("node"))
-        return listed | {"may_change": request.auth is Permission.COMMAND}
+        return listed | {"may_change": is_admin(request)}
 
     @endpoint("POST /v1/silences")
     async def change_silence(self, request: Request) -> Json | Response:
@@ -113,7 +112,7 @@ class SilencesApi:
         """Validate silences, and return a plan for each. Without a schedule, it has no start."""
         for silence in silences:
             if typo := views.find_typo(self._agent, self._evaluator, silence):
-                raise RejectedField(404, typo.field, typo.message)
+                raise RejectedField(404, *typo)
             validate_silence(silence)
         if not any(schedule.values()):
             return list(map(Plan, silences))

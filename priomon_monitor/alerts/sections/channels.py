@@ -75,9 +75,6 @@ class ChannelSection(Section[NamedChannel]):
             for key, channel in shared.channels.items()
         ]
 
-    def name(self, item: NamedChannel) -> str:
-        return item.name
-
     def dump(self, item: NamedChannel) -> Fields:
         channel = item.channel
         hours = {"quiet_hours": str(channel.quiet_hours)} if channel.quiet_hours else {}

@@ -12,9 +12,9 @@ from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.service import ALERTS_FILE
 from priomon_monitor.alerts.silences import start_silence
-from priomon_monitor.overview.machines import build_overview
 from priomon_node.measure.system import Memory
 from tests.monitor.alerts.site import NAMES, QUICK, Site
+from tests.support.overview import build_overview
 from tests.support.programs import (
     FakeChannel,
 )

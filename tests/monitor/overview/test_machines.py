@@ -19,8 +19,9 @@ from priomon_core.metrics import ABSENT, BUILT_IN, GPU, LOAD, Metric
 from priomon_core.repair import Scuttlebutt
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
-from priomon_monitor.overview.machines import OverviewTracker, build_overview
+from priomon_monitor.overview.machines import OverviewTracker
 from priomon_node.cluster.views import explain_state
+from tests.support.overview import build_overview
 
 New = Callable[..., Any]
 

@@ -10,10 +10,10 @@ import priomon
 from priomon_core.metrics import BUILT_IN, LOAD, TEMPERATURE
 from priomon_core.state.description import THIS_RELEASE, format_description
 from priomon_core.state.identity import Address, Identity
-from priomon_monitor.overview.machines import build_overview
 from priomon_node.client.nodes import choose_node
 from tests.node.client.test_nodes import agent as agent
 from tests.support.agent_server import Service
+from tests.support.overview import build_overview
 
 DATABASE = {"role": "db", "rack": "3"}
 

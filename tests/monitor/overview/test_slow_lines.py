@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from priomon_core.config import SECOND
 from priomon_core.congestion.line_reports import LineStatus
-from priomon_monitor.overview.machines import build_overview
 from priomon_node.cluster.slow_lines import SlowLineNotices
 from tests.node.cluster.test_slow_lines import PI
 from tests.node.cluster.test_slow_lines import agent as agent
+from tests.support.overview import build_overview
 
 
 def test_slow_link_notice_is_shown_only_while_the_link_is_a_bottleneck(agent):
