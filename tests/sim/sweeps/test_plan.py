@@ -328,3 +328,13 @@ def test_latin_hypercube_samples_from_ranges_and_lists(plan_from: Any) -> None:
     plan = plan_from(f"  latin: {{points: 6, seed: 5, over: {over}}}\n")
     assert sorted(fanout for fanout, _ in values(plan)) == [1, 1, 2, 2, 3, 3]
     assert len({period for _, period in values(plan)}) == 6
+
+
+def test_omitted_setting_follows_the_rest_of_its_point(tmp_path):
+    (file := tmp_path / "it.yaml").write_text(
+        "nodes: 4\nduration: 5 s\n"
+        "sweep: {list: [{gossip.strategy: demon}, {gossip.strategy: rumor}, "
+        "{detection.detector: phi}]}"
+    )
+    detectors = [point.values["detection.detector"] for point in load_plan(file).points]
+    assert detectors == ["none", "swim", "phi"]
