@@ -56,7 +56,8 @@ from priomon_sim.user_code.saved import (
 )
 
 SCRIPTS = ("__main__", "__mp_main__")  # a worker process imports the script under the second name
-CONSTANTS = {type(None), bool, int, float, complex, str, bytes, object}
+# By ID, because a user's metaclass can make a class unhashable.
+CONSTANTS = {*map(id, (type(None), bool, int, float, complex, str, bytes, object))}
 NAMESPACES = (SimpleNamespace, Namespace, CellType)
 # These do not change, but can lead to objects that do.
 WRAPPERS = (
@@ -140,7 +141,7 @@ class Snapshot:
 
     def _follow(self, values: Iterable[Any], route: _Route) -> None:
         for value in values:
-            if type(value) not in CONSTANTS and id(value) not in self._seen:
+            if id(type(value)) not in CONSTANTS and id(value) not in self._seen:
                 self._seen[id(value)] = value
                 self._queue.append((value, route))
 
@@ -154,6 +155,8 @@ class Snapshot:
 
     def _visit(self, value: Any, route: _Route) -> None:
         match value:
+            case _ if type(type(value)).__hash__ is None:  # even `isinstance` fails for it
+                self.opaque.add(route.name)
             case ModuleType():
                 if value.__name__ not in self._modules:
                     self._libraries.append(value)

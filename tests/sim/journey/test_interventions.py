@@ -163,8 +163,8 @@ def test_two_faults_at_once_each_get_their_own_time():
 
 def test_higher_priority_removes_the_time_of_the_filter():
     def run(seed, priority):
-        steps = spike(60, "5 s", at="15.1 s"), spike(66)
-        metrics = {"memory": {"priority": priority, "bound": 2}}
+        steps = spike(60, "2 s", at="13.1 s"), spike(56)  # only a fluctuation is delayed
+        metrics = {"memory": {"priority": priority, "bound": 2, "filter": "weighted"}}
         return follow(*steps, of="a", metrics=metrics, duration="90 s", seed=seed)
 
     check_saving(
