@@ -11,7 +11,9 @@ import sys
 from collections.abc import Iterable
 from contextlib import closing, suppress
 from http import HTTPStatus
+from ipaddress import IPv4Address
 from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
 
 import click
 
@@ -20,9 +22,7 @@ from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import local_address_of
 from priomon_node.cli import systemd
 from priomon_node.cli.passwords import is_unlogged_terminal, password_rows
-from priomon_node.cli.root_services import (
-    ROOT_SERVICE_FLAGS,
-)
+from priomon_node.cli.root_services import ROOT_SERVICE_FLAGS
 from priomon_node.cli.saved_options import format_options, load_options
 from priomon_node.cluster.logins import LINK_SECONDS
 from priomon_node.features import has_page
@@ -68,7 +68,8 @@ def format_greeting(
             table.append(local_row)
         elif http.host in ("0.0.0.0", "::"):
             table.append(local_row)
-            table.append(("From elsewhere", f"{scheme}://{Address(host, http.port)}{link}", ""))
+            url = f"{scheme}://{Address(host, http.port)}{link}"
+            table.append(("From elsewhere", describe_remote_access(url), ""))
         else:  # the agent listens at this one address, so localhost would not work
             table.append((http_label, f"{scheme}://{http}{link}", ""))
         if link:
@@ -91,6 +92,15 @@ def format_greeting(
     return "\n".join([*lines, ""])
 
 
+def describe_remote_access(url: str) -> str:
+    """Return a URL of the page, or a tunnel if a login there would cross the internet in clear."""
+    parts = urlsplit(url)
+    with suppress(ValueError):
+        if parts.scheme == "http" and IPv4Address(parts.hostname).is_global:
+            return f"run `ssh -L {parts.port}:localhost:{parts.port} {parts.hostname}` first"
+    return url
+
+
 def url_scheme(settings: AgentSettings) -> str:
     return "http" if settings.http_tls_certificate is None else "https"
 
@@ -100,18 +110,17 @@ def local_client(settings: AgentSettings) -> Client:
 
     With TLS, the client trusts only the agent's own certificate file.
     """
+    from priomon_node.client.credentials import create_own_client
     from priomon_node.client.http_client import Client
 
     assert settings.http is not None
     host = "127.0.0.1" if settings.http.host in ("0.0.0.0", "::") else settings.http.host
-    keyring = _load_keyring(settings)
-    return Client(
-        f"{url_scheme(settings)}://{Address(host, settings.http.port)}",
-        find_token(os.environ),
-        settings.http_tls_certificate,
-        any_name=True,
-        local_token=derive_local_token(keyring.keys[0]) if keyring else None,
-    )
+    url = f"{url_scheme(settings)}://{Address(host, settings.http.port)}"
+    keyring, token = _load_keyring(settings), find_token(os.environ)
+    if keyring and settings.http_tls_certificate is None:
+        return create_own_client(url, keyring.keys[0], settings.key_file, token)
+    local_token = derive_local_token(keyring.keys[0]) if keyring else None
+    return Client(url, token, settings.http_tls_certificate, any_name=True, local_token=local_token)
 
 
 def _load_keyring(settings: AgentSettings) -> Keyring | None:

@@ -138,7 +138,7 @@ def join(
 
     def save() -> None:
         _save_cluster(key_file, cluster, () if is_second_agent(file, flags) else cluster.settings)
-        if keeps_running:
+        if not service:
             remember_options(file, flags)
 
     if keeps_running:

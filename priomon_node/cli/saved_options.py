@@ -16,7 +16,7 @@ from typing import Any
 
 from priomon_core.errors import PriomonError
 from priomon_node.settings.agent import FILE_ONLY, READERS
-from priomon_node.settings.default_paths import AgentPaths
+from priomon_node.settings.default_paths import AgentPaths, find_agent_paths
 from priomon_node.settings.values import RawValue, SettingWarning
 from priomon_node.state.directory import Stored, replace_file, unchanged
 
@@ -40,8 +40,11 @@ OPTIONS = Stored("options.json", _parse, (unchanged,))
 
 def is_second_agent(file: Path | None, flags: Mapping[str, object]) -> bool:
     """Return whether an agent is given both a state directory and a gossip port of its own."""
-    has_own_port = flags.get("bind") or file or os.environ.get("PRIOMON_BIND")
-    return bool(flags.get("state_dir") and has_own_port)
+    if not (flags.get("state_dir") and (flags.get("bind") or file or os.getenv("PRIOMON_BIND"))):
+        return False
+    paths = find_agent_paths(os.environ)
+    first = Path(paths.read_saved_option("state_dir") or paths.state)
+    return Path(str(flags["state_dir"])).expanduser().resolve() != first.resolve()
 
 
 def options_to_save(file: Path | None, flags: Mapping[str, object]) -> dict[str, str]:

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from errno import EADDRINUSE
 from pathlib import Path
-from typing import cast
+from typing import TYPE_CHECKING, cast
 
 import click
 
@@ -66,6 +66,9 @@ from priomon_node.settings.agent import READERS, AgentSettings
 from priomon_node.settings.default_paths import find_agent_paths, paths_for_user
 from priomon_node.settings.values import collect_warnings
 from priomon_node.state.directory import PEERS
+
+if TYPE_CHECKING:
+    from priomon_node.run import Program
 
 SERVICE_OPTION = click.Option(
     ["--service"], is_flag=True, help="Install or upgrade a systemd or launchd service."
@@ -185,15 +188,19 @@ def start_agent(
     adopt_sudo_user_cluster()
     settings = load_or_exit(settings_loader(file, flags))  # reload: files may have been copied
     ensure_key(settings)
-    scope, flags = flags.get("scope"), remember_options(file, flags)
     if service:
         # The unit sets PRIOMON_SCOPE, which would override the saved option.
-        _start_service(settings, file, flags | {"scope": scope}, root_services)
-    else:
-        from priomon_node.measure.samples import add_detected_metrics
+        flags = remember_options(file, flags) | {"scope": flags.get("scope")}
+        _start_service(settings, file, flags, root_services)
+        return
+    from priomon_node.measure.samples import add_detected_metrics
 
-        load = settings_loader(file, flags)
-        serve(lambda: add_detected_metrics(load()), ready=print_greeting)
+    def ready(program: Program) -> None:
+        nonlocal flags
+        flags = remember_options(file, flags)  # no sooner, or a mistake would break later starts
+        print_greeting(program)
+
+    serve(lambda: add_detected_metrics(settings_loader(file, flags)()), ready=ready)
 
 
 def _start_service(

@@ -4,19 +4,23 @@ A token file, or a key file that the user names, is meant for the given URL. A k
 found on this machine is not, because the URL may be a mistake. Its password goes only to a server
 that has proved itself, with the cluster's certificate or with one that the system trusts.
 
-This machine's own agent gets the local token instead, which is useless on other machines. That
-needs no TLS, so it also works while the key file is newer than the agent's keys.
+This machine's own agent gets the local token instead, which is useless on other machines. If the
+right user listens at its port, that needs no TLS, so it also works with an agent of 0.13.0, and
+while the key file is newer than the agent's keys.
 """
 
 from __future__ import annotations
 
 import os
-from contextlib import suppress
+from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
+from socket import socket
+from urllib.parse import urlsplit
 
 from priomon_core.errors import PriomonError
 from priomon_node.client import http_client
-from priomon_node.network.keys import Keyring
+from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import (
     Permission,
     derive_local_token,
@@ -24,7 +28,11 @@ from priomon_node.network.tokens import (
     find_token,
     load_local_keys,
 )
-from priomon_node.settings.default_paths import configured_agent_url
+from priomon_node.platform import tcp
+from priomon_node.settings.default_paths import configured_agent_url, find_agent_paths
+from priomon_node.settings.values import is_loopback
+
+DYNAMIC_USERS = range(61184, 65520)  # the IDs that systemd gives to services, such as the agent's
 
 
 def create_client(
@@ -47,10 +55,46 @@ def create_client(
     if url.startswith("https:"):
         return http_client.Client(url, password, ca_file, local_token=local_token)
     if _is_own_agent(url):
-        return http_client.Client(url, password if named else None, local_token=local_token)
+        if named:
+            return http_client.Client(url, password, local_token=local_token)
+        return create_own_client(
+            url, key, find_agent_paths(os.environ).resolve_key_file(os.environ)
+        )
+    if not named and _is_open_agent(url):
+        return http_client.Client(url)
     return http_client.Client(
         url, password, local_token=local_token, key=key, may_fall_back=bool(named)
     )
+
+
+def create_own_client(
+    url: str, key: Key, key_file: Path | None, token: str | None = None
+) -> http_client.Client:
+    """Return a client for this machine's agent at an http:// URL."""
+    is_trusted = partial(_is_trusted, key_file)
+    return http_client.Client(
+        url, token, local_token=derive_local_token(key), key=key, is_trusted=is_trusted
+    )
+
+
+def _is_trusted(key_file: Path | None, connection: socket) -> bool:
+    """Return whether a server is local, and run by root, a service, us or the key's owner."""
+    host, port, *_ = connection.getpeername()
+    if not (is_loopback(host) or host == connection.getsockname()[0]):
+        return False
+    users = tcp.find_listening_users(port)
+    if users is None:
+        return True
+    trusted = {0, os.geteuid(), *([key_file.stat().st_uid] if key_file else [])}
+    return bool(users) and all(user in trusted or user in DYNAMIC_USERS for user in users)
+
+
+def _is_open_agent(url: str) -> bool:
+    """Return whether an agent without a key, which can prove nothing, runs at a loopback URL."""
+    if is_loopback(urlsplit(url).hostname or ""):
+        with suppress(PriomonError), closing(http_client.Client(url)) as client:
+            return bool(client.request("GET", "/v1/status", "keys"))
+    return False
 
 
 def _is_own_agent(url: str) -> bool:

@@ -169,7 +169,8 @@ class AccessMiddleware:
             return HTTPException(403, CROSS_SITE_ERROR)
         if path.startswith(PUBLIC_PREFIXES):
             return None
-        if has_tokens and self._tokens.are_derived and _is_plain_from_internet(request):
+        is_program = not self._tokens.are_derived and path != LOGIN_PATH and _bearer_token(request)
+        if has_tokens and not is_program and _is_plain_from_internet(request):
             return HTTPException(403, PLAIN_HTTP_ERROR)
         if path == LOGIN_PATH:
             return None

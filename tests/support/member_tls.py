@@ -10,6 +10,7 @@ from starlette.responses import JSONResponse
 from starlette.routing import Route
 
 from priomon_node.client.credentials import create_client
+from priomon_node.client.headers import LOCAL_TOKEN_HEADER
 from priomon_node.client.peers import PeerClient
 from priomon_node.network.keys import Keyring
 from priomon_node.network.tokens import Permission, Tokens
@@ -21,6 +22,10 @@ from tests.support.waiting import WAIT_SECONDS
 
 def answer(request):
     request.reply(200, b'{"ok": true}')
+
+
+def has_credentials(request):
+    return any(name in request.headers for name in ("authorization", LOCAL_TOKEN_HEADER))
 
 
 def tokens_of(*keys):

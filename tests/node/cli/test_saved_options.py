@@ -63,6 +63,27 @@ def test_second_agent_neither_reads_nor_changes_saved_options(config, tmp_path):
     assert load_up_settings(None, NO_FLAGS)[0].name == "first"
 
 
+def test_first_agent_keeps_its_options_when_two_of_them_are_repeated(config, tmp_path):
+    both = {"state_dir": str(tmp_path / "data"), "bind": "127.0.0.1:7950"}
+    for name, value in (both | {"http": "127.0.0.1"}).items():
+        up.remember_options(None, NO_FLAGS | {name: value})
+    assert load_up_settings(None, NO_FLAGS | both)[0].http.host == "127.0.0.1"
+
+
+@pytest.mark.verify
+def test_options_of_a_failed_start_are_not_saved(config, tmp_path):
+    options = ["--bind", f"127.0.0.1:{free_port()}", "--http", f"127.0.0.1:{free_port()}"]
+    result = subprocess.run(
+        [sys.executable, "-m", "priomon_node", "up", *options, "--http-token-file", "missing"],
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        timeout=WAIT_SECONDS,
+    )
+    assert "cannot read the token file" in result.stderr
+    assert not (config / "options.json").exists()
+
+
 def test_every_option_but_secrets_is_saved_until_it_is_forgotten(config, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     given = {"http": "127.0.0.1:8000", "period": "5", "key_file": "my.key", "state_dir": "data"}

@@ -70,6 +70,11 @@ def test_terminal_shows_a_link_that_logs_in(program: Any, greet: Greet) -> None:
     assert program.logins.use_link(re.search(r"localhost:7947/login\?code=(\w+)", greet())[1])
 
 
+def test_public_address_gets_a_tunnel_instead_of_a_link_that_would_be_refused() -> None:
+    shown = greeting.format_greeting("up", "192.88.99.2", Address("0.0.0.0", 7947), "/login", [])
+    assert "ssh -L 7947:localhost:7947 192.88.99.2" in shown and "//192.88.99.2" not in shown
+
+
 def test_page_url_uses_https_with_a_certificate(program: Any, greet: Greet) -> None:
     program.settings = AgentSettings(http_tls_certificate=Path("page.pem"))
     shown = greet()

@@ -1,6 +1,9 @@
 """Tests which servers commands and peers trust with their credentials."""
 
+import os
+import socket
 import ssl
+import sys
 from contextlib import closing
 
 import pytest
@@ -10,9 +13,15 @@ from priomon_node.client.http_client import Client, UntrustedError
 from priomon_node.network import member_tls
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
-from priomon_node.platform import trust
+from priomon_node.platform import tcp, trust
 from priomon_node.web.tls import Certificate
-from tests.support.member_tls import agent_with, answer, ask_as_command, ask_as_peer
+from tests.support.member_tls import (
+    agent_with,
+    answer,
+    ask_as_command,
+    ask_as_peer,
+    has_credentials,
+)
 from tests.support.secret_files import write_secret
 from tests.support.sites import Site, write_certificate
 
@@ -57,12 +66,12 @@ def test_certificate_is_loaded_from_a_file_on_windows(monkeypatch):
 
 @pytest.mark.parametrize("ask", [ask_as_command, lambda url: ask_as_peer(url, OLD)])
 @pytest.mark.parametrize("has_certificate", [False, True])
-def test_other_server_is_sent_nothing(tmp_path, local_key, ask, has_certificate):
+def test_other_server_is_sent_no_secret(tmp_path, local_key, ask, has_certificate):
     write_certificate(tmp_path / "own", host=member_tls.server_name(OLD))
     with Site(answer, tmp_path / "own" if has_certificate else None) as site:
         with pytest.raises(UntrustedError, match="has not proved"):
             ask(site.url.replace("https", "http"))
-        assert site.requests == []
+        assert not any(map(has_credentials, site.requests))
 
 
 def test_agent_of_another_cluster_is_sent_nothing(local_key):
@@ -76,6 +85,34 @@ def test_command_uses_tls_with_any_agent_but_its_own(local_key, monkeypatch):
         monkeypatch.setenv("PRIOMON_HTTP", url.removeprefix("http://"))
         received = ask_as_command(url)
     assert LOCAL_TOKEN_HEADER in received and "authorization" not in received
+
+
+@pytest.mark.parametrize("users", [{12345}, {0, 12345}, set()])
+def test_another_user_at_the_own_port_must_prove_itself(local_key, monkeypatch, users):
+    monkeypatch.setattr(tcp, "find_listening_users", lambda port: users)
+    with Site(answer) as site:
+        monkeypatch.setenv("PRIOMON_HTTP", site.url.removeprefix("http://"))
+        with pytest.raises(UntrustedError):
+            ask_as_command(site.url)
+        assert site.requests == []
+    with agent_with(OLD) as url:
+        monkeypatch.setenv("PRIOMON_HTTP", url.removeprefix("http://"))
+        assert ask_as_command(url)["ok"]
+
+
+def test_linux_tells_who_listens_at_a_port():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
+        assert tcp.find_listening_users(port) == (
+            {os.geteuid()} if sys.platform == "linux" else None
+        )
+    assert not tcp.find_listening_users(port)
+
+
+def test_user_with_a_key_reaches_a_local_agent_without_one(local_key):
+    with Site(lambda request: request.reply(200, b'{"ok": true, "keys": []}')) as site:
+        assert ask_as_command(site.url)["ok"]
+        assert not any(map(has_credentials, site.requests))
 
 
 def test_named_key_file_reaches_any_server_and_prefers_tls(tmp_path):
