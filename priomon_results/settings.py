@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import reduce
+from operator import getitem
 from typing import Any
 
 
@@ -13,3 +15,11 @@ def flatten_settings(settings: Mapping[str, Any], prefix: str = "") -> Iterator[
             yield from flatten_settings(value, f"{prefix}{key}.")
         else:
             yield prefix + key, value
+
+
+def read_setting(settings: Any, *path: str | int) -> Any:
+    """Return the value at a path in settings that may be invalid, or None if there is none."""
+    try:
+        return reduce(getitem, path, settings)
+    except (LookupError, TypeError):
+        return None

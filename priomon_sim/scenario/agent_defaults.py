@@ -10,6 +10,7 @@ from typing import Any
 from priomon_core.alarm_checks import MEAN_METRICS
 from priomon_core.config import DetectionSettings
 from priomon_core.metrics import MEMORY, NETWORK, STORAGE
+from priomon_results.settings import read_setting
 from priomon_sim.scenario.gossip import Gossip
 from priomon_sim.scenario.workload import Synthetic
 
@@ -20,7 +21,7 @@ SYNTHETIC_STEP = "1 s"
 
 def add_defaults(given: dict[str, Any]) -> dict[str, Any]:
     """Return a scenario's settings, which may be invalid, with the agents' for the omitted keys."""
-    strategy = _look_up(given, "gossip", "strategy")
+    strategy = read_setting(given, "gossip", "strategy")
     if given.get("defaults") == "simulator":
         return given
     if isinstance(strategy, str) and Gossip.model_construct(strategy=strategy).level != "replica":
@@ -51,14 +52,14 @@ def find_undelayed_metrics(given: dict[str, Any]) -> list[str]:
         name
         for name, defaults in _choose_metric_defaults(given).items()
         if "filter" in defaults
-        and any(_look_up(owner, "metrics", name, "priority") == "low" for owner in owners)
-        and _look_up(given, "metrics", name, "filter") is None
+        and any(read_setting(owner, "metrics", name, "priority") == "low" for owner in owners)
+        and read_setting(given, "metrics", name, "filter") is None
     ]
 
 
 def _choose_metric_defaults(given: dict[str, Any]) -> dict[str, Any]:
     metrics: dict[str, Any] = {name: {"average": True} for name in MEAN_METRICS}
-    if _look_up(given, "metrics", NETWORK.name, "scale") != "linear":
+    if read_setting(given, "metrics", NETWORK.name, "scale") != "linear":
         metrics[NETWORK.name]["lasting_error"] = NETWORK_LASTING_ERROR
     if "filter" not in given:
         metrics |= {name: {"filter": "bounded"} for name in WATCHED_METRICS}
@@ -67,16 +68,10 @@ def _choose_metric_defaults(given: dict[str, Any]) -> dict[str, Any]:
 
 def _choose_workload_defaults(given: Any) -> dict[str, Any]:
     """Give a workload a speed of its own, because real machines do not follow the period."""
-    if _look_up(given, "workload") is None:
+    if read_setting(given, "workload") is None:
         return {}
-    is_trace = _look_up(given, "workload", "kind") == "trace"
+    is_trace = read_setting(given, "workload", "kind") == "trace"
     return {"workload": {"every": "recorded" if is_trace else SYNTHETIC_STEP}}
-
-
-def _look_up(value: Any, *keys: str) -> Any:
-    for key in keys:
-        value = value.get(key) if isinstance(value, dict) else None
-    return value
 
 
 def _merge(defaults: dict[str, Any], given: dict[str, Any]) -> dict[str, Any]:

@@ -16,6 +16,7 @@ from typing import Any
 
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import did_you_mean
+from priomon_results.settings import read_setting
 from priomon_sim.planning.plan import find_idle_settings
 from priomon_sim.scenario.error_messages import list_groups
 from priomon_sim.scenario.errors import Problem
@@ -113,9 +114,4 @@ def _to_path(setting: str) -> YamlPath:
 
 def _is_as_written(source: Source, path: YamlPath) -> bool:
     """Return whether no override has changed a setting."""
-
-    def look_up(settings: dict[str, Any] | None) -> Any:
-        with suppress(LookupError, TypeError):
-            return Source(settings or {}).value_at(path)
-
-    return bool(look_up(source.written) == look_up(source.data))
+    return bool(read_setting(source.written, *path) == read_setting(source.data, *path))
