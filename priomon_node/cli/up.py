@@ -62,7 +62,7 @@ from priomon_node.network.keys import Key, write_key
 from priomon_node.platform import IS_WINDOWS
 from priomon_node.platform.files import sudo_user_home
 from priomon_node.platform.processes import is_root
-from priomon_node.settings.agent import READERS, AgentSettings
+from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.default_paths import find_agent_paths, paths_for_user
 from priomon_node.settings.values import collect_warnings
 from priomon_node.state.directory import PEERS
@@ -159,7 +159,7 @@ def down() -> None:
 
 def _delete_invitations() -> None:
     """End the invitations of an agent that is not running. Raises `click.ClickException`."""
-    file, flags = _keep_service_options(None, dict.fromkeys(READERS))
+    file, flags = _keep_service_options(None, {"state_dir": None})
     state_dir = find_agent_paths(os.environ).state
     with suppress(PriomonError):  # a mistake in the settings must not keep the service installed
         state_dir = collect_warnings(settings_loader(file, flags), warn).state_dir or state_dir
