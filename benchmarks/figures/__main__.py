@@ -133,12 +133,8 @@ GROUPS: dict[str, dict[str, Part]] = {
     "costs": {
         "large-runs": table_from("large_runs"),
         "plain-python": table_from("simulator.plain_python"),
-        "against-simpy": table_from("simulator.against_simpy"),
         "agent-size": table_from("agent.agent_size"),
         "large-agent": table_from("agent.large_agent"),
-        "open-alerts": table_from("alerts.open_alerts"),
-        "threshold-alerts": table_from("alerts.threshold_alerts"),
-        "checks": table_from("alerts.shared_checks"),
     },
     "screenshots": {
         "page": script("tools.draw_page"),

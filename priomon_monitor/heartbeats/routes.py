@@ -1,4 +1,4 @@
-"""The endpoints for heartbeats and their pings; see docs/reference/heartbeat-pings.md."""
+"""The endpoints for heartbeats and their pings; see docs/guides/heartbeats.md."""
 
 from __future__ import annotations
 

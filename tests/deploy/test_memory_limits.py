@@ -13,7 +13,7 @@ ROOT = Path(__file__).parents[2]
     ["priomon_node/priomon.service", "deploy/swarm/stack.yml", "deploy/kubernetes/daemonset.yaml"],
 )
 def test_limit_is_a_third_above_the_measured_peak(file):
-    page = (ROOT / "docs/reference/agent-performance.md").read_text("utf-8")
+    page = (ROOT / "results/performance.md").read_text("utf-8")
     peak = max(map(int, re.findall(r"(\d+) MB", re.search("memory peaked at.*", page)[0])))
     agent = (ROOT / file).read_text("utf-8").split(" containers:")[-1]  # without init containers
     limit = re.search(r"(?:MemoryMax=|limits: \{memory: )(\d+)M", agent)
