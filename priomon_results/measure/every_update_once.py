@@ -17,6 +17,7 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
+from priomon_core.config import UDP_IPV4_HEADERS
 from priomon_core.encoding import NEGATIVE_FLAG
 from priomon_core.metrics import Metric
 from priomon_results.measure.staleness import Publications
@@ -25,10 +26,9 @@ BLOCK_VERSIONS = 512  # are sized at a time, to bound the memory of a long run
 ORIGIN_BYTES = 1  # identifies the next origin in a sorted sequence
 AGE_BYTES = 1
 MAX_PAYLOAD_BYTES = 1200
-UDP_IPV4_HEADER_BYTES = 28
 PUSH_HEADER_BYTES = 17  # the smallest header of a push message
 # Bytes on the wire per byte of updates, in a full datagram.
-WIRE_OVERHEAD_FACTOR = (MAX_PAYLOAD_BYTES + UDP_IPV4_HEADER_BYTES) / (
+WIRE_OVERHEAD_FACTOR = (MAX_PAYLOAD_BYTES + UDP_IPV4_HEADERS) / (
     MAX_PAYLOAD_BYTES - PUSH_HEADER_BYTES
 )
 

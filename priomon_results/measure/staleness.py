@@ -90,17 +90,14 @@ class Distributions:
     - `within_bound`: the number of pairs whose error is within the metric's error bound.
     - `beyond_by_filter`: the number of values that are beyond their bound, and would be even if
       every update had arrived.
-    - `lag_by_observer`: each observer's mean lag. It is valid only for a single snapshot.
     """
 
-    coverage: float = 0.0
     lag: Histogram = field(default_factory=Histogram)
     lag_by_priority: dict[Priority, Histogram] = field(default_factory=dict)
     age: Histogram = field(default_factory=Histogram)
     error_in_bounds: list[Histogram] = field(default_factory=list)
     settled_error: list[Histogram] = field(default_factory=list)
     error_in_units: list[Histogram] = field(default_factory=list)
-    lag_by_observer: NDArray[np.float64] | float = 0.0
     within_bound: list[int] = field(default_factory=list)
     beyond_by_filter: int = 0
 
@@ -127,11 +124,7 @@ class Distributions:
             histogram.compact()
 
     def add(self, later: Distributions) -> None:
-        """Merge the distributions of a `later` interval into this object.
-
-        The coverage (the share of node pairs that know each other) is replaced, not merged.
-        """
-        self.coverage = later.coverage
+        """Merge the distributions of a `later` interval into this object."""
         self.lag.merge(later.lag)
         for priority, lag in later.lag_by_priority.items():
             self.lag_by_priority.setdefault(priority, Histogram()).merge(lag)
@@ -345,31 +338,16 @@ class Staleness:
         weights = np.vstack([measure.weights[part] for measure in measures])
         histograms = iter(Histogram.of_rows(values, weights))
         result = Distributions(
-            coverage=float(self.coverage[end - 1]),
             error_in_bounds=[next(histograms) for _ in self._metrics],
             settled_error=[next(histograms) for _ in self._metrics],
             error_in_units=[next(histograms) for _ in self._metrics],
             lag=next(histograms),
             lag_by_priority=dict(zip(self._lag_by_priority, histograms, strict=True)),
-            lag_by_observer=self.lag_by_observer[end - 1].copy(),
             within_bound=self._within_bound[part].sum(axis=1).tolist(),
             beyond_by_filter=int(self._beyond_by_filter[part].sum()),
         )
         result.age.add(self._age.values[part], self._age.weights[part])
         return result
-
-
-def measure_staleness(
-    versions: Versions,
-    publications: Publications,
-    truth: NDArray[np.float64],
-    metrics: Sequence[Metric],
-    now: int,
-) -> Distributions:
-    """Return the `Staleness` of a single snapshot at `now` (ns). `truth` has the latest samples."""
-    views = Views(np.array([now]), versions[None], publications.newest[None], truth[None])
-    priorities = np.tile([metric.priority for metric in metrics], (len(versions), 1))
-    return Staleness(views, publications, metrics, priorities).combine(0, 1)
 
 
 def to_positions(metric: Metric, values: NDArray[np.float64]) -> NDArray[np.float64]:

@@ -142,15 +142,6 @@ class Histogram:
         """The total weight of all values."""
         return int(self._counts.sum())
 
-    @property
-    def mean(self) -> float:
-        """The mean, which may be up to 2% too high, or NaN if the histogram is empty."""
-        filled, counts = self._filled()
-        if not len(filled):
-            return math.nan
-        values = np.fmin(_UPPER_EDGES[filled], self.maximum)
-        return float(np.average(values, weights=counts))
-
     def quantile(self, share: float) -> float:
         """Return a quantile (up to 2% too high, capped at the maximum), or NaN if empty."""
         return self.quantiles(share)[0]

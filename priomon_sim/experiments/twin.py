@@ -44,7 +44,7 @@ from priomon_results.measure.traffic_cut import (
 from priomon_results.measure.warmup import MAX_WARMUP_ROUNDS
 from priomon_results.store import Store, Tables
 from priomon_sim.host.garbage import gc_disabled, watch_for_garbage
-from priomon_sim.host.progress import wait_progress
+from priomon_sim.host.progress import progress_bar
 from priomon_sim.host.resources import HAS_FORK, available_memory, usable_cores
 from priomon_sim.runner.building.replicas import ReplicaSimulation, Series, estimate_process_memory
 from priomon_sim.runner.interfaces import Prober, RunObserver, Simulation
@@ -120,7 +120,7 @@ class Twin(RunObserver):
         if self._fork is None or self._result is not None:
             return
         try:
-            with wait_progress(f"{self._scenario.name} without the filter", self._quiet):
+            with progress_bar(f"{self._scenario.name} without the filter", self._quiet):
                 self._result = self._fork.wait()
         except PriomonError as error:
             self._result = str(error)

@@ -39,7 +39,7 @@ def sweep_progress(
     """Show a progress bar for a batch of runs, and yield the callback that updates it."""
     if not quiet:
         warn_if_not_compiled(scenario)
-    with _progress_bar(name, quiet) as update:
+    with progress_bar(name, quiet) as update:
 
         def show(counts: RunCounts) -> None:
             failed = f" ({counts.failed:,} failed)" if counts.failed else ""
@@ -66,7 +66,7 @@ def run_progress(
         warn_if_not_compiled(scenario)
     label = f"{scenario.name} (seed {scenario.seed}) {doing}".rstrip()
     duration = scenario.duration / 1e9
-    with _progress_bar(f"{label}: creating {scenario.nodes:,} nodes", quiet) as update:
+    with progress_bar(f"{label}: creating {scenario.nodes:,} nodes", quiet) as update:
 
         def show(now: int) -> None:
             update(
@@ -77,13 +77,6 @@ def run_progress(
             )
 
         yield show
-
-
-@contextmanager
-def wait_progress(label: str, quiet: bool) -> Iterator[None]:
-    """Show a pulsing bar while waiting for something whose progress is unknown."""
-    with _progress_bar(label, quiet):
-        yield
 
 
 def print_notes(notes: Iterable[str], quiet: bool = False) -> None:
@@ -101,7 +94,7 @@ def compile_progress(quiet: bool) -> Iterator[Callable[[int, int], None]]:
     """
     label = "compiling the simulator"
     last_line = monotonic()
-    with _progress_bar(label, quiet) as update:
+    with progress_bar(label, quiet) as update:
 
         def show(done: int, total: int) -> None:
             nonlocal last_line
@@ -115,7 +108,7 @@ def compile_progress(quiet: bool) -> Iterator[Callable[[int, int], None]]:
 
 
 @contextmanager
-def _progress_bar(label: str, quiet: bool) -> Iterator[Callable[..., None]]:
+def progress_bar(label: str, quiet: bool) -> Iterator[Callable[..., None]]:
     """Show a bar that pulses until its total is known, and yield the function that updates it."""
     if quiet or not sys.stderr.isatty():
         yield lambda **fields: None

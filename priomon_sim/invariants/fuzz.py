@@ -226,12 +226,8 @@ def random_scenario(seed: int) -> ScenarioData:
             }
         ]
     data = _make_runnable(data)
-    return {
-        **data,
-        "duration": _duration(
-            WARMUP_SECONDS + fault_seconds + recovery_seconds(parse_scenario(data))
-        ),
-    }
+    seconds = WARMUP_SECONDS + fault_seconds + recovery_seconds(parse_scenario(data))
+    return {**data, "duration": _duration(seconds)}
 
 
 def _slow_line_scenario(seed: int) -> ScenarioData:
@@ -356,10 +352,8 @@ def _with_default_protocol(seed: int, random: Random, **settings: Any) -> Scenar
         "measure": {"every": "1 s"},
         **settings,
     }
-    return {
-        **data,
-        "duration": _duration(2 * SLOW_LINE_SECONDS + recovery_seconds(parse_scenario(data))),
-    }
+    seconds = 2 * SLOW_LINE_SECONDS + recovery_seconds(parse_scenario(data))
+    return {**data, "duration": _duration(seconds)}
 
 
 def recovery_seconds(scenario: Scenario) -> float:
@@ -501,9 +495,7 @@ def _random_fault(random: Random, fault_seconds: float) -> ScenarioData:
                 "blocked": _duration(random.choice([0.3, 2.0, 8.0])),
                 "running": _duration(random.choice([0.3, 2.0])),
             }
-        case "pause":
-            return fault | {"lasts": lasts}
-        case "partition":
+        case "pause" | "partition":
             return fault | {"lasts": lasts}
         case "one-way":
             return fault | {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from priomon_sim.faults.actions import Action, StopNode
@@ -46,20 +46,18 @@ class Departures:
 
     def summarise(self, now: int) -> list[dict[str, float]]:
         """Return the entry `churn` of the summary of a run that has reached `now` (ns)."""
-        return [
-            {
-                "fault": index,
-                "departures": found,
-                "per_minute": found / minutes,
-                "steady_per_minute": expected / minutes,
-            }
-            for index, found, expected, minutes in self._count(now)
-        ]
-
-    def _count(self, now: int) -> Iterator[tuple[int, int, float, float]]:
-        """Yield each churn's index, its real and expected departures, and its minutes so far."""
+        results = []
         for index, (fault, nodes, down) in self._starts.items():
             elapsed = min(now - fault.at, fault.lasts or now)
             if elapsed > 0:
-                stops = self._streamed[index] + bisect_right(self._planned[index], now)
-                yield index, stops - down, fault.steady_rate(nodes) * elapsed, elapsed / 60e9
+                found = self._streamed[index] + bisect_right(self._planned[index], now) - down
+                minutes = elapsed / 60e9
+                results.append(
+                    {
+                        "fault": index,
+                        "departures": found,
+                        "per_minute": found / minutes,
+                        "steady_per_minute": fault.steady_rate(nodes) * elapsed / minutes,
+                    }
+                )
+        return results

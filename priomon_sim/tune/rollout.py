@@ -38,7 +38,7 @@ def _find_shared_changes(before: Metric, after: Metric) -> dict[str, Any]:
 
 def find_machine_changes(before: Scenario, after: Scenario) -> dict[str, Any]:
     """Return the changed agent settings that `priomon apply` cannot set, by their dotted paths."""
-    old, new = _list_machine_settings(before), _list_machine_settings(after)
+    old, new = list_machine_settings(before), list_machine_settings(after)
     changes = {path: value for path, value in new.items() if value != old.get(path)}
     if "period" in changes and new["sample_every"] != new["period"]:
         changes["sample_every"] = new["sample_every"]  # it would follow the period
@@ -75,7 +75,8 @@ def _dump_metric(metric: Metric) -> dict[str, Any]:
     return values | {"priority": metric.priority.name.lower()}
 
 
-def _list_machine_settings(scenario: Scenario) -> dict[str, Any]:
+def list_machine_settings(scenario: Scenario) -> dict[str, Any]:
+    """Return the agent settings that `priomon apply` cannot set, by their dotted paths."""
     gossip, detection = scenario.gossip, scenario.detection
     settings = {
         "period": gossip.period / SECOND,

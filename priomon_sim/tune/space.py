@@ -72,11 +72,8 @@ class SearchSpace:
     @property
     def paths(self) -> tuple[str, ...]:
         """The paths of all settings that the search can change."""
-        paths: list[str] = []
-        for axis in self.axes:
-            for settings in axis.choices.values():
-                paths += settings
-        return tuple(dict.fromkeys(paths))
+        choices = (settings for axis in self.axes for settings in axis.choices.values())
+        return tuple(dict.fromkeys(path for settings in choices for path in settings))
 
     def candidate(self, **choices: Any) -> Candidate:
         """Return the candidate with the given choices, and the original ones on other axes."""
@@ -124,7 +121,7 @@ def make_search_space(
     scenario: Scenario,
     goals: Sequence[Goal],
     fixed_axes: Collection[str],
-    objective: Measure | None = None,
+    objective: Measure,
 ) -> SearchSpace:
     """Build the search space for the goals, without `fixed_axes` and without invalid choices.
 
@@ -193,10 +190,10 @@ def _classify_true_measures(scenario: Scenario) -> tuple[set[str], set[str]]:
 
 
 def _make_metric_axes(
-    scenario: Scenario, goals: Sequence[Goal], objective: Measure | None
+    scenario: Scenario, goals: Sequence[Goal], objective: Measure
 ) -> Iterator[Axis]:
     true_errors, relative_to_bound = _classify_true_measures(scenario)
-    judged = {goal.measure.name for goal in goals} | ({objective.name} if objective else set())
+    judged = {goal.measure.name for goal in goals} | {objective.name}
     other_goals = [
         each for each in goals if each.measure.name not in true_errors | relative_to_bound
     ]
@@ -204,7 +201,7 @@ def _make_metric_axes(
     # A wider bound would raise the accuracy without improving any value.
     widest = 1.0 if judged & relative_to_bound else FACTORS[-1]
     factors = [factor for factor in _bound_factors(goals) if factor <= widest]
-    if objective and objective.name in true_errors:
+    if objective.name in true_errors:
         factors = sorted({*factors, *(factor for factor in FACTORS if factor < 1)})
 
     def bounds_axis(name: str, metrics: Sequence[Metric]) -> Axis:

@@ -119,10 +119,6 @@ class Snapshot:
                 self._visit(*self._queue.popleft())
         self._restored += [SavedLibrary(library, self._assigned) for library in self._libraries]
 
-    def find_changes(self) -> set[str]:
-        """Return the variables that have changed, or whose changes cannot be seen."""
-        return self.iterators.union(*(x.find_changes() for x in self._restored + self._watched))
-
     def restore(self) -> Changes:
         """Undo what can be undone. If anything has changed, the next run needs a new snapshot."""
         changed = {saved: names for saved in self._restored if (names := saved.find_changes())}

@@ -102,8 +102,8 @@ class EventDispatcher:
         return fault_rows(self.applied, self._generations.names)
 
     def count_faults(self) -> int:
-        """Return the number of faults that have started so far."""
-        return count_faults(self.applied)
+        """Return the number of faults that have started. A two-way partition counts once."""
+        return len(distinct_faults(self.applied))
 
     def _dispatch_actions(self, now: int, observers_of: ObserversOf) -> None:
         while self._next_action < len(self._actions):
@@ -188,11 +188,6 @@ def fault_rows(actions: Sequence[TimedAction], names: Sequence[str]) -> list[Fau
         (number, fault.start, fault.end, fault.kind, _describe_targets(fault.action, names))
         for number, fault in enumerate(fault_intervals(actions))
     ]
-
-
-def count_faults(actions: Sequence[TimedAction]) -> int:
-    """Return the number of faults. The two directions of a partition count as one."""
-    return len(distinct_faults(actions))
 
 
 def _describe_targets(action: StartingAction, names: Sequence[str]) -> str:

@@ -10,7 +10,6 @@ A process is a generator function that takes an environment and a `Cluster`:
 from __future__ import annotations
 
 import math
-from abc import ABC, abstractmethod
 from bisect import insort
 from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass
@@ -117,18 +116,20 @@ class Processes(RunObserver):
             env.process(generator)
 
 
-class BaseCluster(ABC):
+class BaseCluster:
     """A handle with which a process inspects the cluster and injects faults.
 
     Specify a node by its name, or as a vertex of the graph. Invalid arguments raise `SettingError`.
     """
 
-    def __init__(self, simulation: Simulation, names: Sequence[str]) -> None:
+    def __init__(self, simulation: Simulation, prober: Prober, names: Sequence[str]) -> None:
         self.clock: Clock = simulation.driver.clock
         self._scenario = simulation.scenario
         self._running = simulation.driver.running
         self._measures = simulation.driver.measures
         self._protocol_state = simulation.driver.protocol_state
+        self._apply_to_nodes = simulation.driver.apply
+        self._note_fault = prober.note_fault
         self._names = names
         self._indexes = {}
         if not isinstance(names, NumberedNames):
@@ -141,9 +142,10 @@ class BaseCluster(ABC):
             if isinstance(action, StartNode | StopNode | PauseNode)
         }
 
-    @abstractmethod
     def _apply(self, action: Action) -> None:
         """Apply a fault action now, and log it."""
+        self._apply_to_nodes(action)
+        self._note_fault(action)
 
     @property
     def nodes(self) -> list[str]:
@@ -266,7 +268,7 @@ class Cluster(BaseCluster):
     """The handle of a cluster whose nodes have replicas."""
 
     def __init__(self, simulation: ReplicaSimulation, prober: ReplicaProber, restarts: int) -> None:
-        super().__init__(simulation, simulation.driver.generations.names)
+        super().__init__(simulation, prober, simulation.driver.generations.names)
         self._simulation = simulation
         self._driver = simulation.driver
         self._prober = prober
@@ -315,22 +317,18 @@ class Cluster(BaseCluster):
             self._prober.observer.windows.note_fault(self._driver.now)
 
     def _apply(self, action: Action) -> None:
-        """Apply a fault action now, and log the action for the fault table and the replay."""
-        now = self._driver.now
-        insort(
-            self._simulation.plan.timeline.actions, (now, action), key=lambda planned: planned[0]
-        )
-        self._driver.apply(action)
-        self._prober.note_fault(action)
+        """Also add the action to the timeline, for the fault table and the replay."""
+        actions = self._simulation.plan.timeline.actions
+        insort(actions, (self._driver.now, action), key=lambda planned: planned[0])
+        super()._apply(action)
 
 
 class LeanCluster(BaseCluster):
     """The handle of a cluster without replicas. It allows any number of restarts."""
 
     def __init__(self, simulation: LeanSimulation, prober: Prober) -> None:
-        super().__init__(simulation, simulation.plan.names)
+        super().__init__(simulation, prober, simulation.plan.names)
         self._simulation = simulation
-        self._prober = prober
 
     def measured(self, node: object) -> Mapping[str, float]:
         """Return a node's latest sample, by metric."""
@@ -353,7 +351,3 @@ class LeanCluster(BaseCluster):
             overrides.pop(metric, None)
         else:
             overrides[metric] = value
-
-    def _apply(self, action: Action) -> None:
-        self._simulation.driver.apply(action)
-        self._prober.note_fault(action)

@@ -26,17 +26,30 @@ MAX_ALARM_ORIGINS = 1000  # at a time; each makes the delivery of every message 
 
 
 class OriginLog:
-    """Appends the arrivals from the current generations of some nodes to `output`."""
+    """Logs the arrivals from some nodes. Several logs can share one `output`."""
 
     def __init__(self, driver: Driver, origins: Sequence[int], output: list[Arrivals]) -> None:
-        self.slots = [driver.slots[origin] for origin in origins]
         self._driver = driver
-        self._origins, self._slots = np.array(origins), np.array(self.slots)
         self._output = output
-        self._held = np.zeros((len(driver.slots), len(origins)), np.int32)
-        self._log = DeliveryLog(self.slots, self._held, self._convert)
-        driver.delivery_logs.append(self._log)
-        self.flush()
+        self._slots: list[int] = []
+        self._log: DeliveryLog | None = None
+        self.follow(origins)
+
+    def follow(self, origins: Sequence[int]) -> None:
+        """Log the current generations of only these nodes from now on. Call `flush` first."""
+        driver = self._driver
+        slots = [driver.slots[origin] for origin in origins]
+        if slots == self._slots:
+            return
+        if self._log is not None:
+            driver.delivery_logs.remove(self._log)
+            self._log = None  # it refers to this object, and the garbage collector is off
+        self._origins, self._slots = np.array(origins), slots
+        if slots:
+            self._held = np.zeros((len(driver.slots), len(origins)), np.int32)
+            self._log = DeliveryLog(slots, self._held, self._convert)
+            driver.delivery_logs.append(self._log)
+            self.flush()
 
     def _convert(self, rows: NDArray[np.int64]) -> None:
         arrivals = rows.take(ARRIVAL_COLUMNS, axis=1)
@@ -45,15 +58,18 @@ class OriginLog:
 
     def flush(self) -> None:
         """Pass on the arrivals so far."""
+        if self._log is None:
+            return
         self._log.flush()
         # A node loses its versions when it restarts, and the delivery log does not see that.
         held = self._driver.versions.take(self._slots, axis=1)
         self._held[:] = held[self._driver.slots] if self._driver.generations.has_restarts else held
 
-    def close(self) -> None:
-        """Stop logging."""
-        self._driver.delivery_logs.remove(self._log)
-        del self._log  # it refers to this object, and the garbage collector is off
+    def take(self) -> Arrivals:
+        """Remove and return the arrivals in the output. Call `flush` first."""
+        arrivals = np.concatenate([NO_ARRIVALS, *self._output])
+        self._output.clear()
+        return arrivals
 
 
 class ArrivalLogs:
@@ -88,41 +104,12 @@ class ArrivalLogs:
         """Return the arrivals since the previous snapshot."""
         driver = self._driver
         self._tracked.flush()
-        if self._tracked.slots != [driver.slots[origin] for origin in self._origins]:
-            self._tracked.close()
-            self._tracked = OriginLog(driver, self._origins, self._arrivals)
+        self._tracked.follow(self._origins)
         for slot, (log, version) in list(self._alarms.items()):
             log.flush()
             node = driver.generations.node[slot]
             held = snapshot.versions[snapshot.live, node]
             if driver.slots[node] != slot or (len(held) > 1 and held.min() >= version):
-                log.close()
+                log.follow([])
                 del self._alarms[slot]
-        arrivals = np.concatenate(self._arrivals)
-        self._arrivals.clear()
-        return arrivals
-
-
-class ChangingOriginLog:
-    """Logs the arrivals from a set of nodes that changes during the run."""
-
-    def __init__(self, driver: Driver) -> None:
-        self._driver = driver
-        self._arrivals: list[Arrivals] = []
-        self._log: OriginLog | None = None
-
-    def follow(self, origins: Sequence[int]) -> None:
-        """Log the current generations of these nodes from now on. Call `take` first."""
-        if self._log and self._log.slots != [self._driver.slots[origin] for origin in origins]:
-            self._log.close()
-            self._log = None
-        if origins and not self._log:
-            self._log = OriginLog(self._driver, origins, self._arrivals)
-
-    def take(self) -> Arrivals:
-        """Return the arrivals since the previous call."""
-        if self._log:
-            self._log.flush()
-        arrivals = np.concatenate([NO_ARRIVALS, *self._arrivals])
-        self._arrivals.clear()
-        return arrivals
+        return self._tracked.take()

@@ -17,7 +17,7 @@ from priomon_sim.engine.array_driver import ArrayDriver
 from priomon_sim.engine.measuring import MeasureHooks
 from priomon_sim.faults.actions import Action, StartNode, StopNode, TimedAction
 from priomon_sim.faults.intervals import distinct_faults
-from priomon_sim.runner.building.events import FaultRow, count_faults, fault_rows
+from priomon_sim.runner.building.events import FaultRow, fault_rows
 from priomon_sim.runner.building.lean import LeanSimulation
 from priomon_sim.runner.interfaces import Prober
 from priomon_sim.runner.probing.fault_summary import group_faults
@@ -122,7 +122,7 @@ class LeanProber(Prober):
             "events": driver.events,
             **summary,
             "step_seconds": driver.step / 1e9 if isinstance(driver, ArrayDriver) else None,
-            "faults": planned + count_faults(self._injected),
+            "faults": planned + len(distinct_faults(self._injected)),
             "fault_groups": self._group_faults(now),
             "churn": self._simulation.plan.timeline.departures.summarise(now),
             "custom_measures": driver.measures.summary(),

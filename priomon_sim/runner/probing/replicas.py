@@ -36,7 +36,7 @@ from priomon_sim.protocol import Protocol
 from priomon_sim.runner.building.events import EventDispatcher
 from priomon_sim.runner.building.replicas import ClusterPlan, ReplicaSimulation
 from priomon_sim.runner.interfaces import Prober
-from priomon_sim.runner.probing.arrivals import ArrivalLogs, ChangingOriginLog
+from priomon_sim.runner.probing.arrivals import ArrivalLogs, OriginLog
 from priomon_sim.runner.probing.fault_summary import summarise_faults
 from priomon_sim.runner.probing.firewall_watch import FirewallWatch
 from priomon_sim.runner.probing.spike_summary import summarise_spikes
@@ -124,7 +124,7 @@ class ReplicaProber(Prober):
         self.spikes = SpikeTracker(
             plan, plan.spikes, driver.workload, self._find_stopped, scenario.measure.every
         )
-        self._spike_arrivals = ChangingOriginLog(driver)
+        self._spike_arrivals = OriginLog(driver, [], [])
         driver.sample_logs.update({node: self._samples for node, _ in plan.spikes})
         self._track_updates()
 
@@ -226,6 +226,7 @@ class ReplicaProber(Prober):
         snapshot = take_snapshot(self._simulation, believed_alive)
         self.observer.track_updates(snapshot, self._arrivals.take(snapshot), self._samples)
         if self._simulation.plan.spikes:
+            self._spike_arrivals.flush()
             self.spikes.add(snapshot, self._spike_arrivals.take(), self._samples)
             self._spike_arrivals.follow(sorted(self.spikes.origins))
         self._samples.clear()

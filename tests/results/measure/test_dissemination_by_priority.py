@@ -14,7 +14,8 @@ from priomon_results.measure.dissemination import (
     priorities_of,
     priorities_of_updates,
 )
-from priomon_results.measure.staleness import Publications, measure_staleness
+from priomon_results.measure.staleness import Publications
+from tests.support.staleness import measure_staleness
 
 SECOND = 1_000_000_000
 HOT = Metric("hot", "u", 1.0, Priority.CRITICAL, alarm=5.0)
@@ -74,12 +75,16 @@ def test_absent_value_does_not_count_as_an_alarm_threshold_crossing() -> None:
 
 def test_lag_by_priority_counts_only_updates_of_that_priority() -> None:
     versions = np.array([[3, 1], [1, 1]])  # node 1 lacks versions 2 and 3 of node 0
-    measured = measure_staleness(versions, TABLE, np.full((2, 2), math.nan), METRICS, 10 * SECOND)
+    measured = measure_staleness(
+        versions, TABLE, np.full((2, 2), math.nan), METRICS, 10 * SECOND
+    ).combine(0, 1)
     assert measured.lag.maximum == 8
     assert measured.lag_by_priority[Priority.LOW].maximum == 8
     assert measured.lag_by_priority[Priority.CRITICAL].maximum == 7
     versions[1, 0] = 2
-    measured = measure_staleness(versions, TABLE, np.full((2, 2), math.nan), METRICS, 10 * SECOND)
+    measured = measure_staleness(
+        versions, TABLE, np.full((2, 2), math.nan), METRICS, 10 * SECOND
+    ).combine(0, 1)
     assert measured.lag_by_priority[Priority.LOW].maximum == 0
     assert measured.lag_by_priority[Priority.CRITICAL].maximum == measured.lag.maximum == 7
 

@@ -15,9 +15,9 @@ from priomon_results.measure.staleness import (
     Distributions,
     Publications,
     count_holders,
-    measure_staleness,
 )
 from priomon_results.stats.histogram import Histogram
+from tests.support.staleness import measure_staleness
 
 METRICS = (CPU, NETWORK)
 NOW = 100_000_000_000
@@ -134,12 +134,11 @@ def assert_same(found: Histogram, values: list[float]) -> None:
 @pytest.mark.verify
 @given(clusters())
 def test_staleness_matches_the_pairwise_definitions(cluster: Cluster) -> None:
-    measured = measure_staleness(
-        cluster.versions, cluster.publications, cluster.truth, METRICS, NOW
-    )
+    views = measure_staleness(cluster.versions, cluster.publications, cluster.truth, METRICS, NOW)
+    measured = views.combine(0, 1)
     lists = pair_by_pair(cluster)
     nodes = len(cluster.versions)
-    assert measured.coverage == pytest.approx(lists.known / (nodes * (nodes - 1)))
+    assert views.coverage[0] == pytest.approx(lists.known / (nodes * (nodes - 1)))
     assert measured.beyond_by_filter == lists.beyond_by_filter
     assert_same(measured.lag, lists.lag)
     assert_same(measured.age, lists.age)
@@ -169,15 +168,13 @@ def test_count_holders_does_not_depend_on_the_chunk_size(cluster: Cluster, chunk
 
 
 @given(clusters())
-def test_adding_distributions_sums_counts_and_keeps_the_last_coverage(cluster: Cluster) -> None:
+def test_adding_distributions_sums_counts(cluster: Cluster) -> None:
     measured = measure_staleness(
         cluster.versions, cluster.publications, cluster.truth, METRICS, NOW
-    )
+    ).combine(0, 1)
     total = Distributions.empty(len(METRICS))
-    total.coverage = 0.123
     for _ in range(3):
         total.add(measured)
-    assert total.coverage == measured.coverage
     assert total.lag.total == 3 * measured.lag.total
     assert total.age.total == 3 * measured.age.total
     assert total.within_bound == [3 * count for count in measured.within_bound]
