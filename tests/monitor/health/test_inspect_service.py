@@ -18,6 +18,7 @@ from priomon_monitor.health.inspection import snapshot
 from priomon_monitor.health.inspection.host import Host
 from priomon_monitor.health.inspection.root_service import READINGS_PATH
 from priomon_node.cli import main, systemd
+from priomon_node.cli.run import load_up_settings
 from priomon_node.installation import root_copy
 from priomon_node.installation.root_only import NotRootOnlyError
 from priomon_node.network.keys import Key
@@ -127,15 +128,17 @@ def test_unsuitable_installation_leaves_the_command_to_a_copy(
 
 def test_service_keeps_its_options_until_others_are_given(calls, tmp_path):
     key_file = write_secret(tmp_path, Key.generate().text, "office.key")
-    options = ["--cluster=100% $a", f"--key-file={key_file}"]
-    for given in (options, [], ["--inspect", "--name=web"]):
+    for given, cluster in [
+        (["--cluster=100% $a", f"--key-file={key_file}"], "100% $a"),
+        ([], "100% $a"),
+        (["--inspect", "--name=web"], "100% $a"),
+        (["--cluster=b"], "b"),
+    ]:
         assert run("up", "--service", *given).exit_code == 0
-        assert systemd.read_service_arguments() == options
-    assert run("up", "--service", "--cluster=b").exit_code == 0
-    assert systemd.read_service_arguments() == [
-        "--cluster=b",
-        f"--key-file={tmp_path}/etc/cluster.key",
-    ]
+        assert systemd.read_service_arguments() == [f"--key-file={key_file}"]
+        settings, _ = load_up_settings(None, {})  # as the unit's `priomon up` finds them
+        assert (settings.cluster, settings.key_file) == (cluster, key_file)
+    assert settings.name == "web"
 
 
 @pytest.mark.verify
