@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import click
 
+from priomon_node.cli.common import print_warnings
 from priomon_node.runtime.types import Json
 
 
-def print_replaced(response: Json) -> None:
-    """Name what the `changes` of a response have replaced or removed, on standard error."""
+def print_side_effects(response: Json) -> None:
+    """Print what a response's `changes` replaced or removed, and its warnings, to stderr."""
     for change in response.get("changes", ()):
         if change["action"] == "change" and change["fields"]:
             fields = (f"{key}: {format_difference(it)}" for key, it in change["fields"].items())
             click.echo(f"changed the {change['item']}: {'; '.join(fields)}", err=True)
         elif change["action"] == "remove":
             click.echo(f"removed the {change['item']}", err=True)
+    print_warnings(response.get("warnings", ()))
 
 
 def format_difference(field: Json) -> str:

@@ -9,7 +9,13 @@ import click
 from priomon_core.formatting import escape_terminal
 from priomon_monitor.settings.definitions import CLUSTER_SETTINGS
 from priomon_node.cli import examples
-from priomon_node.cli.common import agent_options, format_columns, print_result, read_input_line
+from priomon_node.cli.common import (
+    agent_options,
+    format_columns,
+    print_result,
+    read_input_line,
+)
+from priomon_node.platform.processes import hide_from_process_list
 
 if TYPE_CHECKING:
     from priomon_node.client.http_client import Client
@@ -38,8 +44,6 @@ def settings(
     if unset and (name is None or value is not None):
         raise click.UsageError("--unset takes the name of a setting, and no value")
     if name is not None and value and CLUSTER_SETTINGS[name].is_secret:
-        from priomon_node.cli.run import hide_from_process_list
-
         hide_from_process_list(value)
         if value == "-" and not (value := read_input_line().strip()):
             raise click.UsageError("expected the value on standard input")

@@ -27,7 +27,6 @@ from priomon_node.cli.root_services import (
     split_options,
 )
 from priomon_node.cli.run import (
-    hide_from_process_list,
     load_or_exit,
     setting_options,
     settings_loader,
@@ -48,6 +47,7 @@ from priomon_node.network.errors import LIKELY_CAUSES, error_name
 from priomon_node.network.invitations import FILE as INVITATIONS
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.udp import MAX_DATAGRAM_BYTES, bind_towards, to_sockaddr
+from priomon_node.platform.processes import hide_from_process_list
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.default_paths import find_agent_paths
 from priomon_node.settings.values import GOSSIP_PORT, parse_address

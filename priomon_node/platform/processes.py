@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 SHELL = ("cmd.exe", "/c") if IS_WINDOWS else ("/bin/sh", "-c")  # followed by a command line
 MAX_WINDOWS_SOCKETS = 512  # the most that Python's `select` accepts there
 PIPE_POLL_SECONDS = 0.05
+_ARG_START_FIELD = 45  # the index of `arg_start` among the fields after `comm`; see proc(5)
 
 _unreaped_groups: set[int] = set()  # process groups of finished commands that may have children
 
@@ -181,3 +182,20 @@ def describe_errno(number: int) -> str:
         if number >= WSABASEERR:
             return ctypes.FormatError(number).rstrip(".")
     return os.strerror(number)
+
+
+def hide_from_process_list(*secrets: str) -> None:
+    """Overwrite arguments of this process with asterisks, so that `ps` does not show them.
+
+    mysql does the same with passwords. This works on Linux and does nothing elsewhere.
+    """
+    with suppress(OSError, ValueError, IndexError):  # emulators show a shorter /proc/self/stat
+        stat_fields = Path("/proc/self/stat").read_text().rpartition(")")[2].split()
+        start = int(stat_fields[_ARG_START_FIELD])
+        arguments = Path("/proc/self/cmdline").read_bytes()
+        with Path("/proc/self/mem").open("r+b", buffering=0) as memory:
+            for secret in filter(None, map(os.fsencode, secrets)):
+                whole_value = rb"(?:(?<=[\0=])|(?<=\0-\w))" + re.escape(secret) + rb"(?=\0)"
+                for match in re.finditer(whole_value, arguments):
+                    memory.seek(start + match.start())
+                    memory.write(b"*" * len(secret))

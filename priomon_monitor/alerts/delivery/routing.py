@@ -12,6 +12,7 @@ from typing import NamedTuple
 from priomon_core.alerting.episodes import Episode
 from priomon_core.alerting.incidents import CUT_OFF, DOWN, Incident, Subject
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_monitor.alerts.evaluation.rulebook import NonMember
 from priomon_node.settings.filters import AlertFilter
 from priomon_node.settings.rules import (
     ALARM,
@@ -107,7 +108,7 @@ class Router:
         if machine is not None and name == AWAY:  # which is off where `down` is
             return rulebook.of_machine(machine).get(AWAY)
         candidates = rulebook.named(name) or [each for each in rulebook.rules if each.name == name]
-        return rule_for(machine or _Named((node,)), candidates, part)
+        return rule_for(machine or NonMember((node,)), candidates, part)
 
     def _possible_alerts(self) -> Iterator[tuple[str, AlertLabels]]:
         """Yield the subject's name and the labels of each alert that is firing or could fire."""
@@ -155,12 +156,6 @@ class Router:
             names.update(machine.labels, machine.readings)
             names.update(filesystem.mount for filesystem in machine.filesystems)
         return sorted(names)
-
-
-class _Named(NamedTuple):
-    """Stands in for a machine that is not a member."""
-
-    labels: tuple[str, ...]
 
 
 def _suggest(name: str, known: Collection[str]) -> str:

@@ -30,6 +30,7 @@ from priomon_node.cli import examples
 from priomon_node.cli.common import connection_options, open_client
 from priomon_node.client.http_client import Client, ClientError
 from priomon_node.platform import IS_WINDOWS
+from priomon_node.platform.processes import hide_from_process_list
 from priomon_node.runtime.types import Json
 from priomon_node.settings.default_paths import local_agent_url
 
@@ -129,8 +130,6 @@ def run(
     """
     send: SendPing
     if match := PING_URL.fullmatch(name):
-        from priomon_node.cli.run import hide_from_process_list
-
         hide_from_process_list(name, *fallbacks)
         agents = [match["agent"], *fallbacks]
         with suppress(PriomonError):  # the environment may name an invalid address
