@@ -43,7 +43,7 @@ def table_from(benchmark: str, **variables: str) -> Part:
     return lambda _: run_python(f"-m benchmarks.{benchmark}", variables=variables)
 
 
-def transcript(arguments: str, exit_codes: tuple[int, ...] = (0,), omit: str = "") -> Part:
+def transcript(arguments: str, omit: str) -> Part:
     """Return a part that publishes a command of the simulator, with what it prints.
 
     Lines that start with `omit` are left out.
@@ -52,9 +52,8 @@ def transcript(arguments: str, exit_codes: tuple[int, ...] = (0,), omit: str = "
     prompt = f"$ python {command}"
 
     def publish(folder: Path) -> str:
-        output = run_python(command, folder, exit_codes)
-        if omit:
-            output = re.sub(f"(?m)(^{re.escape(omit)}.*\n)+", "...\n", output)
+        output = run_python(command, folder)
+        output = re.sub(f"(?m)(^{re.escape(omit)}.*\n)+", "...\n", output)
         return f"```console\n{prompt}\n{output}```"
 
     return publish
@@ -83,7 +82,6 @@ GROUPS: dict[str, dict[str, Part]] = {
         "accuracy": table_from("gossip.accuracy"),
         "cluster-size": table_from("gossip.cluster_size"),
         "busy-fleet": table_from("gossip.busy_fleet"),
-        "ideal-tree": table_from("gossip.ideal_tree"),
         "filters": filters.workstation,
         "filter-period": filters.with_periods,
         "jumps": filters.jumps,
@@ -93,7 +91,6 @@ GROUPS: dict[str, dict[str, Part]] = {
         "period": simulations.period,
         "critical": table_from("gossip.critical_under_loss"),
         "tournament": simulations.tournament,
-        "priority-filter": table_from("gossip.priority_filter 601"),
         "detectors": simulations.detectors,
         "crash-times": table_from("failures.crash_times --seeds 701..703"),
         "crash-shares": table_from("failures.crash_shares --seeds 701..702"),
@@ -127,7 +124,6 @@ GROUPS: dict[str, dict[str, Part]] = {
     },
     "kernel": {
         "live-priorities": live.priorities,
-        "real-network": table_from("live.real_network"),
         "kernel-tcp": table_from("live.kernel_tcp"),
     },
     "costs": {
@@ -145,7 +141,6 @@ GROUPS: dict[str, dict[str, Part]] = {
     },
     "congestion": {
         "sick-root": table_from("failures.sick_root --seeds 911..913"),
-        "random-networks": transcript("fuzz --bandwidth --seeds 8001..8200", exit_codes=(0, 1)),
     },
     "disk": {"disk-writes": table_from("agent.disk_writes")},
     "peers": {"peers": peers},
