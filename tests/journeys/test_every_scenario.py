@@ -2,7 +2,7 @@
 
 import re
 import shlex
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import Mock
 
 import click
 import pytest
@@ -78,6 +78,10 @@ def find_scenario_commands(command, words=()):
         yield " ".join(words)
 
 
+async def listen_and_stop(app, host, port, stop, on_listening, certificate):
+    on_listening(f"{host}:{port}")
+
+
 @pytest.fixture(params=[*find_scenario_commands(main), KERNEL])
 def command(request, monkeypatch):
     """Return a command. Only `lab cluster` starts agents; the tutorials do that for the others."""
@@ -89,7 +93,7 @@ def command(request, monkeypatch):
         monkeypatch.setattr("priomon_lab.cli.cluster.isolate_process", Mock())
         stopped = Mock(side_effect=local_agents.StartError(AGENTS_REQUESTED))
         monkeypatch.setattr("priomon_lab.sweep.run.run_sweep", stopped)
-        monkeypatch.setattr("priomon_node.web.server.serve", AsyncMock())
+        monkeypatch.setattr("priomon_node.web.server.serve", listen_and_stop)
     monkeypatch.setattr("priomon_lab.orchestrator.validation.RANGE_SEEDS", 3)
     monkeypatch.setattr("priomon_lab.orchestrator.validation.MAX_EXTRA_SEEDS", 0)
     monkeypatch.setattr("priomon_lab.sockets.validation.RANGE_SEEDS", 3)
