@@ -1,10 +1,11 @@
-"""A slow, obvious recount of the results by group, which shares no code with them."""
+"""A slow, obvious recount of the results by group, which shares only its moments with them."""
 
 from collections import Counter, defaultdict
 from itertools import count, permutations
 from random import Random
 from statistics import fmean
 
+from priomon_sim.runner.probing.replicas import draw_spot_checks
 from tests.support import bare
 from tests.support.reference import WARM_UP
 
@@ -78,7 +79,8 @@ class Recount:
     """Watches a run of `random_fleet` with its `processes`."""
 
     def __init__(self, settings):
-        self.processes = [self._probe, self._follow_verdicts, self._follow_alarms]
+        self.processes = [self._probe, self._spot_check, self._follow_verdicts, self._follow_alarms]
+        self._moments = draw_spot_checks(bare.load(**settings))
         self._groups = settings["groups"]
         self._join, self._stop, _, self._cut, *self._spikes = settings["faults"]
         self._counters = {}  # by name and second: bytes sent, bytes billed, and samples
@@ -97,11 +99,16 @@ class Recount:
             for node, name in enumerate(names):
                 spent = driver.traffic.bytes_sent[node], driver.traffic.budget_spent(node)
                 self._counters[name, second] = *spent, driver.sample_counts()[node].copy()
+
+    def _spot_check(self, env, cluster):
+        driver, names = cluster._driver, cluster.nodes
+        for moment in self._moments:
+            yield env.timeout((moment - driver.now) / 1e9)
             awake = [node for node in range(len(names)) if driver.is_awake(node)]
             lags = {
                 pair: self._lag(driver, *pair, names[pair[0]]) for pair in permutations(awake, 2)
             }
-            for node in awake if second > WARM_UP else ():
+            for node in awake if moment > WARM_UP * 1e9 else ():
                 for role, means in enumerate((self._sees, self._seen)):
                     own = [lag for pair, lag in lags.items() if pair[role] == node]
                     means[group_of(names[node])].append(fmean(own))
