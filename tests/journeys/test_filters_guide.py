@@ -37,7 +37,7 @@ def test_sweep_edit_and_deploy_a_filter(empty_folder):
         assert min(read_own_points("cpu: mean error")) > error[1]
 
         cluster = commands.take("cluster") + " --set nodes=3 --set duration=4s"
-        cluster += " --set filter_parameters.limit=3"
+        cluster += " --set measure.after=0s --set filter_parameters.limit=3"
         assert_compared(run(cluster, ANY_VERDICT), "study")
 
         module.write_text(module.read_text().replace("limit-", f"{empty_folder}/agent-"))
