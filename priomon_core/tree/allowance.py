@@ -1,11 +1,11 @@
 """Shares a metered link's urgent pushes among the metrics that want them.
 
 Each push between the regular ones takes a token from the link's bucket, which refills over days.
-Crossings and critical metrics may use `LINK_ALARM_BURST` tokens, and follow-ups and copies the
-first half of those. Below them lies a *reserve*: the more of it a metric has used, the more it must
-leave to others. One node's metric thus gets at most 5 of the 50 tokens, and none if it has used up
-the others alone. The same metric of all nodes together gets 25. An update that gets no token leaves
-with the next push.
+Crossings and critical metrics may use `LINK_ALARM_BURST` tokens, and follow-ups, jumps and copies
+the first half of those. Below them lies a *reserve*: the more of it a metric has used, the more it
+must leave to others. One node's metric thus gets at most 5 of the 50 tokens, and none if it has
+used up the others alone. The same metric of all nodes together gets 25. An update that gets no
+token leaves with the next push.
 
 The tokens protect a node's budget, so a new link must not bring new ones. Its ends cannot know what
 the old link has spent, but critical updates reach every node. So a new link starts as if it had
@@ -95,7 +95,7 @@ class Allowance:
 
 
 def _find_causes(updates: list[Update], values: Values) -> Iterator[Cause]:
-    """Yield the reasons for which updates are critical, apart from follow-ups."""
+    """Yield the reasons for which updates are critical, apart from follow-ups and jumps."""
     for slot, base, version in updates:
         key = values.keys[slot]
         if not base:

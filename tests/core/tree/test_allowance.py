@@ -93,7 +93,7 @@ def test_first_alarm_leaves_at_once_however_many_nodes_flap_at_any_pace(seed):
 def test_new_link_starts_as_if_it_had_carried_the_recent_alarms(alarms, age, spare):
     node = TreeRules(peer_budgets=[10_000_000])
     for _ in range(alarms):
-        node.neighbours.intervals.note_urgent(node.now)
+        node.neighbours.intervals.note_urgent(node.now, False)
     link = node.link(len(node.keys) - 1)
     now = node.now + age * REFILL_INTERVALS * link.interval
     assert sum(link.allowance.take_spare(now) for _ in range(200)) == spare
