@@ -14,7 +14,7 @@ import json
 import math
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from statistics import fmean
 from typing import Any, NamedTuple
 
@@ -101,10 +101,9 @@ def _compare_curves(table: SweepTable, plot: str, error: str, by: str) -> Iterat
     groups: dict[str, dict[Value | None, list[PointRows]]] = defaultdict(lambda: defaultdict(list))
     for point in points:
         axes = point[TRAFFIC].axes
-        groups[json.dumps({path: axes.get(path) for path in conditions})][axes.get(by)].append(
-            point
-        )
-    redefining = find_redefining(error, [path for path in table.paths if table.levels(path)[1:]])
+        settings = json.dumps({path: axes.get(path) for path in conditions})
+        groups[settings][axes.get(by)].append(point)
+    redefining = find_redefining(error, table.varied)
     for settings, curves in groups.items():
         reference = curves.pop(first, [])
         for level, curve in curves.items():
@@ -196,7 +195,7 @@ def equal_error_section(table: SweepTable, results: Sequence[EqualError]) -> Sec
         if each.ci95_low and each.ci95_high:
             factor = format_estimate(each.factor, (each.ci95_low, each.ci95_high))
             errors = f"{format_number(each.error_low)} to {format_number(each.error_high)}"
-        settings: Mapping[str, Value] = json.loads(each.settings)
+        settings = json.loads(each.settings)
         where = [table.legend(path, value) for path, value in settings.items() if value is not None]
         curve = ", ".join([each.curve, *where])
         rows.append((curve, each.reference, measure_label(each.measure), errors, factor))

@@ -61,8 +61,7 @@ def plot_all_purposes(store: Store, table: SweepTable) -> Chart | None:
 def _label_points(table: SweepTable, paths: Sequence[str]) -> dict[int, str]:
     """Return the label of each point's bar. Live and simulated points never share a bar."""
     shown = dict.fromkeys([*paths, MODE])
-    points = {row.point: row.axes for row in table.rows if not row.is_baseline}
     return {
         point: ", ".join(table.legend(path, axes[path]) for path in shown if path in axes)
-        for point, axes in points.items()
+        for point, axes in table.axes.items()
     }
