@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from priomon_core.errors import SettingError
-from priomon_core.state.identity import Address
 from priomon_lab.experiment.run_clock import MAX_SLOWDOWN
 from priomon_node.settings.values import HTTP_PORT, parse_address
+
+if TYPE_CHECKING:
+    from priomon_lab.orchestrator.pool import AgentPool
 
 AGENTS_OPTION = click.option(
     "--agents",
@@ -59,18 +62,22 @@ def testbed_options(command: Callable[..., None]) -> Callable[..., None]:
 
 def parse_agents(
     agents: Sequence[str], token_file: Path | None, all_agents: bool, network: str
-) -> list[Address]:
-    """Return the addresses in --agents. Raises `click.UsageError` if the options conflict."""
+) -> AgentPool | None:
+    """Return the agents in --agents, if any. Raises `click.UsageError`."""
     try:
         addresses = [parse_address(agent, HTTP_PORT) for agent in agents]
     except SettingError as error:
         raise click.UsageError(str(error)) from None
-    if addresses and token_file is None:
-        raise click.UsageError("--agents requires the agents' command token; set --token-file")
     if all_agents and not addresses:
         raise click.UsageError("--all-agents only applies with --agents")
     if network == "real" and not addresses:
         raise click.UsageError("--network real measures the network between agents; set --agents")
-    if network == "kernel" and addresses:
+    if not addresses:
+        return None
+    if token_file is None:
+        raise click.UsageError("--agents requires the agents' command token; set --token-file")
+    if network == "kernel":
         raise click.UsageError("--network kernel starts its own agents; remove --agents")
-    return addresses
+    from priomon_lab.orchestrator.pool import AgentPool
+
+    return AgentPool(addresses, token_file, all_agents, network == "real")

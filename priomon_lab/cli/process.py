@@ -1,9 +1,9 @@
-"""Handles the network, the signals and the exit code of a command that runs real agents."""
+"""Handles the log, network, signals and exit code of a command that runs real agents."""
 
 from __future__ import annotations
 
 import signal
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from threading import Event, Thread, current_thread, main_thread
 
@@ -13,6 +13,11 @@ from priomon_core.errors import PriomonError
 from priomon_sim.suggestions import label_error
 
 EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_INTERRUPTED = 1, 3, 130
+
+
+def create_log(quiet: bool) -> Callable[[str], None]:
+    """Return a function that prints a line of progress, unless `quiet`."""
+    return lambda line: None if quiet else click.echo(line, err=True)
 
 
 def isolate_process() -> None:

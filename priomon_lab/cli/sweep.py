@@ -14,6 +14,7 @@ from priomon_lab.cli.options import SLOWDOWN_OPTION, parse_agents, testbed_optio
 from priomon_lab.cli.process import (
     EXIT_FAILED,
     EXIT_INCONCLUSIVE,
+    create_log,
     exiting_on_errors,
     isolate_process,
     noting_interrupts,
@@ -82,10 +83,9 @@ def sweep(
 
     The exit codes are those of `cluster`, for the worst run.
     """
-    hosts = parse_agents(agents, token_file, all_agents, network)
+    pool, log = parse_agents(agents, token_file, all_agents, network), create_log(quiet)
     if network == "kernel":
         isolate_process()
-    from priomon_lab.orchestrator.pool import AgentPool
     from priomon_lab.sweep.plan import Placement, load_live_plan
     from priomon_lab.sweep.run import LiveSweep
     from priomon_results.store import Store
@@ -94,13 +94,6 @@ def sweep(
     from priomon_sim.sweeps.inputs import save_inputs
     from priomon_sim.sweeps.resume import print_restart_note
 
-    def log(line: str) -> None:
-        if not quiet:
-            click.echo(line, err=True)
-
-    pool = None
-    if hosts and token_file:
-        pool = AgentPool(hosts, token_file, all_agents, network == "real")
     placement = Placement(pool, network == "kernel", slowdown)
     with exiting_on_errors(context), noting_interrupts() as stop:
         plan = load_live_plan(scenario, parse_overrides(overrides), placement, log)

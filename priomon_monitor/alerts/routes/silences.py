@@ -49,7 +49,7 @@ class SilencesApi:
         self._agent = agent
         self._evaluator = evaluator
         self._configuration = configuration
-        self._section = SilenceSection(agent, evaluator)
+        self._section = SilenceSection(agent)
 
     def register(self, registry: Registry) -> None:
         """Add the endpoints."""

@@ -150,6 +150,12 @@ def test_security_policy_allows_health_checks_but_no_foreign_scripts(
     )
 
 
+def test_page_cannot_fail_over_across_the_internet(site: Callable[[Tokens], App]) -> None:
+    visitor = {"x-forwarded-proto": "http", "x-forwarded-for": "192.88.99.1"}
+    status, headers, _ = ask(site(known(reader=Permission.READ)), "/healthz", **visitor)
+    assert status == 200 and "access-control-allow-origin" not in headers
+
+
 @pytest.mark.parametrize(
     ("path", "prefix", "root"),
     [

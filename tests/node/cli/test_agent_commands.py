@@ -65,9 +65,9 @@ def test_invitations_are_created_listed_and_revoked(priomon):
         "used by 0 of 10 machines",
         "used by 0 of 1 machines",
     ]
-    assert priomon("invite --end").output.startswith("revoked 2; ")
-    for option in ("--end", "--list"):
-        assert priomon(f"invite {option}").output.startswith("this machine has no open invitation")
+    assert priomon("invite --end").output.startswith("revoked 2 of this machine")
+    assert priomon("invite --end").output.startswith("revoked 0 of this machine")
+    assert priomon("invite --list").output.startswith("this machine has no open invitation")
 
 
 def test_wheel_is_served_only_to_the_holders_of_an_open_invitation(priomon, service):
