@@ -28,6 +28,7 @@ from priomon_monitor.heartbeats.service import (
     UnknownHeartbeatError,
 )
 from priomon_node.client.peers import PeerClient
+from priomon_node.network.address import is_exposed
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.types import Json
 from priomon_node.web.access import ADMIN_REQUIRED_ERROR, PING_PREFIX
@@ -223,8 +224,8 @@ class HeartbeatsApi:
         members = agent.registry.members
         peers = [peer for peer in live_peers(agent) if peer.name in members and not peer.budget]
         peers.sort(key=lambda peer: (members[peer.name].joined, peer.name))
-        urls = dict.fromkeys(map(self.peer_client.url_of, peers))
-        return [url for url in urls if url and url != own_url][:MAX_FALLBACKS]
+        urls = dict.fromkeys(filter(None, map(self.peer_client.url_of, peers)))
+        return [url for url in urls if url != own_url and not is_exposed(url)][:MAX_FALLBACKS]
 
     def _find_by_token(self, token: str) -> Heartbeat:
         """Return the heartbeat that has this token, or raise a 404 or 503."""

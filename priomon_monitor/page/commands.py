@@ -9,7 +9,6 @@ import click
 from priomon_core.formatting import format_duration
 from priomon_node.cli import examples
 from priomon_node.cli.common import agent_options, print_result
-from priomon_node.cli.greeting import describe_remote_access
 
 if TYPE_CHECKING:
     from priomon_node.client.http_client import Client
@@ -28,6 +27,5 @@ def login(agent: Client, as_json: bool) -> None:
     print_result(as_json, {"url": url, "seconds": link["seconds"]}, url)
     if not as_json:
         if link["page_url"] not in ("", agent.url):
-            remote = describe_remote_access(link["page_url"] + link["path"])
-            click.echo(f"From elsewhere: {remote}", err=True)
+            click.echo(f"From elsewhere: {link['page_url']}{link['path']}", err=True)
         click.echo(f"It logs in once, within {format_duration(link['seconds'])}.", err=True)

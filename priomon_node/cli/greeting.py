@@ -11,9 +11,7 @@ import sys
 from collections.abc import Iterable
 from contextlib import closing, suppress
 from http import HTTPStatus
-from ipaddress import IPv4Address
 from typing import TYPE_CHECKING
-from urllib.parse import urlsplit
 
 import click
 
@@ -26,6 +24,7 @@ from priomon_node.cli.root_services import ROOT_SERVICE_FLAGS
 from priomon_node.cli.saved_options import format_options, load_options
 from priomon_node.cluster.logins import LINK_SECONDS
 from priomon_node.features import has_page
+from priomon_node.network.address import is_exposed
 from priomon_node.network.invitations import InvitationError
 from priomon_node.network.keys import Keyring
 from priomon_node.network.tokens import Permission, derive_local_token, find_token
@@ -69,7 +68,8 @@ def format_greeting(
         elif http.host in ("0.0.0.0", "::"):
             table.append(local_row)
             url = f"{scheme}://{Address(host, http.port)}{link}"
-            table.append(("From elsewhere", describe_remote_access(url), ""))
+            tunnel = f"run `ssh -L {http.port}:localhost:{http.port} {host}` first"
+            table.append(("From elsewhere", tunnel if is_exposed(url) else url, ""))
         else:  # the agent listens at this one address, so localhost would not work
             table.append((http_label, f"{scheme}://{http}{link}", ""))
         if link:
@@ -90,15 +90,6 @@ def format_greeting(
         lines += ["", f"  {instruction}", "", f"  {invitation}"]
         lines += ["", "  `priomon invite` prints a line that also installs PrioMon."]
     return "\n".join([*lines, ""])
-
-
-def describe_remote_access(url: str) -> str:
-    """Return a URL of the page, or a tunnel if a login there would cross the internet in clear."""
-    parts = urlsplit(url)
-    with suppress(ValueError):
-        if parts.scheme == "http" and IPv4Address(parts.hostname).is_global:
-            return f"run `ssh -L {parts.port}:localhost:{parts.port} {parts.hostname}` first"
-    return url
 
 
 def url_scheme(settings: AgentSettings) -> str:

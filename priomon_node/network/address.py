@@ -14,6 +14,7 @@ from contextlib import suppress
 from errno import EMFILE, ENFILE, ENOBUFS, ENOMEM
 from ipaddress import ip_address, ip_network
 from typing import NamedTuple
+from urllib.parse import urlsplit
 
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
@@ -244,6 +245,16 @@ def is_on_internet(host: str) -> bool:
     own = _route_source(Address(str(address), 9))
     bits = 64 if address.version == 6 else 32
     return own is None or ip_address(own) not in ip_network((address, bits), strict=False)
+
+
+def is_exposed(url: str) -> bool:
+    """Return whether what other machines send to a URL would cross the internet in clear text."""
+    parts = urlsplit(url)
+    host = parts.hostname or ""
+    with suppress(ValueError):  # a host name
+        is_public = is_on_internet(host) if ":" in host else ip_address(host).is_global
+        return is_public and parts.scheme == "http"
+    return False
 
 
 def _route_source(target: Address) -> str | None:

@@ -170,7 +170,7 @@ class AccessMiddleware:
         if path.startswith(PUBLIC_PREFIXES):
             return None
         is_program = not self._tokens.are_derived and path != LOGIN_PATH and _bearer_token(request)
-        if has_tokens and not is_program and _is_plain_from_internet(request):
+        if has_tokens and not is_program and is_plain_from_internet(request):
             return HTTPException(403, PLAIN_HTTP_ERROR)
         if path == LOGIN_PATH:
             return None
@@ -381,7 +381,7 @@ def _is_local(request: Request) -> bool:
     return not _is_forwarded(request) and is_loopback(_hostname(request.headers.get("host", "")))
 
 
-def _is_plain_from_internet(request: Request) -> bool:
+def is_plain_from_internet(request: Request) -> bool:
     """Return whether a request has crossed the internet unencrypted, perhaps to reach a proxy."""
     headers = request.headers
     if headers.get("x-forwarded-proto") == "http":

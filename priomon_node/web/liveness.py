@@ -10,6 +10,7 @@ from starlette.responses import JSONResponse, Response
 
 from priomon_node.cluster.diagnosis import find_problems, stuck_reason
 from priomon_node.cluster.views import unready_reason
+from priomon_node.web.access import is_plain_from_internet
 from priomon_node.web.endpoints import endpoint
 
 if TYPE_CHECKING:
@@ -26,8 +27,9 @@ class LivenessApi:
     @endpoint("GET /healthz")
     def check_liveness(self, request: Request) -> Response:
         """Return 200 while the agent gossips, and otherwise 503 with the reason."""
-        # Pages served by other agents call this to find an agent to fail over to.
-        headers = {"access-control-allow-origin": "*"}
+        # Pages served by other agents call this to find an agent to fail over to. They must not
+        # choose one that their ticket would reach in clear text over the internet.
+        headers = {} if is_plain_from_internet(request) else {"access-control-allow-origin": "*"}
         reason = stuck_reason(self._get_agent())
         if reason is not None:
             return JSONResponse({"healthy": False, "error": f"unhealthy: {reason}"}, 503, headers)

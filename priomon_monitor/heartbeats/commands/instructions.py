@@ -58,7 +58,7 @@ def describe_setup(
         lines.append(f"  {_wrap_job('')}; code=$?; {requests}")
     lines.append("The URL may also end in /start or /fail. Every agent accepts this path.")
     if is_loopback(urlsplit(url).hostname or ""):
-        lines.append("This agent listens only on loopback, so other machines need another agent.")
+        lines.append("This URL is for loopback. Other machines need a private address, or HTTPS.")
     if _is_private(Path(program[0])):
         lines.append(f"Other users cannot run {program[0]}, so their jobs must use curl.")
     return lines

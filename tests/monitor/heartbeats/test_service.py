@@ -556,6 +556,17 @@ def test_adding_names_other_agents_as_fallbacks(site):
     assert site.post("n0")[1]["fallbacks"] == [site["n1"].url, site["n2"].url]
 
 
+def test_no_url_is_offered_that_would_cross_the_internet_in_clear_text(site, monkeypatch):
+    program, public = site["n0"].program, "http://192.88.99.2:7947"
+    monkeypatch.setattr(program.peer_client, "url_of", lambda peer: public)
+    assert site.post("n0")[1]["fallbacks"] == []
+    monkeypatch.setattr(program, "_announced_url", lambda: public)
+    assert site.post("n0")[1]["heartbeat"]["ping_url"] is None
+    assert program.page_url() == ""  # so notifications link to another machine
+    monkeypatch.setattr(program, "_announced_url", lambda: public.replace("http", "https"))
+    assert site.post("n0")[1]["heartbeat"]["ping_url"].startswith("https:")
+
+
 def test_ping_errors_have_their_own_status(site, monkeypatch):
     site.add()
     assert site.request("GET", "/ping/wrong")[0] == 404

@@ -38,7 +38,7 @@ def service(reloader):
         "admissions": Admissions(invitations, StateDirectory(None, Log("text", "error"))),
         "reload": lambda: reloader.errors,
         "reloader": reloader,
-        "page_url": lambda: "http://10.0.0.1:7947",
+        "_announced_url": lambda: "http://10.0.0.1:7947",
     }
     with Service(agent, ADMIN, parts=parts).running() as running:
         yield running
