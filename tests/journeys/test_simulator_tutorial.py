@@ -35,7 +35,7 @@ def test_tutorial(empty_folder):
         times = dict(re.findall(r"(alarms|temperature) (?:critical|low) ([\d.]+) s", lowered))
         assert float(times["alarms"]) < float(times["temperature"])
         trade = run(commands.take("site.db"), exit_codes=[0, 1])
-        assert re.search(r"Worse: [^.]*temperature: reaction time, temperature: accuracy", trade)
+        assert "Better: samples per published value. Worse: temperature: accuracy." in trade
         before, after = (
             float(read_traffic(each).replace(" kB/s", "e3").removesuffix(" B/s"))
             for each in (summary, lowered)
