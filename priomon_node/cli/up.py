@@ -320,17 +320,18 @@ def refuse_second_agent(
 
 
 def adopt_sudo_user_cluster() -> None:
-    """Copy the key and state of the user who called sudo, unless root has its own.
+    """Copy the key, options and state of the user who called sudo, unless root has a key.
 
     That way, `sudo priomon up --service` stays in the cluster that the user started or joined.
     """
     own = find_agent_paths(os.environ)
     home = sudo_user_home(os.environ)
-    if home is not None:
-        theirs = paths_for_user(home, {})
-        if theirs.key_file.is_file() and not own.key_file.exists():
-            shutil.copytree(theirs.config, own.config, dirs_exist_ok=True)
-            shutil.copytree(theirs.state, own.state, dirs_exist_ok=True)
+    if home is None or own.saved_key_file.exists():
+        return
+    theirs = paths_for_user(home, {})
+    for source, target in zip(theirs, own, strict=True):
+        if theirs.saved_key_file.is_file() and source.is_dir():
+            shutil.copytree(source, target, dirs_exist_ok=True)
 
 
 def ensure_key(settings: AgentSettings) -> None:

@@ -102,6 +102,11 @@ class AgentPaths(NamedTuple):
         """The path of the file in which `priomon up` remembers its options."""
         return self.config / "options.json"
 
+    @property
+    def saved_key_file(self) -> Path:
+        """The path of the key file that `priomon up` remembers, or else the default one."""
+        return Path(self.read_saved_option("key_file") or self.key_file)
+
     def read_saved_option(self, name: str) -> str | None:
         """Return an option that `priomon up` has saved, if any. It reports a damaged file."""
         with suppress(OSError, ValueError, LookupError, TypeError):
@@ -115,7 +120,7 @@ class AgentPaths(NamedTuple):
             return Path(path)
         if any(name in environment for name in KEY_VARIABLES):
             return None
-        return Path(self.read_saved_option("key_file") or self.key_file)
+        return self.saved_key_file
 
     def read_joined_cluster(self) -> dict[str, str]:
         """Return the settings `cluster` and `seeds` that `priomon join` saved, if there are any.

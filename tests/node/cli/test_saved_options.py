@@ -9,7 +9,12 @@ import pytest
 
 from priomon_node.cli import up
 from priomon_node.cli.run import load_up_settings
-from priomon_node.settings.default_paths import configured_agent_url, find_agent_paths
+from priomon_node.cli.saved_options import save_options
+from priomon_node.settings.default_paths import (
+    configured_agent_url,
+    find_agent_paths,
+    paths_for_user,
+)
 from priomon_node.settings.values import SettingWarning
 from tests.support.agent_process import UNCOMMON
 from tests.support.agent_server import run
@@ -82,6 +87,17 @@ def test_options_of_a_failed_start_are_not_saved(config, tmp_path):
     )
     assert "cannot read the token file" in result.stderr
     assert not (config / "options.json").exists()
+
+
+def test_sudo_adopts_a_saved_key_file_but_never_replaces_the_own(config, tmp_path, monkeypatch):
+    monkeypatch.setattr(up, "sudo_user_home", lambda environment: tmp_path / "home")
+    theirs = paths_for_user(tmp_path / "home", {})
+    for name in ("first.key", "second.key"):
+        (tmp_path / name).touch()
+        save_options(theirs, {"key_file": str(tmp_path / name)})
+        up.adopt_sudo_user_cluster()
+        assert load_up_settings(None, NO_FLAGS)[0].key_file == tmp_path / "first.key"
+        theirs.key_file.touch()
 
 
 def test_every_option_but_secrets_is_saved_until_it_is_forgotten(config, tmp_path, monkeypatch):
