@@ -187,7 +187,7 @@ def test_machines_that_cannot_record_are_named_and_the_rest_is_written(cluster):
     reasons = {
         "a-stopped": "is stopped or cannot be reached",
         "a-restarted": "may have restarted",
-        "a-old": r"older release \(0.5.0\)",
+        "a-old": "its release is too old",
         "b-closed": "check its setting `http`",
         "a-metered": "data budget",
     }
