@@ -49,6 +49,7 @@ def greet(
 
     def print_and_capture() -> str:
         monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+        monkeypatch.setattr("os.getppid", lambda: 4001)  # a child of process 1 prints no secrets
         greeting.print_greeting(program)
         return capsys.readouterr().err
 
@@ -66,7 +67,8 @@ def test_terminal_shows_the_admin_password(program: Any, greet: Greet) -> None:
     assert derive_token(program.keyring.keys[0], Permission.COMMAND) in greet()
 
 
-def test_terminal_shows_a_link_that_logs_in(program: Any, greet: Greet) -> None:
+def test_terminal_shows_a_link_that_logs_in(program, greet, monkeypatch):
+    monkeypatch.setattr(greeting, "has_page", lambda: True)  # also if the monitor is hidden
     assert program.logins.use_link(re.search(r"localhost:7947/login\?code=(\w+)", greet())[1])
 
 
