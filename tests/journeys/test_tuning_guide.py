@@ -32,7 +32,7 @@ def test_export_simulate_tune_and_apply(empty_folder):
 
         assert "Recorded 3 machines" in first.run(commands.take("export").replace("10m", "8s"))
 
-        larger = run(commands.take("nodes=500").replace("500", "12"))
+        larger = run(commands.take("nodes=500").replace("500", "12 --details"))
         assert "Prediction: with your changes to nodes, this model sends" in larger
         assert "12 nodes replay 3 recorded machines" in larger
 
@@ -53,5 +53,5 @@ def test_export_simulate_tune_and_apply(empty_folder):
 
 
 def read_bounds(machine, metric):
-    nodes = json.loads(machine.run("priomon show --json"))["nodes"]
+    nodes = json.loads(machine.run("priomon show --json"))
     return {node["name"]: node["metrics"].get(metric, {}).get("bound") for node in nodes}

@@ -69,7 +69,7 @@ def test_peers_know_of_a_crossing_within_a_second_at_a_period_of_ten():
         ({}, 0),
         ({"metrics": {"storage": {"alarm": 80}}}, 0),
         ({"metrics": MEMORY_ALARM}, 40),
-        ({"metrics": MEMORY_ALARM, "sample_every": 1}, 0),
+        ({"metrics": MEMORY_ALARM, "sample_every": 1}, 40),
         ({"metrics": MEMORY_ALARM, "sample_every": 1, "alarm_every": 0.5}, 20),
         ({"metrics": MEMORY_ALARM, "alarm_every": "off"}, 0),
     ],
