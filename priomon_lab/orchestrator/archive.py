@@ -178,11 +178,7 @@ class Archive:
         """Return the results in the directory `name`. Raises `NotFoundError`."""
         folder = self._root / name
         exists = self._is_inside(folder) and folder.parent == self._root
-        stores = (
-            [path for path in sorted(folder.glob("*.db")) if self._is_inside(path)]
-            if exists
-            else []
-        )
+        stores = sorted(filter(self._is_inside, folder.glob("*.db"))) if exists else []
         if not stores:
             raise NotFoundError(f"there are no results called {name!r}; see /runs")
         runs: list[Run] = []

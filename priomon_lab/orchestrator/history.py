@@ -94,10 +94,8 @@ class History:
         the latest `TracedAgent.snapshot` of every generation.
         """
         slot_count = len(snapshots)
-        versions, states = (
-            np.zeros((slot_count, slot_count), np.uint16),
-            np.full((slot_count, slot_count), UNKNOWN, np.int8),
-        )
+        versions = np.zeros((slot_count, slot_count), np.uint16)
+        states = np.full((slot_count, slot_count), UNKNOWN, np.int8)
         table_sizes: list[TableSizes | None] = [None] * slot_count
         sent: Counter[tuple[int, int, int]] = Counter()
         for slot, snapshot in enumerate(snapshots):
@@ -112,12 +110,8 @@ class History:
             states[slot], unknown_members = member_states(versions[slot] > 0, peer_states)
             if snapshot["kept"] is not None:
                 table_sizes[slot] = TableSizes(unknown_members, *snapshot["kept"])
-            sent.update(
-                {
-                    (slot, predicted, actual): count
-                    for predicted, actual, count in snapshot["sendings"]
-                }
-            )
+            for predicted, actual, count in snapshot["sendings"]:
+                sent[slot, predicted, actual] = count
         probed_mask: NDArray[np.bool_] = np.zeros(slot_count, np.bool_)
         probed_mask[list(probed)] = True
         # The checker adds up a node's own messages, without the cost of relaying.
@@ -135,10 +129,8 @@ class History:
 
         `ended` has the indexes of the node generations whose trace is complete.
         """
-        monitor, faults = (
-            InvariantMonitor(self._cluster, LIVE_CHECKERS),
-            FaultState(self._actions, self._cluster.generations),
-        )
+        monitor = InvariantMonitor(self._cluster, LIVE_CHECKERS)
+        faults = FaultState(self._actions, self._cluster.generations)
         attendance = np.array([probe.probed for probe in self._probes]).reshape(
             len(self._probes), len(publications.newest)
         )
@@ -151,12 +143,9 @@ class History:
             faults.advance_to(probe.now)
             faults.mark_missing(self._absent_nodes(attendance[: number + 1]), probe.now)
             for (slot, predicted, actual), count in probe.sent.items():
+                node = self._cluster.generations.node[slot]
                 for _ in range(count):
-                    monitor.check_message(
-                        SentMessage(
-                            probe.now, self._cluster.generations.node[slot], predicted, actual
-                        )
-                    )
+                    monitor.check_message(SentMessage(probe.now, node, predicted, actual))
             newest, versions = self._align_versions(probe, publications, silent_from <= number)
             monitor.check_snapshot(
                 Snapshot(
@@ -194,13 +183,9 @@ class History:
         """
         versions = probe.versions.astype(np.int64)
         own_versions = versions.diagonal()
+        counts = (count_published(publications, probe.now + lag) for lag in (0, self._interval))
         by_now, by_next_probe = (
-            count_published(publications, probe.now),
-            count_published(publications, probe.now + self._interval),
-        )
-        by_now, by_next_probe = (
-            np.where(silent, np.maximum(times, versions.max(axis=0)), times)
-            for times in (by_now, by_next_probe)
+            np.where(silent, np.maximum(count, versions.max(axis=0)), count) for count in counts
         )
         newest = np.where(
             probe.probed, np.maximum(by_now, np.minimum(own_versions, by_next_probe)), by_now

@@ -9,11 +9,11 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, fields, replace
-from typing import Any, Literal
+from typing import Literal
 
+from priomon_node.runtime.types import Json
 from priomon_sim.scenario.document import Scenario
 
-Json = dict[str, Any]
 Phase = Literal[
     "idle", "gathering", "live", "simulated", "reporting", "complete", "interrupted", "failed"
 ]
@@ -108,10 +108,8 @@ class Progress:
 
     def with_probe(self, now: float, coverage: float, nodes: Sequence[Json]) -> Progress:
         """Return a copy updated with the measurements at `now` (s), including traffic rates."""
-        elapsed, previous_nodes = (
-            now - self.t_seconds,
-            self.nodes or [{"bytes_sent": 0, "bytes_per_second": 0.0}] * len(nodes),
-        )
+        elapsed = now - self.t_seconds
+        previous_nodes = self.nodes or [{"bytes_sent": 0, "bytes_per_second": 0.0}] * len(nodes)
         rates = [
             (node["bytes_sent"] - previous["bytes_sent"]) / elapsed
             if elapsed

@@ -202,36 +202,26 @@ class Site:
         return JSONResponse({"message": await run_in_threadpool(self._runs.act, action, node)}, 202)
 
     def repeat(self, request: Request) -> Response:
-        progress = self._runs.repeat()
-        if accepts_html(request):
-            return RedirectResponse("/", 303)
-        return JSONResponse(progress.document(), 202)
+        return _acknowledge(request, self._runs.repeat().document())
 
     async def stop(self, request: Request) -> Response:
         self._runs.stop()
-        return (
-            RedirectResponse("/", 303)
-            if accepts_html(request)
-            else JSONResponse({"stopping": True}, 202)
-        )
+        return _acknowledge(request, {"stopping": True})
 
     def runs(self, request: Request) -> Response:
         all_results = self._archive.all()
-        if not accepts_html(request):
-            return JSONResponse(
-                {
-                    "results": [
-                        {
-                            "name": results.name,
-                            "runs": len(results.runs),
-                            "live_runs": len(results.live_runs()),
-                            "problem": results.problem,
-                        }
-                        for results in all_results
-                    ]
-                }
-            )
-        return render_page("runs", all=all_results)
+        if accepts_html(request):
+            return render_page("runs", all=all_results)
+        rows = [
+            {
+                "name": results.name,
+                "runs": len(results.runs),
+                "live_runs": len(results.live_runs()),
+                "problem": results.problem,
+            }
+            for results in all_results
+        ]
+        return JSONResponse({"results": rows})
 
     def results(self, request: Request) -> Response:
         results = self._archive.results(request.path_params["name"])
@@ -267,6 +257,10 @@ class Site:
         response = RedirectResponse("/", 303)
         set_login_cookie(request, response, token)
         return response
+
+
+def _acknowledge(request: Request, document: dict[str, Any]) -> Response:
+    return RedirectResponse("/", 303) if accepts_html(request) else JSONResponse(document, 202)
 
 
 async def _read_fields(request: Request) -> dict[str, Any]:
