@@ -74,8 +74,7 @@ def invite(
         limits = f"It works for {format_exact_duration(seconds)} and {machines}."
         click.echo(f"Keep this invitation secret. {limits}\n", err=True)
         _print_invitation(response["invitation"], as_json)
-        for warning in response.get("warnings", ()):
-            click.echo(f"Warning: {warning}", err=True)
+        print_warnings(response.get("warnings", ()))
 
 
 def _revoke_invitations(agent: Client, as_json: bool) -> None:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from priomon_node.cli import examples, systemd
-from priomon_node.cli.common import agent_options
+from priomon_node.cli.common import agent_options, print_warnings
 from priomon_node.cli.services import local_service
 from priomon_node.platform.processes import is_root
 from priomon_node.settings.default_paths import local_agent_url
@@ -35,8 +35,7 @@ def reload(agent: Client, as_json: bool) -> None:
         click.echo(json.dumps(response))
         return
     click.echo("Settings reloaded.")
-    for warning in response["warnings"]:
-        click.echo(f"Warning: {warning}", err=True)
+    print_warnings(response["warnings"])
     if names := response["restart_needed"]:
         service = local_service()
         how = "stop the agent and start it again"

@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from priomon_core.shared.entry import Entry
@@ -41,27 +42,20 @@ _KINDS = (
 )
 
 
+@dataclass
 class Joining:
     """Tracks whether a running agent is standalone, and lets it join a cluster.
 
     `has_seeds` returns whether the agent's latest settings name any seeds.
     """
 
-    def __init__(
-        self,
-        get_agent: Callable[[], Agent],
-        state: StateDirectory,
-        data_keys: DataKeys,
-        has_seeds: Callable[[], bool],
-        log: Log,
-    ) -> None:
-        self._get_agent = get_agent
-        self._state = state
-        self._data_keys = data_keys
-        self._has_seeds = has_seeds
-        self._log = log
-        self.on_leave: list[Callable[[str], Awaitable[str]]] = []
-        """Functions that move a feature's state to the named subfolder, and return a message."""
+    get_agent: Callable[[], Agent]
+    state: StateDirectory
+    data_keys: DataKeys
+    has_seeds: Callable[[], bool]
+    log: Log
+    on_leave: list[Callable[[str], Awaitable[str]]] = field(default_factory=list)
+    """Functions that move a feature's state to the named subfolder, and return a message."""
 
     async def prepare_to_join(self) -> str:
         """Like `leave_cluster`, but also set the features' state aside."""
@@ -70,26 +64,26 @@ class Joining:
 
     def leave_cluster(self) -> str:
         """Set the shared state aside before joining a cluster. Return what was left behind."""
-        message = leave_cluster(self._get_agent(), self._state, self._data_keys)
+        message = leave_cluster(self.get_agent(), self.state, self.data_keys)
         if message:
-            self._log.warning("configuration left behind", reason=message)
+            self.log.warning("configuration left behind", reason=message)
         return message
 
     def notice_manual_join(self, keyring: Keyring | None) -> None:
         """Leave the cluster if a standalone machine has been given seeds and an unknown key."""
-        has_new_key = keyring is not None and not self._data_keys.knows_any(keyring)
-        has_config = len(self._get_agent().node.stores.config) > 0
-        if self._data_keys.is_standalone and self._has_seeds() and has_new_key and has_config:
+        has_new_key = keyring is not None and not self.data_keys.knows_any(keyring)
+        has_config = len(self.get_agent().node.stores.config) > 0
+        if self.data_keys.is_standalone and self.has_seeds() and has_new_key and has_config:
             self.leave_cluster()
         self.poll()
 
     def poll(self) -> None:
         """Update the data keys, and their record of whether the machine is standalone."""
-        if len(self._get_agent().registry.members) > 1:
-            self._data_keys.is_standalone = False
-        elif not self._has_seeds():
-            self._data_keys.is_standalone = True
-        self._data_keys.poll()
+        if len(self.get_agent().registry.members) > 1:
+            self.data_keys.is_standalone = False
+        elif not self.has_seeds():
+            self.data_keys.is_standalone = True
+        self.data_keys.poll()
 
 
 def leave_cluster(agent: Agent, state: StateDirectory, data_keys: DataKeys) -> str:

@@ -207,10 +207,7 @@ def _list_interfaces() -> list[Interface]:
 
 def interface_of(host: str) -> str | None:
     """Return the name of the network interface that has this address, or None."""
-    for interface in _list_interfaces():
-        if interface.host == host:
-            return interface.name
-    return None
+    return next((each.name for each in _list_interfaces() if each.host == host), None)
 
 
 def is_successor(host: str, previous: str) -> bool:

@@ -17,14 +17,13 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from ipaddress import ip_address
-from typing import Protocol
 
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import hashed_address, nat_address, nat_group_of
 from priomon_node.network.address import is_local, is_successor
-from priomon_node.network.nat import PROBE_ATTEMPTS, NatProbe, NatProbes
+from priomon_node.network.nat import PROBE_ATTEMPTS, NatProbe
 from priomon_node.network.peers import AgentView, live_peers
 
 ADDRESS_CHECK_INTERVAL_NS = 10 * SECOND  # a lost address or a NAT hint triggers an earlier check
@@ -34,17 +33,6 @@ PROBE_TIMEOUT_SECONDS = 0.4
 POLL_INTERVAL_SECONDS = 0.05  # while waiting for answers
 OUTBOUND_ONLY_RETRY_SECONDS = 600.0
 SUBNET_PREFIX_BYTES = {4: 3, 6: 8}  # by IP version: the usual /24 and /64
-
-
-class TrackedAgent(AgentView, Protocol):
-    """The part of `Agent` that the tracker uses."""
-
-    nat_probes: NatProbes
-    now_ns: Callable[[], int]
-
-    def send_nat_probes(self, peers: Sequence[Address]) -> None: ...
-
-    def set_address(self, address: Address) -> None: ...
 
 
 class AddressTracker:
@@ -57,7 +45,7 @@ class AddressTracker:
 
     def __init__(
         self,
-        agent: TrackedAgent,
+        agent: AgentView,
         find: Callable[[str], Address | None],
         check: Callable[[Address], None],
         report: Callable[..., None],

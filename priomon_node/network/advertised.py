@@ -8,8 +8,7 @@ from ipaddress import ip_address
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
 from priomon_node.network.address import resolve
-from priomon_node.network.address_tracker import TrackedAgent
-from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS
+from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS, AgentView
 from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.runtime.logs import Log
 
@@ -33,7 +32,7 @@ async def resolve_advertised(
 
 
 async def track_advertised_name(
-    name: Address, check: Callable[[Address], None], agent: Callable[[], TrackedAgent], log: Log
+    name: Address, check: Callable[[Address], None], agent: Callable[[], AgentView], log: Log
 ) -> None:
     """Resolve the value of --advertise periodically, and announce any new address."""
     while True:

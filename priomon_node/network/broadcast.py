@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from random import SystemRandom
-from typing import Protocol
 
 from priomon_core.config import SECOND
 from priomon_core.state.identity import Address
@@ -22,18 +21,8 @@ AFTER_MOVE_INTERVAL_NS = 2 * SECOND
 AFTER_MOVE_ATTEMPTS = 5
 
 
-class BroadcastingAgent(AgentView, Protocol):
-    """The part of `Agent` that the search uses."""
-
-    last_round: int | None
-    last_heard: int
-    now_ns: Callable[[], int]
-
-    def greet(self, address: Address) -> None: ...
-
-
 async def broadcast_while_isolated(
-    get_agent: Callable[[], BroadcastingAgent], sees_majority: Callable[[], bool], has_key: bool
+    get_agent: Callable[[], AgentView], sees_majority: Callable[[], bool], has_key: bool
 ) -> None:
     """Greet the local network from time to time. An agent without a key never broadcasts."""
     while True:
@@ -49,9 +38,7 @@ class SearchAfterMove:
     `last_address` is the address that the agent had in its previous run, if that is known.
     """
 
-    def __init__(
-        self, agent: BroadcastingAgent, last_address: Address | None, has_key: bool
-    ) -> None:
+    def __init__(self, agent: AgentView, last_address: Address | None, has_key: bool) -> None:
         self._has_key = has_key
         self._agent = agent
         self._address = last_address or agent.identity.address
@@ -70,7 +57,7 @@ class SearchAfterMove:
             _broadcast(agent)
 
 
-def _broadcast(agent: BroadcastingAgent) -> None:
+def _broadcast(agent: AgentView) -> None:
     address, peer_count = agent.identity.address, len(agent.peers.list)
     can_broadcast = peer_count and agent.last_round is not None and not is_loopback(address.host)
     # Clusters with other keys log our broadcasts as errors, so each node broadcasts with a

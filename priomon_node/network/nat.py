@@ -32,7 +32,6 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from ipaddress import ip_address
-from typing import Protocol
 
 from priomon_core.config import SECOND
 from priomon_core.state.identity import KEY_BYTES, Address
@@ -265,20 +264,14 @@ class NatProbes:
         return [probe for probe in self._probes.values() if probe.seen_at is not None]
 
 
-class PingSource(Protocol):
-    """An agent that can encode a ping for its cluster."""
-
-    def encode_ping(self) -> bytes: ...
-
-
-async def answers_ping(agent: PingSource, target: Address) -> bool:
+async def answers_ping(encode_ping: Callable[[], bytes], target: Address) -> bool:
     """Return whether the node at `target` answers a ping that is sent from a fresh port."""
     loop = asyncio.get_running_loop()
     with bind_towards(target) as sock:
         for _ in range(PROBE_ATTEMPTS):
             try:
                 async with asyncio.timeout(PING_TIMEOUT_SECONDS):
-                    await loop.sock_sendto(sock, agent.encode_ping(), to_sockaddr(*target))
+                    await loop.sock_sendto(sock, encode_ping(), to_sockaddr(*target))
                     await loop.sock_recv(sock, MAX_DATAGRAM_BYTES)
                     return True
             except OSError:  # includes TimeoutError

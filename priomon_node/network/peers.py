@@ -24,7 +24,7 @@ from priomon_core.node import GossipNode
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.replica import AgentReplica
 from priomon_node.network.address import lookup
-from priomon_node.network.nat import Routes
+from priomon_node.network.nat import NatProbes, Routes
 from priomon_node.runtime.logs import Log
 
 MAX_REMEMBERED_ADDRESSES = 256
@@ -163,6 +163,10 @@ class AgentView(Protocol):
     peers: Peers
     replica: AgentReplica
     routes: Routes
+    nat_probes: NatProbes
+    now_ns: Callable[[], int]
+    last_round: int | None
+    last_heard: int
 
     @property
     def identity(self) -> Identity: ...
@@ -171,6 +175,12 @@ class AgentView(Protocol):
     def is_alone(self) -> bool: ...
 
     def refresh_peers(self) -> None: ...
+
+    def set_address(self, address: Address) -> None: ...
+
+    def greet(self, address: Address) -> None: ...
+
+    def send_nat_probes(self, peers: Sequence[Address]) -> None: ...
 
 
 def predates_0_14(peer: Identity) -> bool:

@@ -231,8 +231,8 @@ def read_metrics(
         problem = "expected a mapping from metric names to their keys, in a settings file"
         raise SettingsError([f"{raw.location}: metrics: {problem}"])
     problems: list[str] = []
-    metrics: dict[str, Metric | CustomMetric] = {metric.name: metric for metric in BUILT_IN}
     built_in = {metric.name: metric for metric in BUILT_IN}
+    metrics: dict[str, Metric | CustomMetric] = dict(built_in)
     for name, entry in sorted(raw.value.items()):
         try:
             keys = _read_entry(name, entry)
@@ -247,9 +247,8 @@ def read_metrics(
                 warn_unknown_name(name, known_names, location, "such metric")
             else:
                 custom = _build_custom(name, keys)
-                family_names(
-                    (*map(metric_of, metrics.values()), custom.metric)
-                )  # checks collisions
+                declared = (*map(metric_of, metrics.values()), custom.metric)
+                family_names(declared)  # checks collisions
                 metrics[name] = custom
             if name in metrics and "filter_parameters" in keys:
                 load_filter(metric_of(metrics[name]))  # checks them

@@ -30,9 +30,7 @@ from priomon_core.formatting import format_exact_duration, format_quantity
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric
 from priomon_core.state.description import STORAGE_PREFIX
 from priomon_core.state.identity import truncate_utf8
-from priomon_node.settings.fields import (
-    DURATION,
-)
+from priomon_node.settings.fields import DURATION, list_items
 from priomon_node.settings.instance_names import matches_instance_name
 from priomon_node.settings.rule_fields import RULE_FIELDS, read_severity
 from priomon_node.settings.rule_fields import Severity as Severity
@@ -372,8 +370,7 @@ def read_rules(raw: RawValue) -> tuple[Rule, ...]:
     built_in = {rule.name: rule for rule in BUILT_IN_RULES}
     rules = []
     for name, value in raw.value.items():
-        entries = value.value if isinstance(value.value, list) else [value]
-        for entry in entries:
+        for entry in list_items(value):
             location = f"{entry.location}: alerts.{name}"
             try:
                 if name in built_in or _defines_condition(name, entry):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from starlette.requests import Request
@@ -22,46 +23,37 @@ if TYPE_CHECKING:
     from priomon_node.state.directory import StateDirectory
 
 
+@dataclass
 class StatusApi:
     """The request handler."""
 
-    def __init__(
-        self,
-        get_agent: Callable[[], Agent],
-        samples: Sampler,
-        state: StateDirectory,
-        supervisor: Supervisor,
-        data_usage: DataUsage,
-        problem_sources: Iterable[Callable[[], Iterable[str]]],
-        registry: Registry,
-    ) -> None:
-        self._get_agent = get_agent
-        self._samples = samples
-        self._state = state
-        self._supervisor = supervisor
-        self._data_usage = data_usage
-        self._problem_sources = problem_sources
-        self._registry = registry
+    get_agent: Callable[[], Agent]
+    samples: Sampler
+    state: StateDirectory
+    supervisor: Supervisor
+    data_usage: DataUsage
+    problem_sources: Iterable[Callable[[], Iterable[str]]]
+    registry: Registry
 
     @endpoint("GET /v1/status")
     def get_status(self, request: Request) -> Json:
         """Return the state of the agent and of each of its components."""
-        agent = self._get_agent()
+        agent = self.get_agent()
         unmeasured = [
             {"what": what, "why": why, "broken": not isinstance(why, AccessDenied)}
-            for what, why in self._samples.missing.items()
+            for what, why in self.samples.missing.items()
         ]
         paths = agent.routes.paths.alternatives()
         return describe_agent(agent) | {
-            "machine": describe_capacity(self._samples.machine),
+            "machine": describe_capacity(self.samples.machine),
             "unmeasured": unmeasured,
-            "checks": [check.describe() for check in self._samples.checks.values()],
-            "state_dir_trouble": self._state.failure,
-            "failing": self._supervisor.status(),
-            "warnings": [text for source in self._problem_sources for text in source()],
-            "data": self._data_usage.status(),
+            "checks": [check.describe() for check in self.samples.checks.values()],
+            "state_dir_trouble": self.state.failure,
+            "failing": self.supervisor.status(),
+            "warnings": [text for source in self.problem_sources for text in source()],
+            "data": self.data_usage.status(),
             "traffic_by_purpose": describe_traffic(agent),
             "slow_lines": slow_lines(agent),
             "paths": {str(announced): str(used) for announced, used in paths.items()},
-            **{key: describe(request) for key, describe in self._registry.status.items()},
+            **{key: describe(request) for key, describe in self.registry.status.items()},
         }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
@@ -21,27 +22,20 @@ if TYPE_CHECKING:
     from priomon_node.web.install import InstallApi
 
 
+@dataclass
 class InvitationsApi:
     """The request handlers."""
 
-    def __init__(
-        self,
-        get_agent: Callable[[], Agent],
-        invitations: Invitations,
-        admissions: Admissions,
-        shared_state: SharedState,
-        install: InstallApi,
-    ) -> None:
-        self._get_agent = get_agent
-        self._invitations = invitations
-        self._admissions = admissions
-        self._shared_state = shared_state
-        self._install = install
+    get_agent: Callable[[], Agent]
+    invitations: Invitations
+    admissions: Admissions
+    shared_state: SharedState
+    install: InstallApi
 
     @endpoint("GET /v1/invitations")
     def list_invitations(self, request: Request) -> Json:
         """Return the open invitations, without their codes."""
-        return {"invitations": self._invitations.list_open()}
+        return {"invitations": self.invitations.list_open()}
 
     @endpoint("POST /v1/invitations")
     async def create_invitation(self, request: Request) -> Json:
@@ -53,24 +47,24 @@ class InvitationsApi:
             uses = int(body["uses"])
         except (ArithmeticError, LookupError, TypeError, ValueError):
             raise HTTPException(400, 'expected {"seconds": 3600, "uses": 10}') from None
-        invitation = self._invitations.invite(seconds, uses)
+        invitation = self.invitations.invite(seconds, uses)
         token = invitation.pop("download_token")
-        wheel = await self._install.describe_wheel(token, request.url.scheme)
+        wheel = await self.install.describe_wheel(token, request.url.scheme)
         warnings = []
-        if failure := await self._admissions.save():  # an error would withhold the working code
+        if failure := await self.admissions.save():  # an error would withhold the working code
             warnings.append(f"the invitation could not be saved, so a restart ends it: {failure}")
         return {"invitation": invitation | {"wheel": wheel}, "warnings": warnings}
 
     @endpoint("DELETE /v1/invitations")
     async def revoke_invitations(self, request: Request) -> Json:
         """Revoke the invitations of all members, and name the members that do not know it yet."""
-        agent = self._get_agent()
-        count = self._invitations.revoke_all()
-        failure = await self._admissions.save_or_delete()
+        agent = self.get_agent()
+        count = self.invitations.revoke_all()
+        failure = await self.admissions.save_or_delete()
         if len(agent.registry.members) > 1 or agent.is_cut_off or not agent.is_alone:
-            self._invitations.revoke_everywhere(agent.now_ns())
+            self.invitations.revoke_everywhere(agent.now_ns())
             agent.flush()
-            failure = await self._shared_state.commit() or failure
+            failure = await self.shared_state.commit() or failure
         require_saved(failure)
         peers = live_peers(agent)
         reached = {agent.identity.name, *(peer.name for peer in peers)}

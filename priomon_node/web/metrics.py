@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from itertools import chain
 from typing import TYPE_CHECKING
 
@@ -25,47 +26,36 @@ if TYPE_CHECKING:
 MAX_PORT = 65_535
 
 
+@dataclass
 class MetricsApi:
     """The request handlers. `counters` return the counters of components other than the agent."""
 
-    def __init__(
-        self,
-        get_agent: Callable[[], Agent],
-        get_http: Callable[[], Address | None],
-        samples: Sampler,
-        data_usage: DataUsage,
-        counters: Sequence[Callable[[], Mapping[str, int]]],
-        registry: Registry,
-    ) -> None:
-        self._get_agent = get_agent
-        self._get_http = get_http
-        self._samples = samples
-        self._data_usage = data_usage
-        self._counters = counters
-        self._registry = registry
-
-    @property
-    def _agent(self) -> Agent:
-        return self._get_agent()
+    get_agent: Callable[[], Agent]
+    get_http: Callable[[], Address | None]
+    samples: Sampler
+    data_usage: DataUsage
+    counters: Sequence[Callable[[], Mapping[str, int]]]
+    registry: Registry
 
     @endpoint("GET /metrics")
     def export_metrics(self, request: Request) -> Response:
         """Return all values in the Prometheus text format."""
+        agent = self.get_agent()
         counters = {
-            **self._agent.counters,
-            **{name: count for read in self._counters for name, count in read().items()},
-            "data_spent": self._data_usage.spent_bytes,
-            "data_budget": self._data_usage.budget,
+            **agent.counters,
+            **{name: count for read in self.counters for name, count in read().items()},
+            "data_spent": self.data_usage.spent_bytes,
+            "data_budget": self.data_usage.budget,
         }
-        machine = self._samples.machine
-        extra = chain(*(collect() for collect in self._registry.metrics))
-        chunks = prometheus.render_chunks(self._agent, counters, machine, extra)
+        machine = self.samples.machine
+        extra = chain(*(collect() for collect in self.registry.metrics))
+        chunks = prometheus.render_chunks(agent, counters, machine, extra)
         return ChunkedResponse(map(str.encode, chunks), prometheus.CONTENT_TYPE)
 
     @endpoint("GET /v1/http_sd")
     def list_targets(self, request: Request) -> Response:
         """Return the live nodes for Prometheus service discovery: ?port=9100."""
-        http = self._get_http()
+        http = self.get_http()
         own_port = HTTP_PORT if http is None else http.port
         port = int(number_parameter(request, "port", own_port, MAX_PORT))
-        return JSONResponse(prometheus.discovery_targets(self._agent, port))
+        return JSONResponse(prometheus.discovery_targets(self.get_agent(), port))

@@ -327,11 +327,11 @@ def test_answers_ping_helper_distinguishes_open_from_closed_ports(
         loop = asyncio.get_running_loop()
         with bind(Address("127.0.0.1", 0)) as node:
             target = Address(*node.getsockname())
-            asking = asyncio.create_task(answers_ping(agent, target))
+            asking = asyncio.create_task(answers_ping(agent.encode_ping, target))
             _, source = await loop.sock_recvfrom(node, 100)
             await loop.sock_sendto(node, b"ack", source)
             answered = await asking
-        return answered, await answers_ping(agent, Address("127.0.0.1", free_port()))
+        return answered, await answers_ping(agent.encode_ping, Address("127.0.0.1", free_port()))
 
     assert asyncio.run(ask()) == (True, False)
 
