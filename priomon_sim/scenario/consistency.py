@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from difflib import get_close_matches
+from typing import Any
 
 from priomon_core.errors import QueryError, SettingError
 from priomon_core.metrics import MAX_METRICS
@@ -22,14 +23,7 @@ from priomon_sim.scenario.levels import ALTERNATIVES, LEVEL_NAMES, find_unsuppor
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import QUEUE_NEEDS_BANDWIDTH
 from priomon_sim.scenario.units import DURATION
-from priomon_sim.scenario.workload import (
-    ColumnMap,
-    Columns,
-    MetricModel,
-    Synthetic,
-    Trace,
-    Workload,
-)
+from priomon_sim.scenario.workload import Synthetic, Trace, Workload
 from priomon_sim.scenario.yaml_source import YamlPath
 
 RESERVED_METRIC_NAMES = ("kind", "node", "time")  # the workload uses these as keys
@@ -70,6 +64,14 @@ def find_conflicts(scenario: Scenario, invalid_keys: set[str]) -> Iterator[Confl
             for path, message in rule(scenario):
                 if path[0] not in invalid_keys:
                     yield path, message
+
+
+def _attempt(path: YamlPath, action: Callable[..., object], *arguments: Any) -> Iterator[Conflict]:
+    """Call a function, and yield its `SettingError` as a conflict of the setting at `path`."""
+    try:
+        action(*arguments)
+    except SettingError as error:
+        yield path, str(error)
 
 
 def _describe_size_limit(scenario: Scenario) -> str:
@@ -195,10 +197,7 @@ def _check_routers(scenario: Scenario) -> Iterator[Conflict]:
 def _check_loss_groups(scenario: Scenario) -> Iterator[Conflict]:
     loss = scenario.network.loss
     names = scenario.node_names() if loss.kind == "bursts" else []
-    try:
-        loss.model(names)
-    except SettingError as error:
-        yield ("network", "loss", "of"), str(error)
+    yield from _attempt(("network", "loss", "of"), loss.model, names)
 
 
 @check("network", "nodes", "topology")
@@ -208,30 +207,22 @@ def _check_link_ends(scenario: Scenario) -> Iterator[Conflict]:
     names = scenario.node_names()
     for number, link in enumerate(scenario.network.links):
         for key, pattern in (("from", link.source), ("to", link.target)):
-            try:
-                match_nodes(pattern, names)
-            except SettingError as error:
-                yield ("network", "links", number, key), str(error)
+            yield from _attempt(("network", "links", number, key), match_nodes, pattern, names)
 
 
 @check("older", "network", "nodes", "seed", "topology")
 def _check_older_nodes(scenario: Scenario) -> Iterator[Conflict]:
     if scenario.older is not None:
         names = scenario.node_names()
-        try:
-            scenario.older_nodes(names, scenario.assign_routers(names))
-        except SettingError as error:
-            yield ("older",), str(error)
+        yield from _attempt(
+            ("older",), lambda: scenario.older_nodes(names, scenario.assign_routers(names))
+        )
 
 
 @check("measure", "nodes", "seed", "topology")
 def _check_followed_nodes(scenario: Scenario) -> Iterator[Conflict]:
     if scenario.measure.follow is not None:
-        names = scenario.node_names()
-        try:
-            scenario.followed_nodes(names)
-        except SettingError as error:
-            yield ("measure", "follow"), str(error)
+        yield from _attempt(("measure", "follow"), scenario.followed_nodes, scenario.node_names())
 
 
 @check("duration", "gossip", "measure")
@@ -315,10 +306,7 @@ def _check_metrics(scenario: Scenario) -> Iterator[Conflict]:
     for name in enabled:
         if name in RESERVED_METRIC_NAMES:
             yield ("metrics", name), f"{name!r} is reserved by the workload; choose another name"
-        try:
-            scenario.metrics[name].metric(name)
-        except SettingError as error:
-            yield ("metrics", name), str(error)
+        yield from _attempt(("metrics", name), scenario.metrics[name].metric, name)
 
 
 @check("groups", "metrics")
@@ -333,10 +321,7 @@ def _check_group_metrics(scenario: Scenario) -> Iterator[Conflict]:
             elif not scenario.metrics[name].enabled:
                 yield path, f"{name} is disabled; enable it under the top-level metrics"
             else:
-                try:
-                    changes.override(scenario.metrics[name]).metric(name)
-                except SettingError as error:
-                    yield path, str(error)
+                yield from _attempt(path, changes.override(scenario.metrics[name]).metric, name)
 
 
 @check("groups", "metrics")
@@ -348,28 +333,24 @@ def _check_workloads(scenario: Scenario) -> Iterator[Conflict]:
 def _check_workload_covers_metrics(
     scenario: Scenario, path: YamlPath, workload: Workload
 ) -> Iterator[Conflict]:
-    sources: Mapping[str, Columns | MetricModel]
-    match workload:
-        case Trace(columns=None):  # automatic columns are checked when the trace is read
-            return
-        case Trace(columns=ColumnMap() as columns):
-            sources = columns.metrics
-            path = (*path, "columns")
-        case Synthetic(metrics=models):
-            sources = models
+    sources: Mapping[str, object] = {}
+    if isinstance(workload, Synthetic):
+        sources = workload.metrics
+    elif workload.columns is not None:  # automatic columns are checked when the trace is read
+        sources, path = workload.columns.metrics, (*path, "columns")
     for name in sources:
         if name not in scenario.metrics:
             yield (*path, name), unknown_name_message("metric", name, sorted(scenario.metrics))
     for name, settings in scenario.metrics.items():
         if not settings.enabled or isinstance(workload, Trace):  # other columns are detected
             continue
-        source = sources.get(name)
-        if source is None:
+        model = workload.metrics.get(name)
+        if model is None:
             advice = f"add one here, or set metrics.{name}.enabled: false"
             yield (*path, name), f"found no model for the metric {name!r}; {advice}"
-        elif isinstance(source, MetricModel) and source.lowest < 0 and not settings.signed:
+        elif model.lowest < 0 and not settings.signed:
             advice = f"to allow negative values, set metrics.{name}.signed: true"
-            yield (*path, name), f"found values down to {source.lowest:g}; {advice}"
+            yield (*path, name), f"found values down to {model.lowest:g}; {advice}"
 
 
 @check("plots")

@@ -4,17 +4,11 @@ from __future__ import annotations
 
 import math
 from abc import abstractmethod
-from typing import Annotated, Any, Literal, Self
+from typing import Annotated, Literal, Self
 
 import numpy as np
 from numpy.typing import NDArray
-from pydantic import (
-    Field,
-    SerializerFunctionWrapHandler,
-    field_validator,
-    model_serializer,
-    model_validator,
-)
+from pydantic import Field, field_validator, model_validator
 
 from priomon_core.errors import SettingError
 from priomon_core.reads import parse_level
@@ -23,6 +17,7 @@ from priomon_sim.scenario.fields import (
     Settings,
     Shorthand,
     Targets,
+    omit_if_empty,
     yaml_default,
 )
 from priomon_sim.scenario.network import Conditions
@@ -145,10 +140,7 @@ class NetworkFault(TimedFault):
             raise SettingError("expected an edge with two ends, such as [node0, node3]")
         return self
 
-    @model_serializer(mode="wrap")
-    def _omit_other_subjects(self, handler: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        unused = [key for key in ("nodes", "site", "edge") if not getattr(self, key)]
-        return {key: value for key, value in handler(self).items() if key not in unused}
+    _omit_unused = omit_if_empty("nodes", "site", "edge")
 
 
 class Partition(NetworkFault):
@@ -303,10 +295,7 @@ class Churn(TimedFault):
             raise SettingError("expected exactly one of the keys per_minute and lifetime")
         return self
 
-    @model_serializer(mode="wrap")
-    def _omit_other_rate(self, handler: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        unused = "per_minute" if self.lifetime else "lifetime"
-        return {key: value for key, value in handler(self).items() if key != unused}
+    _omit_unused = omit_if_empty("per_minute", "lifetime")
 
 
 class Skew(Fault):

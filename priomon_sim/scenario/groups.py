@@ -98,11 +98,8 @@ class GroupMetric(Settings):
 
     def override(self, shared: MetricSettings) -> MetricSettings:
         """Return the scenario's settings of the metric, with the group's changes."""
-        changes = {key: value for key, value in self if value is not None}
-        if self.silence == BY_PRIORITY:
-            changes["silence"] = None
-        if self.jump == NO_JUMP:
-            changes["jump"] = None
+        # `BY_PRIORITY` and `NO_JUMP` are 0, for which the scenario's settings have None.
+        changes = {key: value or None for key, value in self if value is not None}
         return shared.model_copy(update=changes)
 
 

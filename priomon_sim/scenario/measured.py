@@ -58,10 +58,7 @@ def read_measured(scenario: Scenario) -> tuple[dict[str, Any], list[str]]:
 
 def read_exported(scenario: Scenario) -> Scenario | None:
     """Return the scenario as it was exported, or None if it was not. Raises `SettingError`."""
-    if scenario.measured is None:
-        return None
-    _, exported = _read_file(scenario.locate(scenario.measured))
-    return exported
+    return None if scenario.measured is None else _read_file(scenario.locate(scenario.measured))[1]
 
 
 def _read_file(path: Path) -> tuple[MeasuredCluster, Scenario]:

@@ -245,13 +245,10 @@ class Scenario(Settings):
     @model_validator(mode="before")
     @classmethod
     def _apply_defaults(cls, given: Any) -> Any:
-        return add_defaults(given) if isinstance(given, dict) else given
-
-    @model_validator(mode="before")
-    @classmethod
-    def _make_nodes_optional(cls, given: Any) -> Any:
-        """Give `nodes` a placeholder, which `_add_up_groups` replaces."""
-        return {"nodes": 2} | given if isinstance(given, dict) and given.get("groups") else given
+        if not isinstance(given, dict):
+            return given
+        placeholder = {"nodes": 2} if given.get("groups") else {}  # `_add_up_groups` replaces it
+        return add_defaults(placeholder | given)
 
     @field_validator("nodes")
     @classmethod
@@ -502,12 +499,7 @@ class Scenario(Settings):
 
     def hash_inputs(self) -> dict[str, str]:
         """Return a hash of each input file and custom class, by its name in the scenario."""
-        paths: list[str] = []
-
-        def collect(path: str) -> str:
-            paths.append(path)
-            return path
-
-        self.model_dump(mode="json", context=collect)
+        paths: dict[str, str] = {}
+        self.model_dump(mode="json", context=lambda path: paths.setdefault(path, path))
         files = {path: hash_file(self.locate(path)) for path in paths}
         return files | {name: hash_class(cls) for name, cls in self.classes.items()}

@@ -47,12 +47,6 @@ def _check_count(points: int) -> None:
         )
 
 
-def _check_zip(lengths: dict[str, int]) -> None:
-    if len({*lengths.values()}) > 1:
-        sizes = ", ".join(f"{path} has {length}" for path, length in lengths.items())
-        raise SettingError(f"the lists under zip must have the same length, but {sizes}")
-
-
 def _check_path(path: str) -> str:
     path = to_dotted(path)
     keys = path.split(".")
@@ -230,7 +224,10 @@ class Space(Settings):
                 )
         for axis in self.grid.values():
             axis.count_steps()
-        _check_zip({path: axis.count_steps() for path, axis in self.together.items()})
+        lengths = {path: axis.count_steps() for path, axis in self.together.items()}
+        if len({*lengths.values()}) > 1:
+            sizes = ", ".join(f"{path} has {length}" for path, length in lengths.items())
+            raise SettingError(f"the lists under zip must have the same length, but {sizes}")
         return self
 
     def paths(self) -> list[str]:
@@ -297,10 +294,7 @@ class Space(Settings):
         if self.either:
             parts.append([point for space in self.either for point in space.points(integers)])
         for combination in product(*parts):
-            point: Values = {}
-            for values in combination:
-                point |= values
-            yield point
+            yield {path: value for values in combination for path, value in values.items()}
 
     def sample(
         self, count: int, random: Random, integers: Set[str] = frozenset()
