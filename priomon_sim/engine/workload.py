@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from priomon_core.config import SECOND
+from priomon_core.formatting import format_count
 from priomon_core.metrics import Metric
 from priomon_results.formatting import format_duration, format_number
 from priomon_sim.engine.group_machines import assign_group_replays, find_group_machines
@@ -84,7 +85,8 @@ def create_rows(
     names = names or scenario.node_names()
     has_choice, named = len(trace.nodes) > 1, find_group_machines(trace, scenario.groups)
     if workload.random_window:
-        trace, replays = shuffle_machines(trace, window), [*range(nodes)]
+        order = window.sample(range(len(trace.nodes)), len(trace.nodes))
+        trace, replays = reorder_machines(trace, order), [*range(nodes)]
     elif named:
         trace, replays = assign_group_replays(trace, names, named)
     else:
@@ -129,11 +131,6 @@ def synthetic_series(
         [model.series(steps, interval, streams_of(metric)) for metric, model in enumerate(models)],
         axis=1,
     )
-
-
-def shuffle_machines(trace: Trace, random: Random) -> Trace:
-    """Return a recording with its machines in a random order."""
-    return reorder_machines(trace, random.sample(range(len(trace.nodes)), len(trace.nodes)))
 
 
 def place_window(trace: Trace, position: float, steps: int) -> list[int]:
@@ -183,7 +180,7 @@ def replay_note(trace: Trace, nodes: int, steps: int, start: int = 0) -> str:
     first, length, total = (
         format_duration(count * trace.interval) for count in (start, min(steps, rows), rows)
     )
-    which = f"{machines:,} recorded machine{'s' if machines > 1 else ''}"
+    which = format_count(machines, "recorded machine")
     if nodes < machines:
         which = f"{nodes:,} of {which} ({list_names(trace.nodes[:nodes], 3)})"
     first = first if start else "the start"

@@ -63,14 +63,6 @@ SPELLED_UNIT = re.compile(
 )
 
 
-class RecordError(ValueError):
-    """The record that ends in `line` cannot be split into cells."""
-
-    def __init__(self, line: int, reason: str) -> None:
-        super().__init__(reason)
-        self.line = line
-
-
 def normalise_unit(unit: str) -> str:
     """Return the spelling of a size or rate that `UNITS` has. Any other unit stays as it is."""
     if unit in KNOWN_UNITS or not (match := SPELLED_UNIT.fullmatch(unit)):
@@ -140,16 +132,13 @@ def split_records(
 ) -> Iterator[tuple[int, list[str]]]:
     """Yield the line number and the cells of the first `limit` records, except the empty ones.
 
-    Raises `RecordError`; with `strict`, also for a misplaced quote.
+    Raises `csv.Error`; with `strict`, also for a misplaced quote.
     """
     reader = csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=strict)
-    try:
-        for record in islice(reader, limit):
-            cells = [cell.strip() for cell in record]
-            if any(cells):
-                yield reader.line_num, cells
-    except csv.Error as error:
-        raise RecordError(reader.line_num, str(error)) from None
+    for record in islice(reader, limit):
+        cells = [cell.strip() for cell in record]
+        if any(cells):
+            yield reader.line_num, cells
 
 
 @lru_cache(maxsize=4096)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import gzip
 import io
 import re
@@ -15,13 +16,7 @@ from typing import IO, Any
 
 from priomon_core.errors import PriomonError
 from priomon_core.text_files import NOT_UNICODE
-from priomon_sim.inputs.cells import (
-    POINT_SEPARATORS,
-    SEPARATORS,
-    SPACES,
-    RecordError,
-    split_records,
-)
+from priomon_sim.inputs.cells import POINT_SEPARATORS, SEPARATORS, SPACES, split_records
 from priomon_sim.inputs.copies import choose_decoding, is_stored_input
 from priomon_sim.inputs.progress import report_reading
 
@@ -127,7 +122,7 @@ class CsvFile:
         try:
             for _, cells in split_records(lines, separator, strict=True, limit=self.max_lines):
                 yield lines.count, cells
-        except RecordError as error:
+        except csv.Error as error:
             message = f"not CSV ({error}); expected cells separated by commas"
             raise self.error(lines.count, message) from error
         self.is_cut = bool(next(iter(lines), ""))

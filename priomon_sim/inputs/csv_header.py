@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import suppress
@@ -14,7 +15,6 @@ from priomon_sim.inputs.cells import (
     OTHER_DATE,
     SEPARATORS,
     SPACES,
-    RecordError,
     is_number,
     is_value,
     normalise_name,
@@ -149,5 +149,5 @@ def split_rows(lines: Iterable[str], separator: str) -> Iterator[tuple[int, list
 
 
 def _split_sample(lines: Iterable[str], separator: str) -> Iterator[tuple[int, list[str]]]:
-    with suppress(RecordError):  # with the wrong separator, a cell can be too long
+    with suppress(csv.Error):  # with the wrong separator, a cell can be too long
         yield from split_records(lines, separator)

@@ -200,12 +200,12 @@ class CsvTable:
         match = NUMBER.fullmatch(normalise_number(next(cells, "")))
         return self.units[index] in KNOWN_UNITS or bool(match and match[3])
 
-    def missing_column_error(self, column: str) -> TraceError:
-        """Return the error for a required column that is missing."""
-        return self.error(
-            self.header_line,
-            f"there is no column {column!r} among the {len(self.names)} in the header",
-        )
+    def require_column(self, column: str) -> int:
+        """Return the index of a column that must be there."""
+        if (index := self.find_column(column)) is None:
+            message = f"there is no column {column!r} among the {len(self.names)} in the header"
+            raise self.error(self.header_line, message)
+        return index
 
     def rows(self) -> Iterator[Record]:
         """Yield the line number and the cells of each data row, padded to the header's width."""

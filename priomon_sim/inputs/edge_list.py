@@ -7,6 +7,7 @@ by further columns that a header names. A header can also put the two names into
 from __future__ import annotations
 
 import ast
+import csv
 import re
 from collections import defaultdict
 from collections.abc import Sequence, Set
@@ -20,7 +21,6 @@ from priomon_sim.inputs.cells import (
     NUMBER,
     SEPARATORS,
     SPACES,
-    RecordError,
     find_decimal_marks,
     normalise_number,
     split_records,
@@ -129,7 +129,7 @@ def _read_cells(path: Path, lines: Sequence[Line]) -> tuple[str, list[list[str]]
         if _has_bars(texts, separator):
             separator = "|"
         return separator, _split_lines(texts, separator)
-    except RecordError as error:
+    except csv.Error as error:
         raise TopologyError(f"{path}: not an edge list: {error}") from None
 
 

@@ -26,8 +26,9 @@ def split_entries(folder: Path) -> tuple[list[Path], list[Path]]:
     """Return a folder's data files, and its subfolders and other files. Raises `OSError`."""
     data: list[Path] = []
     others: list[Path] = []
-    for path in _list_visible(folder):
-        (data if _is_data(path) else others).append(path)
+    for path in sorted(folder.iterdir(), key=_rank):
+        if not path.name.startswith("."):
+            (others if path.is_dir() or OTHER_FILES.fullmatch(path.name) else data).append(path)
     return data, others
 
 
@@ -36,12 +37,5 @@ def name_machine(file: Path) -> str:
     return normalise_name(TABLE_SUFFIXES.sub("", file.name))
 
 
-def _is_data(path: Path) -> bool:
-    return not (path.is_dir() or OTHER_FILES.fullmatch(path.name))
-
-
-def _list_visible(folder: Path) -> list[Path]:
-    def rank(path: Path) -> tuple[str, str]:
-        return re.sub(r"\d+", lambda digits: digits[0].zfill(20), path.name), path.name
-
-    return sorted((path for path in folder.iterdir() if not path.name.startswith(".")), key=rank)
+def _rank(path: Path) -> tuple[str, str]:
+    return re.sub(r"\d+", lambda digits: digits[0].zfill(20), path.name), path.name

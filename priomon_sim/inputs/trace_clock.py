@@ -14,6 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_results.stats.quantiles import median
+from priomon_sim.inputs.csv_blocks import Floats
 from priomon_sim.inputs.spill import Rows, Selection
 from priomon_sim.inputs.trace import Trace
 from priomon_sim.inputs.trace_reading import list_names
@@ -21,8 +22,6 @@ from priomon_sim.inputs.trace_reading import list_names
 # How far a row's time may be from its tick, in intervals: half of the longest step of a slot.
 MAX_DISTANCE = 0.75
 MIN_OVERLAP = 0.25  # of the shortest recording
-
-Times = NDArray[np.float64]
 
 
 def align_machines(trace: Trace, count: int) -> Trace:
@@ -76,7 +75,7 @@ def _overlap(periods: Iterable[tuple[float, float]]) -> bool:
     return bool(ends.min() - begins.max() >= MIN_OVERLAP * (ends - begins).min())
 
 
-def _list_ticks(times: Sequence[Rows], interval: float) -> Times:
+def _list_ticks(times: Sequence[Rows], interval: float) -> Floats:
     """Return the clock's ticks, from the latest first row until the last machine has ended."""
 
     def deviation(own: Rows) -> float:
@@ -87,12 +86,12 @@ def _list_ticks(times: Sequence[Rows], interval: float) -> Times:
         begin = (earliest + begin) / 2
     leader = np.asarray(min(times, key=deviation))
     leader = leader[np.abs(leader - begin).argmin() :]
-    ticks: Times = leader + (begin - leader[0])
+    ticks: Floats = leader + (begin - leader[0])
     end = max(own[-1] for own in times) + interval
     return np.concatenate([ticks, np.arange(ticks[-1] + interval, end, interval)])
 
 
-def _follow_clock(times: Times, ticks: Times, interval: float) -> range | NDArray[np.int32]:
+def _follow_clock(times: Floats, ticks: Floats, interval: float) -> range | NDArray[np.int32]:
     """Return the index of a machine's row at each tick, until its last row."""
     distance = MAX_DISTANCE * interval
     steady = range(times.searchsorted(ticks[0] - distance), len(times))

@@ -234,13 +234,7 @@ def find_formula(table: CsvTable, metric: str, unit: str, given: Columns) -> For
 
     Returns None if nothing is recognised. Raises `TraceError` if a given column is missing.
     """
-    columns = []
-    for name in given.columns:
-        index = table.find_column(name)
-        if index is None:
-            raise table.missing_column_error(name)
-        columns.append((index, name))
-    if columns:
+    if columns := [(table.require_column(name), name) for name in given.columns]:
         return Formula(columns, unit=unit, is_unused_share=is_unused_share(metric, given.columns))
 
     formula = _find_load(table, metric, unit)

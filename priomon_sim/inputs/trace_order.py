@@ -12,9 +12,9 @@ from functools import reduce
 from typing import NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
 from priomon_results.stats.quantiles import median
+from priomon_sim.inputs.csv_blocks import Floats
 from priomon_sim.inputs.csv_file import TraceError
 from priomon_sim.inputs.csv_table import CsvTable
 from priomon_sim.inputs.trace_reading import Reading
@@ -35,8 +35,6 @@ MIN_EVEN_SHARE = 0.8  # of the steps of a clock that sometimes misses a row
 MAX_JITTER = 0.1  # of a step that counts as even
 YEAR_OR_TIME = re.compile(r"(19|20)\d\d|\d:\d\d|\d/\d+/\d\d")
 TEMPERATURE_NAME = re.compile(r"T|[Tt]\W*(\N{DEGREE SIGN}|deg)C\W*")
-
-Times = NDArray[np.float64]
 
 
 class Clock(NamedTuple):
@@ -143,7 +141,7 @@ def _is_temperature(table: CsvTable, index: int, machines: Sequence[MachineRows]
     return bool(is_even.mean() < MIN_EVEN_SHARE)
 
 
-def _can_sort(times: Times, has_dates: bool) -> bool:
+def _can_sort(times: Floats, has_dates: bool) -> bool:
     """Return whether values are times in any order, of a clock that does not start over."""
     steps = np.diff(times)
     if len(steps) > 1 and np.count_nonzero(steps) == 1 and steps.min() < -1:

@@ -17,14 +17,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_results.formatting import format_duration
+from priomon_sim.inputs.csv_blocks import Floats
 from priomon_sim.inputs.spill import Rows
 from priomon_sim.inputs.trace import Trace
 from priomon_sim.inputs.trace_clock import MIN_OVERLAP
 from priomon_sim.inputs.trace_rows import MIN_PAUSE_SLOTS
 
 MAX_FILLED_SHARE = 0.25  # of one node's replay; more gets a warning
-
-Floats = NDArray[np.float64]
 
 
 @dataclass(frozen=True, slots=True)

@@ -129,13 +129,13 @@ def _read_samples(
             for index, export, columns in sources:
                 formulas[metrics[index]] = Formula(columns, export.scale)
         elif _is_sadf_sample(cells, keys):
+            row = [math.nan] * len(metrics)
             try:
                 seconds = _parse_sadf_time(cells[2])
-                values = [
-                    export.scale
-                    * sum(float(cells[index].replace(",", ".")) for index, _ in columns)
-                    for _, export, columns in sources
-                ]
+                for index, export, columns in sources:
+                    numbers = (float(cells[at].replace(",", ".")) for at, _ in columns)
+                    value = export.scale * sum(numbers)
+                    row[index] = value if math.isnan(row[index]) else max(row[index], value)
             except ValueError:
                 raise file.error(
                     line, "expected times and numbers as sadf -d writes them"
@@ -145,9 +145,6 @@ def _read_samples(
                     file, f"{REPEATED_HOUR}, and was read only once; run sadf without -t or -T"
                 )
                 continue
-            row = [math.nan] * len(metrics)
-            for (index, _, _), value in zip(sources, values, strict=True):
-                row[index] = value if math.isnan(row[index]) else max(row[index], value)
             yield cells[0], [line, seconds, *row]
 
 
