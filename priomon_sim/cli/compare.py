@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from priomon_sim.cli.options import JSON_OPTION, STRICT_OPTION
+from priomon_sim.cli.options import JSON_OPTION, STRICT_OPTION, output_option
 
 EXIT_DIFFERENT = 1
 EXIT_NOT_COMPARABLE = 2
@@ -23,12 +23,7 @@ EXIT_INCONCLUSIVE = 3
     multiple=True,
     help="Compare only the runs with these IDs. Repeat it for each run. Needs a single database.",
 )
-@click.option(
-    "-o",
-    "--output",
-    type=click.Path(path_type=Path),
-    help="Folder for the plots. [default: compare/ next to the first database]",
-)
+@output_option("Folder for the plots. [default: compare/ next to the first database]")
 @click.option("--details", is_flag=True, help="Print all measures.")
 @STRICT_OPTION
 @JSON_OPTION

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import click
 
@@ -15,7 +15,7 @@ from priomon_sim.cli.options import (
     JSON_OPTION,
     NO_PROGRESS_OPTION,
     SET_OPTION,
-    count_workers,
+    compute_with_progress,
     parse_overrides,
     parse_seed_range,
 )
@@ -24,9 +24,6 @@ from priomon_sim.shipped import locate_scenario
 
 if TYPE_CHECKING:
     from priomon_sim.alerts.recipients import AlertingResult
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 CHAOS_SEEDS = "1..10"
 
@@ -75,19 +72,6 @@ def incidents(
         _run_chaos_test(CHAOS_SEEDS if seeds is None else seeds, jobs, as_json, quiet)
 
 
-def _compute(work: Callable[[T], R], tasks: Sequence[T], jobs: int | None, quiet: bool) -> list[R]:
-    """Return the results of some runs, in the order in which they end."""
-    from priomon_sim.host.progress import RunCounts, sweep_progress
-    from priomon_sim.workers.pools import compute_all
-
-    results = []
-    with sweep_progress("runs", quiet) as progress:
-        for result in compute_all(work, tasks, min(count_workers("processes", jobs), len(tasks))):
-            results.append(result)
-            progress(RunCounts(len(tasks), len(results)))
-    return results
-
-
 def _run_scenario(
     path: Path,
     overrides: Sequence[str],
@@ -105,7 +89,7 @@ def _run_scenario(
     chosen: Sequence[int | None] = [None] if seeds is None else parse_seed_range(seeds)
     scenarios = [load(path, parse_overrides(overrides, seed)) for seed in chosen]
     compile_if_quicker(scenarios[0])
-    reports = _compute(simulate_alerts, scenarios, jobs, quiet or as_json)
+    reports = [*compute_with_progress(simulate_alerts, scenarios, jobs, quiet or as_json)]
     reports.sort(key=lambda report: report.seed)
     if as_json:
         click.echo(json.dumps({"runs": [report.to_dict() for report in reports]}))
@@ -121,7 +105,7 @@ def _run_chaos_test(seeds: str, jobs: int | None, as_json: bool, quiet: bool) ->
 
     seed_range = parse_seed_range(seeds)
     total = AlertingResult()
-    for result in _compute(run_chaos_test, seed_range, jobs, quiet or as_json):
+    for result in compute_with_progress(run_chaos_test, seed_range, jobs, quiet or as_json):
         total.add(result)
     if as_json:
         _print_json(total)

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import shlex
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence, Sized
 from pathlib import Path
+from typing import Any, TypeVar
 
 import click
 
 from priomon_core.errors import SettingError
 from priomon_sim.host.resources import usable_cores
 from priomon_sim.shipped import locate_scenario
+
+T = TypeVar("T")
+R = TypeVar("R")
 
 POOL_KINDS = ("processes", "serial", "dask")
 
@@ -23,6 +27,12 @@ def _check_pool_kind(context: click.Context, parameter: click.Parameter, value: 
     raise click.BadParameter(
         f"found {value!r}, expected {', '.join(POOL_KINDS)} or dask://HOST:PORT"
     )
+
+
+def output_option(text: str, **settings: Any) -> Callable[[Any], Any]:
+    """Return the option `-o` for a file or a folder, with this help text."""
+    path = click.Path(path_type=Path)
+    return click.option("-o", "--output", type=path, help=text, **settings)
 
 
 SCENARIO_ARGUMENT = click.argument(
@@ -56,18 +66,8 @@ STRICT_OPTION = click.option(
     help="Also judge reaction time, accuracy, detection time, and the packet loss of live runs.",
 )
 JSON_OPTION = click.option("--json", "as_json", is_flag=True, help="Print JSON instead of text.")
-OUTPUT_OPTION = click.option(
-    "-o",
-    "--output",
-    type=click.Path(path_type=Path),
-    help="Folder for the results. [default: results/NAME]",
-)
-PLOTS_FOLDER_OPTION = click.option(
-    "-o",
-    "--output",
-    type=click.Path(path_type=Path),
-    help="Folder for the plots. [default: plots/ next to the database]",
-)
+OUTPUT_OPTION = output_option("Folder for the results. [default: results/NAME]")
+PLOTS_FOLDER_OPTION = output_option("Folder for the plots. [default: plots/ next to the database]")
 QUIET_OPTION = click.option("--quiet", is_flag=True, help="Print only errors.")
 NO_PROGRESS_OPTION = click.option("--quiet", is_flag=True, help="Hide the progress bar.")
 
@@ -119,6 +119,25 @@ def count_workers(on: str, jobs: int | None) -> int:
     if on == "serial":
         return 1
     return jobs or usable_cores()
+
+
+def compute_with_progress(
+    work: Callable[[T], R],
+    tasks: Sequence[T],
+    jobs: int | None,
+    quiet: bool,
+    label: str = "runs",
+    failures: Sized = (),
+) -> Iterator[R]:
+    """Yield the results of tasks as they end. The bar counts what the caller adds to `failures`."""
+    from priomon_sim.host.progress import RunCounts, sweep_progress
+    from priomon_sim.workers.pools import compute_all
+
+    with sweep_progress(label, quiet) as progress:
+        results = compute_all(work, tasks, min(jobs or usable_cores(), len(tasks)))
+        for done, result in enumerate(results, 1):
+            yield result
+            progress(RunCounts(len(tasks), done, len(failures)))
 
 
 def start_workers(on: str) -> None:
