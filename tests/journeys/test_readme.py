@@ -21,6 +21,7 @@ QUESTIONS = {
     "convergence": "convergence time",
     "queries": "query success",
     "filter-factor": "times less traffic",
+    "jumps": "know of a jump",
     "period": "detection time",
 }
 
