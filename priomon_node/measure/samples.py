@@ -63,14 +63,10 @@ def collector_classes() -> Sequence[type[Collector]]:
 
 def find_known_metric(name: str) -> Metric | None:
     """Return the metric with this name if any collector can provide it, or else None."""
-    standard = standard_metric(name)
-    if standard is not None:
+    if standard := standard_metric(name):
         return standard
-    for cls in collector_classes():
-        for metric in cls.measures:
-            if metric.name == name:
-                return metric
-    return None
+    measured = (metric for cls in collector_classes() for metric in cls.measures)
+    return next((metric for metric in measured if metric.name == name), None)
 
 
 class Machine:
@@ -83,7 +79,8 @@ class Machine:
     def __init__(
         self, scope: str = "auto", interfaces: Sequence[str] = (), root: Path = ROOT
     ) -> None:
-        self._root = root
+        self.root = root
+        """The root of the file system, which tests replace."""
         self._limits = system.Container(root) if scope == "auto" and is_linux() else None
         self._virtualised = find_virtualised_files(root)
         self._interfaces = interfaces
@@ -99,9 +96,9 @@ class Machine:
             self._limits.refresh()
         collectors = {}
         for cls in collector_classes():
-            if self._applies(cls) and cls.exists(self._root):
+            if self._applies(cls) and cls.exists(self.root):
                 existing = self._collectors.get(cls)
-                collectors[cls] = existing or cls(self._root, self._limits, self._interfaces)
+                collectors[cls] = existing or cls(self.root, self._limits, self._interfaces)
         self._collectors = collectors
         return list(collectors.values())
 
@@ -126,17 +123,12 @@ class Machine:
         return self._limits.limits_cpu, self._limits.limits_memory
 
     @property
-    def root(self) -> Path:
-        """The root of the file system, which tests replace."""
-        return self._root
-
-    @property
     def cores(self) -> float:
         """The number of logical processors, or the container's limit, which may be a fraction."""
         if self._limits is not None and self._limits.limits_cpu:
             with suppress(OSError):
                 return round(self._limits.cpu().limit, 2)
-        return count_cores(self._root)
+        return count_cores(self.root)
 
     @property
     def memory(self) -> system.MemoryUsage | None:
@@ -197,7 +189,7 @@ class Machine:
         if cls.names().isdisjoint(MEAN_METRICS):
             return self._collectors[cls]
         if cls not in self._second_collectors:
-            self._second_collectors[cls] = cls(self._root, self._limits, self._interfaces)
+            self._second_collectors[cls] = cls(self.root, self._limits, self._interfaces)
         return self._second_collectors[cls]
 
     def _read_collector(self, collector: Collector, now: int) -> dict[str, Value]:
@@ -367,7 +359,8 @@ class Sampler:
 
     def configure(self, settings: AgentSettings) -> None:
         """Measure the metrics in these settings from now on."""
-        self._settings = settings
+        self.settings = settings
+        """The settings that were last passed to `configure`."""
         self._rules = [(metric.name, MetricRule(metric)) for metric in settings.declared]
         self._enabled = {metric.name for metric in settings.declared} - set(settings.disable)
         self.machine.storage.excluded = settings.disable
@@ -395,11 +388,6 @@ class Sampler:
         self._measured: set[str] = set()
 
     @property
-    def settings(self) -> AgentSettings:
-        """The settings that were last passed to `configure`."""
-        return self._settings
-
-    @property
     def enabled(self) -> frozenset[str]:
         """The names of the declared metrics that are not disabled."""
         return frozenset(self._enabled)
@@ -416,7 +404,7 @@ class Sampler:
         """
         storage = self.machine.storage
         storage.expected = {**disks, **storage.expected}
-        settings = self._settings
+        settings = self.settings
         declared = {metric.name for metric in settings.declared}
         if disks.keys() - declared - set(settings.disable):
             settings = add_detected_metrics(settings)
@@ -435,11 +423,11 @@ class Sampler:
         may_lose_metrics = broken_disks != self._broken_disks or limited != self._limited
         if collectors <= self._known_collectors and not may_lose_metrics:
             return None
-        updated = await Worker().call(partial(add_detected_metrics, self._settings))
+        updated = await Worker().call(partial(add_detected_metrics, self.settings))
         self._known_collectors = collectors
         self._broken_disks = broken_disks
         self._limited = limited
-        has_new_metrics = set(updated.declared) - set(self._settings.declared)
+        has_new_metrics = set(updated.declared) - set(self.settings.declared)
         return updated if may_lose_metrics or has_new_metrics else None
 
     def __call__(self, now: int) -> list[float]:
@@ -452,7 +440,7 @@ class Sampler:
         missing = {
             name: reason
             for name, reason in readings.items()
-            if isinstance(reason, str) and name not in self._settings.disable
+            if isinstance(reason, str) and name not in self.settings.disable
         }
         sample = []
         measured = set()
@@ -484,7 +472,7 @@ class Sampler:
 
     def read_ahead(self, now: int, until_sample: int) -> None:
         """Start readings for the sample that is due in `until_sample` ns. Call it every second."""
-        if self._settings.sample_interval > READ_AHEAD_NS:  # else the previous sample starts them
+        if self.settings.sample_interval > READ_AHEAD_NS:  # else the previous sample starts them
             for reader in self._readers.values():
                 reader.poll(now, until_sample)
 
@@ -496,7 +484,7 @@ class Sampler:
 
     async def _read_custom(self, name: str, now: int) -> None:
         if source := self._sources.get(name):  # a reload may have removed it
-            if source.check and self._settings.sample_interval >= CHECK_INTERVAL_SECONDS * SECOND:
+            if source.check and self.settings.sample_interval >= CHECK_INTERVAL_SECONDS * SECOND:
                 source.check.expedite()
             self._custom_readings[name] = await source.read()
 

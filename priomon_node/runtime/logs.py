@@ -317,9 +317,6 @@ class Log:
     def set_level(self, level: str) -> None:
         logging.getLogger().setLevel(level.upper())
 
-    def debug(self, message: str, /, **fields: object) -> None:
-        self._logger.debug(message, extra={"fields": fields})
-
     def info(self, message: str, /, **fields: object) -> None:
         self._logger.info(message, extra={"fields": fields})
 

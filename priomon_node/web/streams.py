@@ -62,13 +62,12 @@ class EventSource:
         if not self._subscriptions:
             return
         event = (self._published, kind, json.dumps(fields, default=str))
-        for subscription in [
-            subscription for subscription in self._subscriptions if subscription.full()
-        ]:
-            self._dropped += 1
-            self.unsubscribe(subscription)
-        for subscription in self._subscriptions:
-            subscription.put_nowait(event)
+        for subscription in list(self._subscriptions):
+            if subscription.full():
+                self._dropped += 1
+                self.unsubscribe(subscription)
+            else:
+                subscription.put_nowait(event)
 
     def subscribe(self, ended: asyncio.Event | None = None) -> Subscription:
         """Return a subscription to all future events."""

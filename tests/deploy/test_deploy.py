@@ -362,7 +362,9 @@ def scraped() -> str:
     agent = cluster.agents["n0"]
     publish_status(agent, "n0")
     checks = [sample_check("shop", "db:5432", node="n0")]
-    return prometheus.render_metrics(agent, agent.counters, this_machine(), check_families(checks))
+    return "".join(
+        prometheus.render_chunks(agent, agent.counters, this_machine(), check_families(checks))
+    )
 
 
 def rules() -> list[dict[str, Any]]:

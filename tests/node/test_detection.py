@@ -98,7 +98,7 @@ def test_crash_is_detected_and_shown_by_all_agents(cluster: VirtualCluster) -> N
     assert agent.counters["noticed_died"] == 1
     node = next(node for node in describe_nodes(agent) if node["name"] == "n3")
     assert 0 <= node["state_seconds"] < 2 * SUSPICION
-    page = prometheus.render_metrics(agent, agent.counters, this_machine())
+    page = "".join(prometheus.render_chunks(agent, agent.counters, this_machine()))
     assert 'priomon_node_up{node="n3"} 0\n' in page
     assert "priomon_agent_live_nodes 5\n" in page
     assert 'priomon_node_up{node="n2"} 1\n' in page
@@ -296,7 +296,7 @@ def test_no_node_is_suspected_without_a_detector(virtual_loop: Any) -> None:
     assert {agents.state(by, name) for by in agents.agents for name in ("n0", "n1", "n2")} == {None}
     agent = agents.agents["n0"]
     assert not agent.is_alone
-    page = prometheus.render_metrics(agent, agent.counters, this_machine())
+    page = "".join(prometheus.render_chunks(agent, agent.counters, this_machine()))
     assert "priomon_node_up{" not in page
     assert 'priomon_node_cpu_ratio{node="n2"}' in page
 

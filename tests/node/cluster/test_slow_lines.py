@@ -40,7 +40,7 @@ def test_api_and_prometheus_metrics_show_the_slow_link_of_another_machine(agent)
     ]
     rows = [
         row.split()
-        for row in prometheus.render_metrics(agent, {}, MACHINE).splitlines()
+        for row in "".join(prometheus.render_chunks(agent, {}, MACHINE)).splitlines()
         if row.startswith("priomon_line_")
     ]
     assert {name: float(value) for name, value in rows} == {

@@ -87,14 +87,13 @@ def test_traceback_is_included(form: str) -> None:
 def test_messages_below_the_level_are_dropped() -> None:
     logged = Logged(level="warning")
     say: list[Callable[..., None]] = [
-        logged.log.debug,
         logged.log.info,
         logged.log.warning,
         logged.log.error,
     ]
     for number, at in enumerate(say):
         at(f"message {number}")
-    assert [entry["message"] for entry in logged.entries] == ["message 2", "message 3"]
+    assert [entry["message"] for entry in logged.entries] == ["message 1", "message 2"]
 
 
 def test_flood_of_one_message_is_counted_and_does_not_suppress_other_messages() -> None:
