@@ -26,6 +26,7 @@ from priomon_results.schema import RunHeader
 from priomon_sim.engine.clock import Call, Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.true_values import TrueValues
+from priomon_sim.host.garbage import gc_disabled
 from priomon_sim.host.resources import peak_memory_bytes
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
@@ -54,13 +55,10 @@ def exchange(nodes: int, seconds: int, loss: float, seed: int = 1) -> dict[str, 
     _build_cluster(min(nodes, 50), loss, seed).clock.run_to(5 * SECOND)  # warm-up
     driver = _build_cluster(nodes, loss, seed)
     gc.collect()
-    gc.disable()
-    started = time.perf_counter()
-    try:
+    with gc_disabled():
+        started = time.perf_counter()
         driver.clock.run_to(seconds * SECOND)
-    finally:
-        gc.enable()
-    wall = time.perf_counter() - started
+        wall = time.perf_counter() - started
     return {
         "nodes": nodes,
         "seconds": seconds,

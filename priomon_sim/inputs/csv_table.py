@@ -130,6 +130,8 @@ class CsvTable:
         unknown_units: A unit that it could not convert, by column.
     """
 
+    _has_one_header = True
+
     def __init__(self, file: CsvFile, header: Header, similar: SimilarTables | None = None) -> None:
         self.error = file.error
         self.file = file
@@ -222,11 +224,12 @@ class CsvTable:
         }
         types |= {} if node is None else {node: object}
         chars = min(max(BLOCK_CHARS, BLOCK_CHARS_PER_COLUMN * len(self.names)), MAX_LINE_CHARS // 2)
+        is_plain = self._has_one_header and not self.file.max_lines  # so it needs no `_select_rows`
         with self.file.open_lines() as lines:
             rows = self._select_rows(self.file.split(lines, self.separator))
             yield join_rows([next(rows)])  # anything can come before the first row
             while text := lines.read_block(chars):
-                if self._has_plain_rows() and (
+                if is_plain and (
                     block := split_tidy(text, lines.count + 1, self.separator, self.names, types)
                 ):
                     lines.count += len(block.lines)
@@ -241,10 +244,6 @@ class CsvTable:
                 if not batch:
                     return
                 yield join_rows(batch)
-
-    def _has_plain_rows(self) -> bool:
-        """Return whether tidy lines can be read without `_select_rows`."""
-        return not self.file.max_lines
 
     def _select_rows(self, records: Iterable[Record]) -> Iterator[Record]:
         width = len(self.names)

@@ -26,8 +26,7 @@ def join_headers(file: CsvFile, first: Header) -> Header:
 class InfluxTable(CsvTable):
     """All tables of an export, under the header from `join_headers`. A missing cell is empty."""
 
-    def _has_plain_rows(self) -> bool:
-        return False  # a row's columns depend on the header above it
+    _has_one_header = False  # a row's columns depend on the header above it
 
     def _select_rows(self, records: Iterable[Record]) -> Iterator[Record]:
         return super()._select_rows(self._widen(records))

@@ -23,7 +23,7 @@ from priomon_sim.scenario.levels import ALTERNATIVES, LEVEL_NAMES, find_unsuppor
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import QUEUE_NEEDS_BANDWIDTH
 from priomon_sim.scenario.units import DURATION
-from priomon_sim.scenario.workload import Synthetic, Trace, Workload
+from priomon_sim.scenario.workload import Synthetic, Trace
 from priomon_sim.scenario.yaml_source import YamlPath
 
 RESERVED_METRIC_NAMES = ("kind", "node", "time")  # the workload uses these as keys
@@ -327,30 +327,24 @@ def _check_group_metrics(scenario: Scenario) -> Iterator[Conflict]:
 @check("groups", "metrics")
 def _check_workloads(scenario: Scenario) -> Iterator[Conflict]:
     for path, workload in scenario.list_workloads().items():
-        yield from _check_workload_covers_metrics(scenario, path, workload)
-
-
-def _check_workload_covers_metrics(
-    scenario: Scenario, path: YamlPath, workload: Workload
-) -> Iterator[Conflict]:
-    sources: Mapping[str, object] = {}
-    if isinstance(workload, Synthetic):
-        sources = workload.metrics
-    elif workload.columns is not None:  # automatic columns are checked when the trace is read
-        sources, path = workload.columns.metrics, (*path, "columns")
-    for name in sources:
-        if name not in scenario.metrics:
-            yield (*path, name), unknown_name_message("metric", name, sorted(scenario.metrics))
-    for name, settings in scenario.metrics.items():
-        if not settings.enabled or isinstance(workload, Trace):  # other columns are detected
-            continue
-        model = workload.metrics.get(name)
-        if model is None:
-            advice = f"add one here, or set metrics.{name}.enabled: false"
-            yield (*path, name), f"found no model for the metric {name!r}; {advice}"
-        elif model.lowest < 0 and not settings.signed:
-            advice = f"to allow negative values, set metrics.{name}.signed: true"
-            yield (*path, name), f"found values down to {model.lowest:g}; {advice}"
+        sources: Mapping[str, object] = {}
+        if isinstance(workload, Synthetic):
+            sources = workload.metrics
+        elif workload.columns is not None:  # automatic columns are checked when the trace is read
+            sources, path = workload.columns.metrics, (*path, "columns")
+        for name in sources:
+            if name not in scenario.metrics:
+                yield (*path, name), unknown_name_message("metric", name, sorted(scenario.metrics))
+        for name, settings in scenario.metrics.items():
+            if not settings.enabled or isinstance(workload, Trace):  # other columns are detected
+                continue
+            model = workload.metrics.get(name)
+            if model is None:
+                advice = f"add one here, or set metrics.{name}.enabled: false"
+                yield (*path, name), f"found no model for the metric {name!r}; {advice}"
+            elif model.lowest < 0 and not settings.signed:
+                advice = f"to allow negative values, set metrics.{name}.signed: true"
+                yield (*path, name), f"found values down to {model.lowest:g}; {advice}"
 
 
 @check("plots")

@@ -8,15 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pydantic import BaseModel
-
-from priomon_sim.scenario.gossip import Detection, Gossip, Measure
 from priomon_sim.scenario.model import Scenario
-from priomon_sim.scenario.network import Network
 from priomon_sim.scenario.workload import Synthetic
 from priomon_sim.scenario.yaml_source import YamlPath
 
 LEVEL_NAMES = {"lean": "a protocol with has_replica = False", "array": "an ArrayProtocol"}
+SUPPORTED_GOSSIP = ("strategy", "period", "fanout", "sealed", "step", "parameters")
 ARRAY_FAULTS = ("crash", "leave", "restart", "churn", "partition")
 ALTERNATIVES: dict[YamlPath, str] = {
     ("measure", "after"): "use measure.custom_after",
@@ -38,19 +35,9 @@ def find_unsupported(scenario: Scenario) -> Iterator[YamlPath]:
         "queries": scenario.queries is not None,
     }
     yield from ((name,) for name in is_set if is_set[name])
-    yield from _changed("detection", scenario.detection, Detection())
-    yield from _changed("measure", scenario.measure, Measure(), "every", "custom_after")
-    yield from _changed(
-        "gossip",
-        scenario.gossip,
-        Gossip(),
-        "strategy",
-        "period",
-        "fanout",
-        "sealed",
-        "step",
-        "parameters",
-    )
+    yield from _changed(scenario, "detection")
+    yield from _changed(scenario, "measure", "every", "custom_after")
+    yield from _changed(scenario, "gossip", *SUPPORTED_GOSSIP)
     if scenario.level == "array":
         yield from _unsupported_with_arrays(scenario)
     else:
@@ -78,7 +65,7 @@ def _unsupported_with_arrays(scenario: Scenario) -> Iterator[YamlPath]:
         ("network", "regions", "loss"): scenario.network.regions and scenario.network.regions.loss,
     }
     yield from (path for path in is_set if is_set[path])
-    yield from _changed("network", scenario.network, Network(), "latency", "loss", "regions")
+    yield from _changed(scenario, "network", "latency", "loss", "regions")
     for number, fault in enumerate(scenario.faults):
         if fault.kind not in ARRAY_FAULTS:
             yield "faults", number, "kind"
@@ -91,10 +78,9 @@ def _dump_metrics(scenario: Scenario) -> dict[str, object]:
     return {name: each.model_dump(exclude={"average"}) for name, each in scenario.metrics.items()}
 
 
-def _changed(
-    section: str, settings: BaseModel, defaults: BaseModel, *supported: str
-) -> Iterator[YamlPath]:
+def _changed(scenario: Scenario, section: str, *supported: str) -> Iterator[YamlPath]:
     """Yield the paths of a section's settings that differ from their defaults."""
-    for name in type(settings).model_fields:
-        if name not in supported and getattr(settings, name) != getattr(defaults, name):
+    settings = getattr(scenario, section)
+    for name, default in type(settings)():
+        if name not in supported and getattr(settings, name) != default:
             yield section, name
