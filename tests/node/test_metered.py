@@ -3,9 +3,10 @@
 import shutil
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
+
+from priomon_core import ROOT
 
 NEEDED = ("unshare", "ip", "nft")
 
@@ -16,10 +17,7 @@ NEEDED = ("unshare", "ip", "nft")
     reason=f"needs {', '.join(NEEDED)}; Debian: apt install iproute2 nftables",
 )
 def test_agents_on_metered_links_stay_within_their_data_budget() -> None:
-    script = Path(__file__).parents[1] / "support/metered.py"
-    done = subprocess.run(
-        [sys.executable, script, "--minutes", "3", "--agents", "8", "--data", "1GB/month"],
-        capture_output=True,
-        text=True,
-    )
+    command = [sys.executable, "-m", "tests.support.metered"]
+    command += ["--minutes", "3", "--agents", "8", "--data", "1GB/month"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -3,9 +3,10 @@
 import shutil
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
+
+from priomon_core import ROOT
 
 NEEDED = ("unshare", "ip", "nft")
 
@@ -16,8 +17,7 @@ NEEDED = ("unshare", "ip", "nft")
     reason=f"needs {', '.join(NEEDED)}; Debian: apt install iproute2 nftables",
 )
 def test_agents_under_faults_keep_working_or_report_unhealthy() -> None:
-    soak = Path(__file__).parents[1] / "support/soak.py"
-    done = subprocess.run(
-        [sys.executable, soak, "--minutes", "3", "--agents", "12"], capture_output=True, text=True
-    )
+    command = [sys.executable, "-m", "tests.support.soak"]
+    command += ["--minutes", "3", "--agents", "12"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr

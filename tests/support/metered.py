@@ -210,7 +210,7 @@ def main() -> None:
             "--mount-proc",
             *rootless,
             sys.executable,
-            *sys.argv,
+            *sys.orig_argv[1:],
         ]
         os.execvpe("unshare", command, {**os.environ, INSIDE: "1"})
     rules = [

@@ -405,7 +405,7 @@ def main() -> None:
             "--mount-proc",
             *rootless,
             sys.executable,
-            *sys.argv,
+            *sys.orig_argv[1:],
         ]
         os.execvpe("unshare", command, {**os.environ, INSIDE: "1"})
     lossy = f"add rule ip soak in udp dport {GOSSIP} numgen random mod 100 < {options.loss} drop"
