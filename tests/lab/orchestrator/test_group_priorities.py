@@ -17,7 +17,7 @@ def test_each_group_sends_and_skips_what_its_simulation_does(tmp_path):
     # A node's traffic depends on its place in the tree, and a star allows only one tree.
     scenario = bare.load(
         topology="star",
-        duration=25,
+        duration=400,  # so that the random comparisons of versions average out
         workload="synthetic",
         groups=GROUPS,
         measure={"after": 9},
