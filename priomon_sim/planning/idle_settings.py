@@ -20,26 +20,11 @@ from priomon_sim.planning.sampling import note_frequent_refreshes, note_idle_che
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.scenario.errors import Idle
 from priomon_sim.scenario.faults import Churn, Degrade
-from priomon_sim.scenario.gossip import ALL_STRATEGIES, MetricSettings
+from priomon_sim.scenario.gossip import ALL_STRATEGIES, PARAMETER_USERS, MetricSettings
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import Network
 
 ALL_REPLACED = "has no effect between neighbours, because each link has its own value"
-# The parameters that only some of the built-in strategies or detectors have.
-PARAMETER_USERS = {
-    "gossip": {
-        "flushes": ["rumor"],
-        "hot": ["rumor"],
-        "repair": ["rumor", "tree"],
-        "degree": ["tree"],
-    },
-    "detection": {
-        "indirect_probes": ["swim"],
-        "phi_threshold": ["phi"],
-        "heartbeat": ["phi"],
-        "failures": ["count"],
-    },
-}
 
 Finding = Idle | str  # a string is a note that never refuses a scenario
 

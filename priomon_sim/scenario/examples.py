@@ -55,7 +55,7 @@ faults: [{at: 10 s, kind: crash, nodes: 1}]
 faults: [{at: 10 s, kind: crash, nodes: 1, back_after: 20 s}]  # recover
 faults: [{at: 10 s, kind: join, nodes: 1}]  # add scale
 faults: [{at: 10 s, kind: leave, nodes: 1}]
-faults: [{at: 10 s, kind: restart, nodes: 1}]
+faults: [{at: 20 s, kind: restart, nodes: down}, {at: 10 s, kind: crash, nodes: 1}]
 faults: [{at: 10 s, kind: pause, nodes: 1, lasts: 5 s}]
 faults: [{at: 10 s, kind: starve, nodes: 1, blocked: 2 s, running: 100 ms}]
 faults: [{at: 10 s, kind: partition, nodes: 50%, lasts: 20 s}]  # disconnect heal split link

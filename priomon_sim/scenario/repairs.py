@@ -29,7 +29,7 @@ from priomon_sim.scenario.examples import (
     list_example_paths,
     walk_paths,
 )
-from priomon_sim.scenario.gossip import BUILT_IN_METRICS
+from priomon_sim.scenario.gossip import BUILT_IN_METRICS, PARAMETER_USERS
 from priomon_sim.scenario.group_examples import fit_groups
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.units import DURATION
@@ -271,6 +271,12 @@ def _respell(path: YamlPath, value: Any) -> Iterator[Any]:
 
 def _place(path: YamlPath, value: Any, written: object) -> Iterator[dict[str, Any]]:
     """Yield settings with a value at `path`: alone, beside the user's keys, and in an example."""
+    section, name = str(path[0]), str(path[-1])
+    if len(path) == 2 and (users := PARAMETER_USERS.get(section, {}).get(name)):
+        key = "strategy" if section == "gossip" else "detector"
+        is_chosen = isinstance(written, dict) and key in written
+        if not is_chosen and _list_defaults()[section][key] not in users:
+            yield {section: {key: users[0], name: value}}  # alone, it would be refused as idle
     yield _nest(path, value)
     if len(path) > 1 and isinstance(written, dict):
         yield _nest(path[:-1], written | {path[-1]: value})

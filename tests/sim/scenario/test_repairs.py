@@ -24,7 +24,9 @@ def read(tmp_path_factory):
     file.with_name("latencies.csv").write_text(",europe\neurope,5\n")
 
     def read(line, *overrides):
-        data = {"nodes": 16, "duration": "60 s"} | yaml.safe_load(line)
+        data = {"duration": "60 s"} | yaml.safe_load(line)
+        if "groups" not in data:  # their counts give the number
+            data.setdefault("nodes", 16)
         file.write_text(json.dumps(data))
         return (load_plan if "grid" in data.get("sweep", ()) else load)(file, overrides)
 
@@ -73,7 +75,9 @@ def test_example_is_valid(read, line):
         ("metrics: {disk: {priority: high}}", "metrics: {storage: {priority: high}}"),
         ("metrics: [{name: cpu, bound: 3}]", "metrics: {cpu: {bound: 3}}"),
         ("faults: {kind: leave, at: 5, nodes: 2}", "faults: [{kind: leave, at: 5, nodes: 2}]"),
-        ("detection: {threshold: 9}", "detection: {phi_threshold: 9}"),
+        ("detection: {threshold: 9}", "detection: {detector: phi, phi_threshold: 9}"),
+        ("gossip: {flushs: 3}", "gossip: {strategy: rumor, flushes: 3}"),
+        ("gossip: {degre: 4}", "gossip: {degree: 4}"),
         ("faults: [{kind: leave, at: 5, node: 0}]", "faults: [{kind: leave, at: 5, nodes: node0}]"),
         ("workload: idle", "workload: {kind: synthetic, cpu: {model: constant, value: 10}}"),
         ("gossip: {fanout: [1, 4]}", "sweep: {grid: {gossip.fanout: [1, 4]}}"),
@@ -141,6 +145,7 @@ def test_mistake_in_an_option_ends_with_an_option(read):
 def test_line_works_after_any_typo_in_a_key(read, line, data):
     section = guess = yaml.safe_load(line)
     paths = [path for path in walk_paths(guess) if isinstance(path[-1], str)]
+    paths = [path for path in paths if path[:-1] != ("groups",)]  # a group can have any name
     *parents, key = data.draw(st.sampled_from(paths))
     for step in parents:
         section = section[step]
