@@ -218,7 +218,10 @@ def test_summary_without_groups_names_a_machine_that_is_far_behind():
     run = sim.run(nodes=6, duration=60, defaults="agent", start="known", data=data, quiet=True)
     query = "SELECT avg(lag_seconds) FROM node_timeline WHERE name = 'node5' AND t > ?"
     [(lag,)] = run.db.execute(query, [(run.start_up or {"seconds": 0})["seconds"]])
-    sentence = f"node5 is furthest behind (mean lag {lag:.3g} s;"
+    # The summary measures at a random moment of each interval, and the timeline at its end.
+    mean = run.summary["worst_lag"]["observer"]["seconds"]
+    assert mean == pytest.approx(lag, abs=0.5)
+    sentence = f"node5 is furthest behind (mean lag {mean:.3g} s;"
     assert sentence in " ".join(introduce(run._rows.run))
 
 

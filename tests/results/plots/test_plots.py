@@ -102,7 +102,10 @@ def test_draw_all_writes_a_png_for_every_plot(make_run: MakeRun, tmp_path: Path)
     with Store(tmp_path / "fake.sqlite", readonly=True) as store:
         paths = draw_all(store, runs, tmp_path / "plots")
     assert [path.name for path in paths] == [
-        f"{plot.name}.{kind}" for plot in PLOTS for kind in ("svg", "png")
+        f"{plot.name}.{kind}"
+        for plot in PLOTS
+        if plot.name != "saving"  # that needs a traffic cut
+        for kind in ("svg", "png")
     ]
     assert all(path.read_bytes().startswith(b"\x89PNG") for path in paths[1::2])
     assert len({path.read_bytes() for path in paths}) == len(paths)

@@ -234,7 +234,8 @@ def test_long_summary_fits_a_small_terminal(tmp_path, monkeypatch, arguments, te
 @pytest.mark.verify
 @pytest.mark.usefixtures("empty_pictures")
 def test_compare_and_sweep_show_the_cost_of_a_low_priority(tmp_path):
-    scenario = "nodes: 10\nduration: 60 s\nnetwork: {loss: 10%, latency: 30 ms}\n"
+    scenario = "defaults: simulator\nnodes: 10\nduration: 60 s\n"
+    scenario += "network: {loss: 10%, latency: 30 ms}\n"
     run(tmp_path, scenario)
     run(tmp_path, scenario, "--set", "metrics.cpu.priority=low")
     trade = CliRunner().invoke(main, ["compare", str(tmp_path / "it.db")])

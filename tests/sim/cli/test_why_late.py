@@ -15,6 +15,7 @@ from priomon_sim.cli.main import main
 from priomon_sim.journey.choice import ChangeFinder
 
 SCENARIO = """
+defaults: simulator
 nodes: 5
 duration: 12 s
 start: known
@@ -26,7 +27,6 @@ faults:
   - {kind: spike, at: 3.25 s, lasts: 1 h, nodes: node1, metric: memory, value: 97}
   - {kind: partition, at: 5 s, lasts: 3 s, nodes: node4}
   - {kind: spike, at: 5.1234 s, lasts: 1 h, nodes: node2, metric: memory, value: 97}
-defaults: simulator
 """
 
 
