@@ -79,12 +79,12 @@ def test_lasting_flapping_costs_no_more_than_without_checks():
 @pytest.mark.parametrize(
     ("metric", "settings", "is_checked"),
     [
-        ("memory", {"sample_every": 10}, False),
+        ("memory", {"sample_every": 10}, True),
         ("memory", {"sample_every": 10, "alarm_every": "500 ms"}, True),
         ("storage", {}, False),
     ],
 )
-def test_checks_need_a_quick_metric_and_end_with_sample_every(metric, settings, is_checked):
+def test_checks_need_a_quick_metric_and_go_on_with_sample_every(metric, settings, is_checked):
     given, off = (
         run(load(metric, **settings | more))["trace_hash"] for more in ({}, {"alarm_every": "none"})
     )
