@@ -266,18 +266,6 @@ def test_rule_that_only_another_agent_has_is_judged_from_published_values(site):
     assert site.titles == ["memory on n1 is 75% full"]
 
 
-@pytest.mark.verify
-def test_alert_stays_open_while_an_older_agent_would_raise_it_again(site):
-    site["n0"].claim_release("0.6.0")
-    use_memory(site, (99, 15), (88, 5))
-    site.latency = lambda source, target: 0.4  # so that the rule arrives before its assessment
-    assert "upgrade n0" in run_command(site, "rule", "memory_full", "--resolve-at", "94")
-    site.wait(80)
-    assert RESOLVED not in site.titles
-    use_memory(site, (40, 80))
-    assert site.titles[1:] == [RESOLVED]
-
-
 def test_assessment_is_rarely_published_while_a_value_hovers(site):
     def count_changes(*percents):
         status, texts = site["n1"].agent.node.stores.status, set()

@@ -73,7 +73,8 @@ def test_uptime_of_a_machines_own_check_follows_it(cluster):
     ("target", "renamed"),
     [
         ("ping:n1", "ping:n2"),
-        ("http://N1:8096/n1?a=1", "http://n2:8096/n1?a=1"),
+        ("http://N1:8096/n1", "http://n2:8096/n1"),
+        ("http://n1:8096/?apikey=1", None),
         ("https://n1/", None),
         ("http://me:password@n1/", None),
         ("dns:n1", None),
