@@ -40,7 +40,7 @@ def test_memory_alert_names_the_top_three_in_the_message_and_the_history(busy_si
     site = busy_site
     events = []
     site["n0"].program.log.listeners.append(lambda event, **fields: events.append(fields))
-    site["n0"].program.peer_client.url_of = lambda identity: None
+    site["n0"].program.peer_client.find_obstacle = lambda peer: f"{peer.name} is behind NAT"
     assert site.node("n1")["busiest"] is None
 
     site.set_memory(97.0)

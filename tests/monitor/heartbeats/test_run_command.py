@@ -233,7 +233,8 @@ def test_job_runs_with_an_invalid_agent_address_in_the_environment(pings, monkey
 def test_signal_reaches_a_job_that_has_no_terminal(name):
     script = (
         "import signal; signal.signal(signal.SIGINT, signal.SIG_DFL);"  # pytest may ignore it
-        "from priomon_node.cli import heartbeat_run as m; m.END_RETRY_SECONDS = (); m.run()"
+        "from priomon_monitor.heartbeats.commands import run as m;"
+        "m.END_RETRY_SECONDS = (); m.run()"
     )
     job = f"trap 'exit 7' {name}; echo ready; while :; do sleep 0.1; done"
     with socket.socket() as closed_port:
@@ -253,7 +254,9 @@ def test_signal_reaches_a_job_that_has_no_terminal(name):
 
 @pytest.mark.verify
 def test_terminal_is_recognized_so_that_the_job_gets_ctrl_c_only_once():
-    script = "from priomon_node.cli import heartbeat_run as m; assert m._is_in_foreground()"
+    script = (
+        "from priomon_monitor.heartbeats.commands import run as m; assert m._is_in_foreground()"
+    )
     controller, terminal = os.openpty()
     try:
         command = [sys.executable, "-c", IN_TERMINAL, "-c", script]
