@@ -39,3 +39,7 @@
       - priomon_agent_noticed_total
       - priomon_agent_news_total
       - priomon_agent_queued
+
+- changelog: A new summary no longer has `lower_bound_bytes_per_node_per_second`
+  gone:
+    summary: [lower_bound_bytes_per_node_per_second]
