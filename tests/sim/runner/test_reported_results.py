@@ -43,5 +43,5 @@ def test_edge_with_a_bandwidth_uses_the_queue_of_the_network():
     small, large = (
         sim.load(topology=graph, duration="5 s", network={"queue": size}) for size in (4000, 8000)
     )
-    assert plan_cluster(sim.load(**small.dump())).links[0, 1].queue == 4000
+    assert plan_cluster(sim.load(**small.dump())).network.overrides[0, 1].queue == 4000
     assert small.hash != large.hash
