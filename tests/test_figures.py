@@ -1,13 +1,12 @@
 """`make figures` writes each result into its place in the docs, and reports what fails."""
 
-import json
 from pathlib import Path
 
 import pytest
 
 from benchmarks.alerts import open_alerts
 from benchmarks.figures import __main__ as figures
-from benchmarks.figures import live_scale, pages
+from benchmarks.figures import pages
 from priomon_core import __version__
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.render import save_chart
@@ -63,25 +62,6 @@ def test_failed_part_keeps_its_text_and_the_next_one_runs(
 def test_benchmark_of_open_alerts_opens_the_requested_number(tmp_path: Path) -> None:
     firing, *_ = open_alerts.measure(4, ["/", str(tmp_path)])
     assert firing == "4"
-
-
-@pytest.mark.parametrize(
-    ("code", "outcome", "runs"),
-    [
-        ("now", "agrees", []),
-        ("old", "agrees", [(4, [])]),
-        ("now", "inconclusive", [(9, ["inconclusive"])]),
-    ],
-)
-def test_large_live_run_is_repeated_only_if_needed(tmp_path, monkeypatch, code, outcome, runs):
-    kept, started = {"code": code, "outcome": outcome, "next_slowdown": 9, "earlier": []}, []
-    (tmp_path / "case.json").write_text(json.dumps(kept))
-    monkeypatch.setattr(live_scale, "KEPT", tmp_path)
-    monkeypatch.setattr(live_scale, "code_version", lambda: "now")
-    monkeypatch.setattr(live_scale.Case, "_run", lambda _, *arguments: started.append(arguments))
-    monkeypatch.setattr(live_scale.Case, "format_row", lambda *_: live_scale.HEADINGS)
-    live_scale.Case("case", 30, 4).measure(tmp_path)
-    assert started == runs
 
 
 @pytest.mark.parametrize("suffix", [".svg", ".png"])

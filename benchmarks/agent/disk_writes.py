@@ -1,6 +1,6 @@
 """Measure what an agent writes to its disk, and scale that to a day.
 
-    python -m benchmarks.agent.disk_writes [--minutes 45]
+    python -m benchmarks.agent.disk_writes [--minutes 15]
 
 Two clusters of three agents run side by side, and one of them loses a machine. Each agent has an
 ext4 file system of its own, so the counters of that device include the journal, and no other
@@ -106,7 +106,7 @@ def format_range(values: list[float]) -> str:
 
 
 @click.command(help=__doc__)
-@click.option("--minutes", default=45.0, show_default=True)
+@click.option("--minutes", default=15.0, show_default=True)  # the period of the rarest save
 def main(minutes: float) -> None:
     """Run the clusters, and print a table."""
     if sys.platform != "linux" or os.geteuid():

@@ -1,10 +1,9 @@
 """Regenerate the tables and pictures in docs/ and results/.
 
 Name groups or single parts. The default is every group except `peers`, which needs root and the
-other tools. `screenshots` needs Chromium, `disk` needs root on Linux, and `kernel` also needs tc
-and nftables. Real agents and processor times need an idle machine. Each part leaves its runs in
-results/figures. `scale` takes over an hour, and resumes. Its last part publishes the sizes that
-have been measured.
+other tools. `screenshots` needs Chromium, `disk-writes` needs root on Linux, and `live-priorities`
+also needs tc and nftables. The groups `live`, `costs` and `peers` need an idle machine. Each part
+leaves its runs in results/figures.
 """
 
 from __future__ import annotations
@@ -25,7 +24,6 @@ from benchmarks.figures import (
     filters,
     guides,
     live,
-    live_scale,
     questions,
     readme,
     simulations,
@@ -94,6 +92,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "detectors": simulations.detectors,
         "crash-times": table_from("failures.crash_times --seeds 701..703"),
         "crash-shares": table_from("failures.crash_shares --seeds 701..702"),
+        "sick-root": table_from("failures.sick_root --seeds 911..913"),
         "incidents": transcript("incidents --seeds 1..10", omit="seed "),
     },
     "guides": {
@@ -117,14 +116,8 @@ GROUPS: dict[str, dict[str, Part]] = {
         "live-alarms": live.alarms,
         "live-sweep": live.sweep,
         "live-verdict": table_from("live.live_verdict"),
-    },
-    "scale": {
-        **{case.name: case.measure for case in live_scale.CASES},
-        "live-scale": live_scale.publish,
-    },
-    "kernel": {
+        "live-scale": live.scale,
         "live-priorities": live.priorities,
-        "kernel-tcp": table_from("live.kernel_tcp"),
     },
     "costs": {
         "large-runs": table_from("large_runs"),
@@ -138,9 +131,6 @@ GROUPS: dict[str, dict[str, Part]] = {
         "top": script("tools.draw_top"),
         "replay": script("tools.draw_play"),
         "orchestrator": script("tools.draw_orchestrator"),
-    },
-    "congestion": {
-        "sick-root": table_from("failures.sick_root --seeds 911..913"),
     },
     "disk": {"disk-writes": table_from("agent.disk_writes")},
     "peers": {"peers": peers},

@@ -20,7 +20,7 @@ HEADINGS = ("Case", "Sent without the filter", "Sent with it", "Factor", "Accura
 WARM_UP_ROUNDS = 20
 LONG_SILENCE_SECONDS = 300
 NEZHA_DAYS = ("2022-08-22", NEZHA_DAY)
-NEZHA_CASES = ((46, 1, 60), (300, 1, 60), (46, 60, 60), (46, 60, 3600))  # nodes, period, silence
+NEZHA_CASES = ((46, 1, 60), (46, 60, 60), (46, 60, 3600))  # nodes, period, silence
 Settings = dict[str, Any]
 
 

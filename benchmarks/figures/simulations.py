@@ -40,18 +40,13 @@ def period(folder: Path) -> str:
 
 
 def tournament(folder: Path) -> str:
-    """Draw the traffic of the strategies, and return their standings."""
+    """Draw the traffic of the strategies, and return their traffic and lag."""
     scenario, results = "scenarios/tournament.yaml", folder / "results/tournament"
     simulate(f"tournament {scenario} --set sweep.seeds=1 --on serial --quiet", folder)
     publish_picture(results / "plots/growth.png", "tournament-growth")
     goals = load_plan(folder / scenario, []).goals
     ranking = rank_strategies(read_sweep(results), goals)
-    findings = ranking.findings()
-    standings, _ = findings.sections
-    notes = " ".join(section.note for section in findings.sections)
-    verdict = "\n".join(sentence for sentence in findings.sentences if sentence not in notes)
-    totals = format_table(standings.headings, standings.rows)
-    return f"{verdict}\n\n{totals}\n\n{_tabulate_configurations(ranking)}"
+    return f"Goal: {', '.join(map(str, goals))}.\n\n{_tabulate_configurations(ranking)}"
 
 
 def _tabulate_configurations(ranking: Tournament) -> str:
@@ -66,7 +61,7 @@ def _tabulate_configurations(ranking: Tournament) -> str:
         (*map(format_level, setting), *(cells[setting, strategy] for strategy in strategies))
         for setting in ranking.settings
     ]
-    legend = "Each cell has the traffic in B/s and (lag p99) in seconds. The winner is bold."
+    legend = "Cells have B/s and (lag p99 in s). Bold marks the least traffic that meets the goal."
     return f"{legend}\n\n{format_table((*ranking.paths, *strategies), rows)}"
 
 
