@@ -188,7 +188,6 @@ def record_outcomes(store: Store, outcomes: Iterable[Outcome]) -> None:
             if status == "complete":
                 _store_measures(store, point, json.loads(summary))
                 _store_curves(store, point, curves)
-    store.checkpoint()
 
 
 def _store_measures(store: Store, point: int, summary: Mapping[str, Any]) -> None:

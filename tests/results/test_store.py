@@ -391,6 +391,41 @@ def test_reader_changes_no_file(path, make_header, tmp_path_factory, has_writer)
     assert {file.name: file.read_bytes() for file in seen.iterdir()} == before
 
 
+@pytest.mark.parametrize("opens_after", ["begin", "flush", "finish"])
+@pytest.mark.parametrize("stays", [True, False])
+def test_client_that_sees_no_locks_destroys_nothing(path, make_header, opens_after, stays):
+    def connect():  # as from another machine: without locks, and with its own index of the log
+        client = sqlite3.connect(f"{path.as_uri()}?vfs=unix-none", uri=True)
+        client.executescript("PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM run")
+        if not stays:
+            client.close()
+        return client
+
+    with Store(path) as store:
+        client = None
+        with store.begin(make_header()) as writer:
+            client = connect() if opens_after == "begin" else client
+            writer.add("edge", [(0, index) for index in range(3000)])
+            writer.flush()
+            client = connect() if opens_after == "flush" else client
+            writer.finish("complete", summary={}, **END)
+        with closing(client or connect()):
+            complete(store, make_header(seed=2), edges=3000)
+        complete(store, make_header(seed=3), edges=3000)
+    with Store(path, readonly=True) as store:
+        assert store.query("PRAGMA integrity_check") == [("ok",)]
+        assert [len(store.rows(run.id, "edge")["a"]) for run in store.runs()] == [3000] * 3
+
+
+def test_reader_of_an_empty_log_is_not_disturbed_by_its_writer(path, make_header):
+    with Store(path) as store:
+        complete(store, make_header(), edges=3)
+        with Store(path, readonly=True) as reader:
+            next(rows := reader.each("SELECT * FROM edge"))
+            complete(store, make_header(seed=2), edges=5000)
+            assert len([*rows]) == 2
+
+
 def test_reader_follows_writers_that_start_later(path, make_header):
     Store(path).close()
     with Store(path, readonly=True) as reader:
@@ -521,7 +556,9 @@ def test_a_failed_migration_changes_nothing(path: Path, monkeypatch: pytest.Monk
 
 def test_close_checkpoints_the_write_ahead_log(path: Path, make_header: MakeHeader) -> None:
     with Store(path) as store:
-        complete(store, make_header())
+        with closing(sqlite3.connect(path, isolation_level=None)) as slow_reader:
+            slow_reader.executescript("BEGIN; SELECT * FROM run")
+            complete(store, make_header())
         wal = path.with_name("runs.sqlite-wal")
         assert wal.stat().st_size > 0
         # While a reader is open, SQLite empties the log but does not delete it.
