@@ -78,11 +78,12 @@ def test_other_late_timers_remain_an_overload(store):
     assert live.summary["timers"]["longest_delay_seconds"] == pytest.approx(3.5, abs=0.01)
 
 
+@pytest.mark.parametrize("until", [22, 28])  # the run ends at 26 s
 @pytest.mark.parametrize("fault", [{"kind": "crash"}, {"kind": "partition", "lasts": 14}])
-def test_losing_contact_during_a_planned_fault_changes_no_result(store, fault):
+def test_losing_contact_during_a_planned_fault_changes_no_result(store, fault, until):
     scenario = bare.load(**CLUSTER, faults=[fault | {"at": 4.2, "nodes": "node2"}])
     usual, _ = play_with_twin(scenario, store)
-    troubled, _ = play_with_twin(scenario, store, [Trouble(NODE2, 3, 22, "http")])
+    troubled, _ = play_with_twin(scenario, store, [Trouble(NODE2, 3, until, "http")])
     assert {**troubled.summary, "wall_seconds": 0} == {**usual.summary, "wall_seconds": 0}
 
 
