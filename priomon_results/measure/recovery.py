@@ -39,12 +39,6 @@ class RecoveryTracker:
         columns = [batch.times, lags, sees_enough, sees_exactly]
         self._probes += np.rec.fromarrays(columns, dtype=PROBE).tobytes()
 
-    def longest_lag(self, start: int, end: int) -> float:
-        """Return the longest lag (s) at the probes after `start` and up to `end`, or 0."""
-        probes = np.frombuffer(self._probes, PROBE)
-        is_within = (start < probes["at"]) & (probes["at"] <= end)
-        return float(np.fmax.reduce(probes["longest_lag_seconds"][is_within], initial=0.0))
-
     def _judge(self, since: int) -> tuple[Records, Booleans, int]:
         """Return the probes from `since` on, which had recovered, and where agreement begins."""
         probes = np.frombuffer(self._probes, PROBE)

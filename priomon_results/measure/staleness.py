@@ -123,6 +123,14 @@ class Distributions:
         ):
             histogram.compact()
 
+    def include_maxima(self, maxima: Floats) -> None:
+        """Add those values of the lags and errors that exceed all others."""
+        histograms = [self.lag, *(self.lag_by_priority.get(each, Histogram()) for each in Priority)]
+        histograms += self.error_in_bounds + self.settled_error + self.error_in_units
+        for histogram, maximum in zip(histograms, maxima, strict=True):
+            if maximum > histogram.maximum:
+                histogram.add(np.array([maximum]), np.ones(1, np.int64))
+
     def add(self, later: Distributions) -> None:
         """Merge the distributions of a `later` interval into this object."""
         self.lag.merge(later.lag)
@@ -326,6 +334,16 @@ class Staleness:
         groups = self._probes * metrics + np.arange(metrics)[:, None]
         results = histogram_quantiles(*self._in_bounds, groups, self._count * metrics, shares)
         return results.reshape(self._count, metrics, len(shares))
+
+    def find_maxima(self) -> Floats:
+        """Return the largest values at each probe, or 0; see `Distributions.include_maxima`."""
+        unused = _Weighted(self._lag.values, 0 * self._lag.weights)
+        measures = [self._lag, *(self._lag_by_priority.get(each, unused) for each in Priority)]
+        measures += self._in_bounds, self._settled, self._in_units
+        values = np.vstack([np.where(each.weights > 0, each.values, 0.0) for each in measures])
+        if self._nodes < 2:
+            return np.zeros((self._count, len(values)))
+        return np.maximum.reduceat(values, self._probes.searchsorted(range(self._count)), 1).T
 
     def combine(self, first: int, end: int) -> Distributions:
         """Return the distributions of the probes from `first` to before `end` together."""

@@ -170,6 +170,17 @@ def test_maximum_lag_includes_origins_whose_updates_are_not_tracked():
     assert result.lag_seconds["max"] >= max(result.table("sample")["lag_max"])
 
 
+@pytest.mark.parametrize("seed", range(3))
+def test_no_probe_exceeds_the_summarys_maxima(seed):
+    settings = {"nodes": 6, "duration": "12 s", "network": {"loss": "30%"}, "seed": seed}
+    result = bare.run(**settings, measure={"after": "3 s"}, quiet=True)
+    sql = "SELECT metric, max(error_max) FROM metric_sample WHERE t > 3 GROUP BY 1"
+    for metric, error in result.db.execute(sql):
+        assert result.summary["error_in_bounds"][metric]["max"] >= error
+    [(lag,)] = result.db.execute("SELECT max(lag_max) FROM sample WHERE t > 3")
+    assert max(each["max"] for each in result.summary["lag_seconds_by_class"].values()) >= lag
+
+
 @pytest.mark.verify
 def test_delivery_rate_depends_on_the_deadline(tmp_path):
     # With loss, the run can end during its slowest delivery, which then never counts as in time.

@@ -35,7 +35,7 @@ def test_table_omits_empty_columns_and_aligns_text_left_and_numbers_right(capsys
     [
         (None, None, "no data"),
         (0.25, None, "0.25, 0.9"),
-        (0.25, 0.99, "0.25, 0.9; at most 0.99 once all updates have arrived"),
+        (0.25, 0.99, "0.25, 0.9; up to 0.99 seen once all updates have arrived"),
     ],
 )
 def test_details_show_the_effect_of_the_filter(summary, capsys, p50, settled, text):
