@@ -4,9 +4,9 @@ A token file, or a key file that the user names, is meant for the given URL. A k
 found on this machine is not, because the URL may be a mistake. Its password goes only to a server
 that has proved itself, with the cluster's certificate or with one that the system trusts.
 
-This machine's own agent gets the local token instead, which is useless on other machines. If the
-right user listens at its port, that needs no TLS, so it also works with an agent of 0.13.0, and
-while the key file is newer than the agent's keys.
+This machine's own agent gets the local token instead, which is useless on other machines. If Linux
+says that the right user listens at its port, that needs no TLS, so it is quicker, and also works
+with an agent of 0.13.0.
 """
 
 from __future__ import annotations
@@ -83,10 +83,10 @@ def _is_trusted(key_file: Path | None, connection: socket) -> bool:
     if not (is_loopback(host) or host == connection.getsockname()[0]):
         return False
     users = tcp.find_listening_users(port)
-    if users is None:
-        return True
+    if not users:
+        return False
     trusted = {0, os.geteuid(), *([key_file.stat().st_uid] if key_file else [])}
-    return bool(users) and all(user in trusted or user in DYNAMIC_USERS for user in users)
+    return all(user in trusted or user in DYNAMIC_USERS for user in users)
 
 
 def _is_open_agent(url: str) -> bool:

@@ -21,10 +21,12 @@ from priomon_node.platform import trust
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
+DOMAIN = ".priomon.invalid"
+
 
 def server_name(key: Key) -> str:
     """Return the name under which a client asks for a key's certificate. It is not secret."""
-    return f"{key.name}.priomon.invalid"
+    return f"{key.name}{DOMAIN}"
 
 
 def _derive_private_key(key: Key) -> Ed25519PrivateKey:

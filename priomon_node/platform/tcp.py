@@ -112,15 +112,14 @@ def _await_attempt(attempts: selectors.BaseSelector, seconds: float) -> socket.s
     return attempt
 
 
-def find_listening_users(port: int) -> set[int] | None:
-    """Return the IDs of the users who listen at a port, or None if the system does not tell."""
-    tables = [table for table in SOCKET_TABLES if table.exists()]
+def find_listening_users(port: int) -> set[int]:
+    """Return the IDs of the users who listen at a port. Only Linux names any."""
     users = set()
-    for table in tables:
+    for table in filter(Path.exists, SOCKET_TABLES):
         with table.open(encoding="ascii") as lines:
             next(lines, None)
             # Listeners come first, and a busy server's connections take long to read.
             for fields in takewhile(lambda fields: fields[3] == LISTENING, map(str.split, lines)):
                 if fields[1].endswith(f":{port:04X}"):
                     users.add(int(fields[7]))
-    return users if tables else None
+    return users

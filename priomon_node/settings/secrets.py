@@ -49,26 +49,22 @@ def read_secrets(path: Path, kind: str, advice: str) -> tuple[list[tuple[str, st
 
 
 def _check_permissions(path: Path, file: BinaryIO, kind: str) -> str | None:
-    """Check the permissions of a secrets file. Return None if no other user has access.
-
-    If other users have access, raise `KeyringError`, or return a warning where that is tolerated.
-    """
+    """Raise `KeyringError` if other users have access, or warn if it is a container's secret."""
     status = os.fstat(file.fileno())
     mode = permission_bits(status)
     if not mode & 0o077:
         return None
     access = "change" if mode & 0o022 else "read"
-    # Docker and Kubernetes mount secrets read-only, with modes that the agent cannot change: 0444,
-    # or 0440 if a pod sets fsGroup.
-    if access == "read" and is_on_read_only_mount(file.fileno()):
+    advice = f"chmod 600 {shlex.quote(str(path))}, and replace the {kind} if it may have leaked"
+    if mode & 0o007 and (own_folder := os.environ.get("STATE_DIRECTORY")):
+        # A systemd service sees ordinary files as read-only too, and its user owns no other folder.
+        advice += f"; the service can then read it only if you move it to {own_folder}"
+    elif access == "read" and is_on_read_only_mount(file.fileno()):
+        # The agent cannot change the mode of a container's secret, such as 0444 or 0440.
         if not mode & 0o007 and is_private_group(status.st_gid):
             return None
         return (
             f"{path} can be read by others (mode {mode:04o}); "
             "accepted because it is on a read-only mount, as container secrets are"
         )
-    advice = f"chmod 600 {shlex.quote(str(path))}, and replace the {kind} if it may have leaked"
-    # Token files are often created with the default umask, as the docs of 0.1.0 suggested.
-    if kind == "token" and not mode & 0o002:
-        return f"others can {access} {path} (mode {mode:04o}); {advice}"
     raise KeyringError(f"{path}: others can {access} it (mode {mode:04o}); {advice}")

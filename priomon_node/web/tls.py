@@ -10,6 +10,7 @@ import asyncio
 import socket
 import ssl
 from asyncio import sslproto
+from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
 
@@ -81,9 +82,12 @@ class Tls:
         return context
 
     def _choose_certificate(self, connection: ssl.SSLObject, name: str | None, _: object) -> None:
-        for key in self._tokens.keys:
-            if name == member_tls.server_name(key):
-                connection.context = member_tls.server_context(key)
+        keys = {member_tls.server_name(key): key for key in self._tokens.keys}
+        if name and name not in keys and name.endswith(member_tls.DOMAIN):
+            with suppress(PriomonError):  # after a change of key, `priomon reload` has only that
+                keys = {member_tls.server_name(k): k for k in self._tokens.read_pending().keys}
+        if name in keys:
+            connection.context = member_tls.server_context(keys[name])
 
 
 async def _starts_handshake(accepted: socket.socket) -> bool:

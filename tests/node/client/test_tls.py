@@ -9,10 +9,10 @@ from contextlib import closing
 import pytest
 
 from priomon_node.client.headers import LOCAL_TOKEN_HEADER
-from priomon_node.client.http_client import Client, UntrustedError
+from priomon_node.client.http_client import Client, ClientError, UntrustedError
 from priomon_node.network import member_tls
 from priomon_node.network.keys import Key, write_key
-from priomon_node.network.tokens import Permission, derive_token
+from priomon_node.network.tokens import Permission, Tokens, derive_token
 from priomon_node.platform import tcp, trust
 from priomon_node.web.tls import Certificate
 from tests.support.member_tls import (
@@ -21,6 +21,7 @@ from tests.support.member_tls import (
     ask_as_command,
     ask_as_peer,
     has_credentials,
+    tokens_of,
 )
 from tests.support.secret_files import write_secret
 from tests.support.sites import Site, write_certificate
@@ -100,11 +101,28 @@ def test_another_user_at_the_own_port_must_prove_itself(local_key, monkeypatch, 
         assert ask_as_command(url)["ok"]
 
 
+def test_own_agent_must_prove_itself_on_other_systems_even_after_a_change_of_key(
+    local_key, monkeypatch
+):
+    monkeypatch.setattr(tcp, "SOCKET_TABLES", ())
+    with Site(answer) as site:
+        monkeypatch.setenv("PRIOMON_HTTP", site.url.removeprefix("http://"))
+        with pytest.raises(UntrustedError):
+            ask_as_command(site.url)
+        assert site.requests == []
+    monkeypatch.setattr(Tokens, "read_pending", lambda _: tokens_of(OLD))
+    with agent_with(NEW) as url:
+        monkeypatch.setenv("PRIOMON_HTTP", url.removeprefix("http://"))
+        with pytest.raises(ClientError) as refused:
+            ask_as_command(url)
+    assert refused.value.status == 401  # it is connected, and may only ask for a reload
+
+
 def test_linux_tells_who_listens_at_a_port():
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
         assert tcp.find_listening_users(port) == (
-            {os.geteuid()} if sys.platform == "linux" else None
+            {os.geteuid()} if sys.platform == "linux" else set()
         )
     assert not tcp.find_listening_users(port)
 

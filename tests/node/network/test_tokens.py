@@ -91,20 +91,21 @@ def test_invalid_token_file_is_rejected(tmp_path: Path, content: str, message: s
     assert "two" not in str(error.value)
 
 
-@pytest.mark.parametrize(("mode", "action"), [(0o644, "read"), (0o664, "change")])
-def test_group_or_world_readable_file_causes_a_warning(
-    tmp_path: Path, mode: int, action: str
+@pytest.mark.parametrize(("mode", "action"), [(0o640, "read"), (0o644, "read"), (0o666, "change")])
+def test_file_that_others_can_use_is_refused(tmp_path: Path, mode: int, action: str) -> None:
+    with pytest.raises(KeyringError, match=rf"others can {action} it \(mode {mode:04o}\); chmod"):
+        Tokens(write_secret(tmp_path, "s3cret", mode=mode))
+
+
+def test_readable_file_is_accepted_as_a_containers_secret_but_not_in_a_service(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    file = write_secret(tmp_path, "s3cret", mode=mode)
-    tokens = Tokens(file)
-    assert tokens.permissions == {"s3cret": Permission.READ}
-    advice = f"chmod 600 {file}, and replace the token if it may have leaked"
-    assert tokens.warnings == [f"others can {action} {file} (mode {mode:04o}); {advice}"]
-
-
-def test_world_writable_file_is_rejected(tmp_path: Path) -> None:
-    with pytest.raises(KeyringError, match=r"others can change it \(mode 0666\); chmod 600"):
-        Tokens(write_secret(tmp_path, "s3cret", mode=0o666))
+    monkeypatch.setattr("priomon_node.settings.secrets.is_on_read_only_mount", lambda _: True)
+    file = write_secret(tmp_path, "s3cret", mode=0o444)
+    assert Tokens(file).permissions == {"s3cret": Permission.READ}
+    monkeypatch.setenv("STATE_DIRECTORY", "/var/lib/priomon")
+    with pytest.raises(KeyringError, match=r"others can read it .* move it to /var/lib/priomon"):
+        Tokens(file)
 
 
 def test_missing_file_is_reported(tmp_path: Path) -> None:
