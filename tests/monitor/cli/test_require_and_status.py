@@ -79,3 +79,9 @@ def test_status_has_a_row_for_each_thing_that_needs_attention(priomon, monkeypat
 
     usual = json.loads(priomon("status --json").output)
     assert read_rows(usual | fields) - read_rows(usual) == rows
+
+
+def test_file_cannot_require_an_item_on_an_agent_that_is_too_old(priomon, tmp_path):
+    (file := tmp_path / "cluster.yaml").write_text("required: {old: {container: web}}")
+    assert "old cannot check this; upgrade it" in priomon(f"apply {file}").output
+    assert priomon("require old").output.startswith("nothing is required on old; ")
