@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from priomon_core.errors import SettingError
 from priomon_core.shared.entry import Entry
 from priomon_node.agent import Agent
 from priomon_node.cluster.data_keys import DATA_KEYS_FILE, DataKeys
@@ -38,6 +39,9 @@ _KINDS = (
     ("silence ", "", "silence", "silences"),
     ("setting ", "", "setting", "settings"),
     ("maintenance ", "", "planned silence", "planned silences"),
+    ("metric ", "", "metric", "metrics"),
+    ("required ", "", "required item", "required items"),
+    ("secret ", " 0", "secret setting", "secret settings"),
     ("accepted ", "", "accepted problem", "accepted problems"),
 )
 
@@ -58,24 +62,28 @@ class Joining:
     """Functions that move a feature's state to the named subfolder, and return a message."""
 
     async def prepare_to_join(self) -> str:
-        """Like `leave_cluster`, but also set the features' state aside."""
+        """Set the features' state and the shared state aside. Return what was left behind."""
         messages = [await leave(_archive_name()) for leave in self.on_leave]
-        return " ".join(filter(None, [self.leave_cluster(), *messages]))
-
-    def leave_cluster(self) -> str:
-        """Set the shared state aside before joining a cluster. Return what was left behind."""
-        message = leave_cluster(self.get_agent(), self.state, self.data_keys)
-        if message:
+        if message := leave_cluster(self.get_agent(), self.state, self.data_keys):
             self.log.warning("configuration left behind", reason=message)
-        return message
+        return " ".join(filter(None, [message, *messages]))
 
-    def notice_manual_join(self, keyring: Keyring | None) -> None:
-        """Leave the cluster if a standalone machine has been given seeds and an unknown key."""
+    def refuse_manual_join(self, keyring: Keyring | None) -> None:
+        """Raise `SettingError` if a standalone machine is given seeds and an unknown key at once.
+
+        It may be joining a cluster or founding one, and a wrong guess would lose configuration.
+        """
+        agent = self.get_agent()
         has_new_key = keyring is not None and not self.data_keys.knows_any(keyring)
-        has_config = len(self.get_agent().node.stores.config) > 0
-        if self.data_keys.is_standalone and self.has_seeds() and has_new_key and has_config:
-            self.leave_cluster()
-        self.poll()
+        if not (self.data_keys.is_standalone and self.has_seeds() and has_new_key):
+            return
+        if items := _count_items(agent.node.stores.config.dump(agent.now_ns())):
+            raise SettingError(
+                f"this machine has its own configuration ({items}), and got a new key and its "
+                "first seeds at once. To take another cluster's configuration, stop the agent, and "
+                "run `priomon join --replace` or empty its state directory. To keep this one, "
+                "change the key first, and add the seeds afterwards"
+            )
 
     def poll(self) -> None:
         """Update the data keys, and their record of whether the machine is standalone."""
@@ -130,16 +138,20 @@ def _archive_name() -> str:
     return time.strftime("before-join-%Y%m%d-%H%M%S")
 
 
-def _describe_left_behind(entries: Iterable[Entry], archive: Path | None) -> str:
+def _count_items(entries: Iterable[Entry]) -> str:
     keys = [entry.key for entry in entries if entry.text]
     parts = []
     for prefix, suffix, singular, plural in _KINDS:
         if count := sum(key.startswith(prefix) and key.endswith(suffix) for key in keys):
             parts.append(f"{count} {singular if count == 1 else plural}")
-    if not parts:
+    return ", ".join(parts)
+
+
+def _describe_left_behind(entries: Iterable[Entry], archive: Path | None) -> str:
+    if not (items := _count_items(entries)):
         return ""
     message = (
         f"This machine now uses the cluster's configuration, and leaves its own behind: "
-        f"{', '.join(parts)}. Add again what you still need."
+        f"{items}. Add again what you still need."
     )
     return message if archive is None else f"{message} The old files are in {archive}."

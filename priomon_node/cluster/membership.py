@@ -10,6 +10,7 @@ from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
 from priomon_node.agent import Agent
 from priomon_node.cluster.removals import Removals
+from priomon_node.state.directory import SavedMembers
 
 STARTUP_GREETINGS = 8
 
@@ -92,7 +93,9 @@ def remove_previous_name(agent: Agent, name: str) -> None:
             agent.registry.remove(name, agent.now_ns())
 
 
-def is_behind(agent: Agent) -> bool:
+def is_behind(agent: Agent, saved: SavedMembers | None) -> bool:
     """Return whether an agent may lack changes that other members made while it was stopped."""
+    if saved is None or len(saved.members) < 2 or len(agent.registry.members) < 2:
+        return False
     is_starting = agent.now_ns() - agent.started_ns < CATCH_UP_NS
-    return len(agent.registry.members) > 1 and (is_starting or agent.is_cut_off)
+    return is_starting or agent.is_cut_off or agent.node.stores.replicator.startup_comparisons > 0

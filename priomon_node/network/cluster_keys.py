@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from priomon_node.network.keys import Keyring, KeyringError
@@ -36,8 +36,8 @@ class ClusterKeys:
             log.warning("key file", reason=self.keyring.warning)
         self.seal = Seal(self.keyring, settings.cluster)
 
-    def reload(self, settings: AgentSettings) -> None:
-        """Reread the keys, unless the agent runs without one. Raises `KeyringError`."""
+    def reload(self, settings: AgentSettings, check: Callable[[Keyring], None]) -> None:
+        """Reread and `check` the keys, unless the agent runs without one. Raises `PriomonError`."""
         if self.seal is None:
             return
         keyring = Keyring.load(settings.key_file, self._environment)
@@ -45,5 +45,6 @@ class ClusterKeys:
             raise KeyringError(
                 "the new settings have no cluster key; to run without one, restart the agent"
             )
+        check(keyring)
         self.seal.use(keyring, settings.cluster)
         self.keyring = keyring

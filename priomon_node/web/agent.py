@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
@@ -32,6 +32,7 @@ class AgentApi:
     joining: Joining
     reloader: Reloader
     reload_settings: Callable[[], list[str]]
+    revoke_invitations: Callable[[], Awaitable[None]]
     stop: Callable[[], None]
     is_leaving: bool = False
 
@@ -60,8 +61,9 @@ class AgentApi:
         }
 
     @endpoint("POST /v1/leave")
-    def leave(self, request: Request) -> Response:
+    async def leave(self, request: Request) -> Response:
         """Remove this machine from the cluster and stop the agent."""
+        await self.revoke_invitations()
         agent = self.get_agent()
         self.is_leaving = True
         with suppress(MemberError):  # an agent that has just started is not a member yet

@@ -60,12 +60,13 @@ class InvitationsApi:
         """Revoke the invitations of all members, and name the members that do not know it yet."""
         agent = self.get_agent()
         count = self.invitations.revoke_all()
-        failure = await self.admissions.save_or_delete()
-        if len(agent.registry.members) > 1 or agent.is_cut_off or not agent.is_alone:
+        is_shared = len(agent.registry.members) > 1 or agent.is_cut_off or not agent.is_alone
+        if is_shared:
             self.invitations.revoke_everywhere(agent.now_ns())
             agent.flush()
-            failure = await self.shared_state.commit() or failure
-        require_saved(failure)
+        await self.revoke_own()
+        if is_shared:
+            require_saved(await self.shared_state.commit())
         peers = live_peers(agent)
         reached = {agent.identity.name, *(peer.name for peer in peers)}
         return {
@@ -73,3 +74,10 @@ class InvitationsApi:
             "outdated": sorted(peer.name for peer in peers if predates_0_14(peer)),
             "unreachable": sorted(agent.registry.members.keys() - reached),
         }
+
+    async def revoke_own(self) -> None:
+        """Revoke this agent's invitations, and fail unless that outlasts a restart."""
+        self.invitations.revoke_all()
+        if failure := await self.admissions.save_or_delete():
+            problem = "a restart may reopen this machine's invitations, because it cannot save"
+            raise HTTPException(507, f"{problem}: {failure}; repair its disk, and try again")

@@ -180,3 +180,37 @@ def test_pings_logins_and_reloads_work_on_a_full_disk(host):
         assert host.expect("POST", "/v1/reload")["reloaded"]
         _, headers, _ = host.run(send_request(host.app, "POST", "/login", b"password=admin"))
         assert "set-cookie" in headers
+
+
+@pytest.mark.parametrize("route", ["DELETE /v1/invitations", "POST /v1/leave"])
+def test_revocation_fails_for_as_long_as_a_restart_would_undo_it(host, route):
+    invite(host)
+    with failing_disk(EROFS):
+        for _ in range(2):
+            status, response = host.request(*route.split())
+            assert status == 507 and "a restart may reopen" in response["error"]
+    assert host.request(*route.split())[0] < 300
+
+
+@pytest.mark.parametrize("seconds_apart", [0, 30])
+def test_peer_remembers_a_revocation_that_the_disk_has_lost(seconds_apart):
+    with Cluster(()) as cluster:
+        cluster.replace(wheel, "map_wheel", lambda: b"wheel")
+        cluster.start("n0", "n1")
+        cluster.wait(15)
+        request = Request(invite(host := cluster["n0"]))
+        with failing_disk(EROFS):
+            host.request("DELETE", "/v1/invitations")
+            cluster.wait(1)
+            host.crash()
+        cluster.isolate("n0")
+        host.start()
+        cluster.wait(seconds_apart)
+        cluster.isolate()
+        for _ in range(2000):
+            response = host.call(host.program.invitations.answer_request, request.datagram, GUEST)
+            assert "refused" in request.decrypt_response(response)
+            if "revoked" in request.decrypt_response(response)["refused"]:
+                return
+            cluster.wait(0.02)
+        pytest.fail("the revocation has not come back")

@@ -1,7 +1,6 @@
 """Tests that real agents keep the cluster's configuration through new keys, joins and damage."""
 
 import json
-import signal
 
 import pytest
 
@@ -98,28 +97,3 @@ def test_entries_without_a_key_are_reported_and_can_be_discarded(machines):
     discarded = machine.run("doctor", "--discard-unreadable")
     assert discarded.stderr == "Unreadable entries removed: 2\n"
     assert "cannot read" not in discarded.stdout
-
-
-@pytest.mark.parametrize("restarts", [False, True])
-def test_standalone_agent_that_gets_a_clusters_key_and_seeds_brings_nothing_along(
-    machines, restarts
-):
-    first, newcomer = machines
-    for machine, key, threshold in ((first, OLD, 99), (newcomer, NEW, 98)):
-        machine.configure(key)
-        machine.start()
-        machine.add_configuration(threshold)
-    assert newcomer.run("alerts", "silence", "*").exit_code == 0
-    newcomer.configure(OLD, first)
-    if restarts:
-        newcomer.agent.end()
-        newcomer.start()
-    else:
-        newcomer.agent.process.send_signal(signal.SIGHUP)
-    until(lambda: newcomer.configuration() == (1, [99], 0))
-    assert first.configuration() == (1, [99], 0)
-    assert "leaves its own behind: 2 channels or rules, 1 silence" in newcomer.agent.log
-    newcomer.agent.end()
-    (kept,) = newcomer.state.glob("before-join-*/store-config.json")
-    assert "silence *" in kept.read_text()
-    assert "silence *" not in (newcomer.state / "store-config.json").read_text()
