@@ -55,6 +55,7 @@ class Cluster(VirtualNetwork):
         self.channels = [FakeChannel()]
         self.latency = lambda source, target: LATENCY_SECONDS
         self.loss = lambda source, target: 0.0  # of datagrams only, whereas `cut` stops HTTP too
+        self.unroutable = set()  # addresses to which sending fails at once
         self.logged = []
         self.errors = []
         self._exits = ExitStack()

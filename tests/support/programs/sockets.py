@@ -3,7 +3,7 @@
 import asyncio
 import io
 from email.utils import formatdate
-from errno import ECONNREFUSED
+from errno import ECONNREFUSED, ENETUNREACH
 
 from priomon_core.state.identity import Address
 from tests.support.app_client import send_request
@@ -29,6 +29,8 @@ class UdpSocket(asyncio.DatagramTransport):
             self._protocol.error_received(error)
 
     def sendto(self, data, addr=None):
+        if Address(*addr) in self.host.cluster.unroutable:
+            raise OSError(ENETUNREACH, "Network is unreachable")
         self.host.cluster.deliver(bytes(data), self.host.address, Address(*addr))
 
     def close(self):
