@@ -124,12 +124,12 @@ class Distributions:
             histogram.compact()
 
     def include_maxima(self, maxima: Floats) -> None:
-        """Add those values of the lags and errors that exceed all others."""
+        """Raise the maxima of the lags and errors, without changing any count."""
         histograms = [self.lag, *(self.lag_by_priority.get(each, Histogram()) for each in Priority)]
         histograms += self.error_in_bounds + self.settled_error + self.error_in_units
         for histogram, maximum in zip(histograms, maxima, strict=True):
             if maximum > histogram.maximum:
-                histogram.add(np.array([maximum]), np.ones(1, np.int64))
+                histogram.maximum = float(maximum)
 
     def add(self, later: Distributions) -> None:
         """Merge the distributions of a `later` interval into this object."""

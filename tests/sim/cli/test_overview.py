@@ -177,6 +177,8 @@ def test_no_probe_exceeds_the_summarys_maxima(seed):
     sql = "SELECT metric, max(error_max) FROM metric_sample WHERE t > 3 GROUP BY 1"
     for metric, error in result.db.execute(sql):
         assert result.summary["error_in_bounds"][metric]["max"] >= error
+        if result.summary["error_in_bounds"][metric]["max"] <= 1:
+            assert result.summary["within_bound"]["by_metric"][metric] == 1
     [(lag,)] = result.db.execute("SELECT max(lag_max) FROM sample WHERE t > 3")
     assert max(each["max"] for each in result.summary["lag_seconds_by_class"].values()) >= lag
 
