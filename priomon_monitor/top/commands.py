@@ -26,8 +26,7 @@ if TYPE_CHECKING:
 def top(agent: Client, as_json: bool, once: bool) -> None:
     """Show all machines live in the terminal.
 
-    Press ? for help. If the output is not a terminal, it prints the table once. For scripts, use
-    `priomon nodes --json`, and for all about one machine, `priomon show NODE`.
+    Press ? for help. If the output is not a terminal, it prints the table once.
     """
     from priomon_monitor.top.sources import AgentSource
 

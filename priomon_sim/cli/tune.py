@@ -115,9 +115,8 @@ def tune(
 ) -> None:
     """Search for the cheapest settings that meet your goals.
 
-    Prints the best trade-offs and the price of the chosen settings, and saves those as a scenario,
-    for agents, and for `priomon apply`. A goal for the true error searches bounds and priorities.
-    Each trial is stored immediately, so the same command resumes after an interruption.
+    Prints the best trade-offs, and saves the chosen settings as a scenario, for agents, and for
+    `priomon apply`. The same command resumes after an interruption.
 
     \b
     python -m priomon_sim tune scenarios/quick.yaml --goal 'mean_error <= 0.5 bounds'

@@ -119,10 +119,7 @@ class Scenario(Settings):
     Default: none.
     """
     nodes: int = Field(ge=2, le=MAX_LEAN_NODES)
-    """The number of nodes, from 2 to 65,536, or to 16,777,216 for a protocol without replicas.
-
-    With groups, omit it: it is the sum of their counts. No default.
-    """
+    """The number of nodes: up to 65,536 with replicas. With groups, omit it. No default."""
     duration: PositiveDuration
     """The virtual time to simulate. No default."""
     defaults: Literal["agent", "simulator"] = "agent"
