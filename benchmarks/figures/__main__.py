@@ -2,8 +2,8 @@
 
 Name groups or single parts. The default is every group except `peers`, which needs root and the
 other tools. `screenshots` needs Chromium, `disk-writes` needs root on Linux, and `live-priorities`
-also needs tc and nftables. The groups `live`, `costs` and `peers` need an idle machine. Each part
-leaves its runs in results/figures.
+also needs tc and nftables. The groups `live`, `costs` and `peers` need an idle machine, and so do
+`experiment` and `orchestrator`. Each part leaves its runs in results/figures.
 """
 
 from __future__ import annotations
