@@ -69,7 +69,7 @@ def _detection_entry(stage: str, name: str, meaning: str, **more: Any) -> Catalo
         "s",
         meaning,
         parts=MEDIAN_PARTS,
-        count_key=lambda summary: not has_nothing_to_detect(summary),
+        count_key=lambda summary: not has_nothing_to_detect(summary, stage),
         is_pending=partial(is_detection_pending, stage),
         **more,
     )

@@ -25,9 +25,10 @@ def is_detection_pending(stage: str, summary: Summary) -> bool:
     return pending > 0 and pending == summary["detection"]["never"][stage]
 
 
-def has_nothing_to_detect(summary: Summary) -> bool:
-    """Return whether no node had to declare another dead, for example after a quick reboot."""
+def has_nothing_to_detect(summary: Summary, stage: str = "first") -> bool:
+    """Return whether no crash had to reach a stage of detection, as after a quick reboot."""
     detection = summary.get("detection") or {}
     if not detection.get("crashes"):
         return bool(detection)
-    return detection.get("unnoticed") == 0 and detection["seconds"].get("first", ()) is None
+    never = detection.get("never", {}).get(stage, detection.get("unnoticed"))
+    return never == 0 and detection["seconds"].get(stage, ()) is None

@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
-from priomon_results.measure.detection import DETECTION_STAGES, Detection
+from priomon_results.measure.detection import DETECTION_STAGES, Detection, list_stage_times
 from priomon_results.measure.observer import Observer
 from priomon_sim.faults.intervals import FaultInterval
 from priomon_sim.scenario.model import Scenario
@@ -30,8 +30,7 @@ def explain_aftermath(
     verdicts = observer.detection
     assert verdicts is not None
     stops = verdicts.detections() if scenario.detection.detector != "none" else []
-    crashes = [stop for stop in stops if stop.kind == "crash" and stop.audience]
-    grace = _choose_grace_seconds(scenario, crashes)
+    grace = _choose_grace_seconds(scenario, stops)
     recent = now - grace * 1e9
 
     pending = []
@@ -55,14 +54,14 @@ def explain_aftermath(
         "grace_seconds": grace,
         "pending": pending,
         "pending_crashes": {
-            stage: sum(crash.at > recent and getattr(crash, stage) is None for crash in crashes)
+            stage: list_stage_times((stop for stop in stops if stop.at > recent), stage).count(None)
             for stage in DETECTION_STAGES
         },
         "delayed_by_false_deaths": is_delayed,
     }
 
 
-def _choose_grace_seconds(scenario: Scenario, crashes: Sequence[Detection]) -> float:
+def _choose_grace_seconds(scenario: Scenario, stops: Sequence[Detection]) -> float:
     """Return how long a healthy cluster may need to deal with a fault.
 
     The estimate fits a dense overlay. A slower detection in the run itself overrules it.
@@ -72,4 +71,4 @@ def _choose_grace_seconds(scenario: Scenario, crashes: Sequence[Detection]) -> f
     usual = NEWS_ROUNDS * gossip.period + suspicion * max(1.0, math.log10(scenario.nodes))
     if detection.detector == "phi":
         usual += detection.heartbeat
-    return max([MARGIN * usual / 1e9, *(crash.t100 for crash in crashes if crash.t100)])
+    return max([MARGIN * usual / 1e9, *filter(None, list_stage_times(stops, "t100"))])

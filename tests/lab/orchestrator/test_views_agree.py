@@ -99,6 +99,7 @@ def compare_views(run, crashes, rows, events):
         for text in views:
             count, seconds = read_counts(text)
             assert count == ("all" if noticed == peers else noticed), text
+            assert (row["t100"] is not None) == (count == "all"), text
             if row["t100"] is not None:
                 assert seconds == format_seconds(row["t100"]), text
         yield "all" if noticed == peers else "some" if noticed else "none"

@@ -12,6 +12,7 @@ from priomon_results.measure.detection import (
     DetectionTracker,
     FalsePositive,
 )
+from priomon_results.measure.headline_texts import explain_detection
 
 SECOND = 1_000_000_000
 SUSPICION_LIFETIME = 10 * SECOND
@@ -86,6 +87,20 @@ def test_observer_need_not_detect_a_crash_once_it_stops_or_sees_the_node_restart
     assert (first.audience, first.missed, first.suspected) == (2, 1, None)
     tracker.on_newer_generation(4, 0)
     assert tracker.detections()[0].audience == 1
+
+
+def test_crash_has_no_time_to_all_if_some_peers_first_hear_of_the_restart() -> None:
+    tracker = make_tracker(5, restarts=1)
+    stop(tracker, 0, 1)
+    tracker.on_declared_dead(2 * SECOND, 1, 0)
+    tracker.on_declared_dead(3 * SECOND, 2, 0)
+    tracker.on_start(5, 4 * SECOND)
+    tracker.on_newer_generation(3, 0)
+    tracker.on_newer_generation(4, 0)
+    assert only_detection(tracker)[-4:] == (1.0, 2.0, None, None)
+    summary = {"detection": tracker.summary(SECOND)}
+    assert summary["detection"]["never"]["t100"] == 0  # no peer has failed to learn anything
+    assert explain_detection(summary) == "back before 99% of the nodes noticed a crash"
 
 
 def test_restarted_node_is_tracked_as_a_new_instance() -> None:
