@@ -4,21 +4,28 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from priomon_sim.faults.actions import TimedAction
+from priomon_sim.faults.actions import Action, TimedAction
 
 
 @dataclass(frozen=True, slots=True)
 class NewActions:
-    """Replaces the node's own actions from the time `since` (ns) on. Those on links stay."""
+    """Replaces the actions on the same node or change of links, from the time `since` (ns) on."""
 
     since: int
     actions: tuple[TimedAction, ...]
 
     def merge_into(self, planned: tuple[TimedAction, ...]) -> tuple[TimedAction, ...]:
         """Return the `planned` actions with this change, in time order."""
-        kept = [(at, each) for at, each in planned if at < self.since or not hasattr(each, "node")]
+        changed = {_subject(each) for _, each in self.actions}
+        kept = [
+            (at, each) for at, each in planned if at < self.since or _subject(each) not in changed
+        ]
         added = [(at, each) for at, each in self.actions if at >= self.since]
         return tuple(sorted(kept + added, key=lambda timed: timed[0]))
+
+
+def _subject(action: Action) -> tuple[int | None, int | None]:
+    return getattr(action, "node", None), getattr(action, "change", None)
 
 
 @dataclass(frozen=True, slots=True)
