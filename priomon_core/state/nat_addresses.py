@@ -7,7 +7,8 @@ any number of networks. So it announces a placeholder in 100::/64, the discard-o
     router (4 bytes), machine (4 bytes)    the router's public and the machine's private address
     0, hash of the name (7 bytes)          if either is not IPv4, or another node has the same pair
 
-A machine behind its own firewall counts as its own router.
+A machine behind its own firewall counts as its own router. An IPv6 address does not fit, so such a
+machine publishes it in the status store.
 
 Nodes behind the same router form a *NAT group*, and reach each other at their private addresses.
 relays.py carries the traffic of all other nodes.
@@ -59,11 +60,13 @@ def nat_group_of(host: str) -> bytes | None:
     return suffix[:_IPV4_BYTES]
 
 
-def local_address_of(address: Address) -> Address:
-    """Return the private address encoded in a NAT placeholder address, or else `address` itself."""
+def local_address_of(address: Address, published_host: str = "") -> Address:
+    """Return the machine's own address for a placeholder, if known, or else `address` itself."""
     group = nat_group_of(address.host)
-    if group is None or len(group) > _IPV4_BYTES:
+    if group is None:
         return address
+    if len(group) > _IPV4_BYTES:
+        return Address(published_host or address.host, address.port)
     machine = IPv4Address(ip_address(address.host).packed[-_IPV4_BYTES:])
     return Address(str(machine), address.port)
 

@@ -8,7 +8,6 @@ from collections.abc import Collection, Mapping
 from priomon_core.cluster.verdict import Verdict
 from priomon_core.cluster.votes import Outcome
 from priomon_core.state.identity import Address
-from priomon_core.state.nat_addresses import local_address_of
 from priomon_monitor.checks.definitions import CheckDefinition
 from priomon_node.cluster.machines import Machine
 
@@ -25,11 +24,11 @@ class MemberHosts:
 
     def update(self, machines: Mapping[str, Machine]) -> None:
         """Use the current members."""
-        addresses = [(name, machine.address) for name, machine in machines.items()]
+        addresses = [(name, machine.local_address) for name, machine in machines.items()]
         if addresses == self._addresses:
             return
         self._addresses = addresses
-        pairs = {(local_address_of(address).host, name) for name, address in addresses}
+        pairs = {(address.host, name) for name, address in addresses}
         pairs |= {(name.lower(), name) for name in machines}
         counts = Counter(host for host, _ in pairs)
         self._members = {host: name for host, name in pairs if counts[host] == 1}

@@ -18,7 +18,6 @@ from priomon_core.cluster.votes import (
 )
 from priomon_core.config import SECOND
 from priomon_core.state.messages import State
-from priomon_core.state.nat_addresses import local_address_of
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_monitor.checks.alerts import CHECK, LOCATION, CheckAlerts, down_incident
 from priomon_monitor.checks.candidates import is_running, location_of
@@ -206,7 +205,7 @@ class CheckService:
         """Return the IP address at which this agent reaches the member of this name, or None."""
         for machine in self._evaluator.machines.values():
             if machine.name.lower() == name.lower():
-                return local_address_of(self._agent.routes.reached_at(machine.address)).host
+                return self._agent.routes.reached_at(machine.local_address).host
         return None
 
     def _references(self, public_only: bool) -> list[CheckDefinition]:

@@ -15,12 +15,12 @@ from ipaddress import ip_address
 from starlette.requests import ClientDisconnect, Request
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from priomon_core.state.nat_addresses import local_address_of
 from priomon_monitor.heartbeats.definitions import MAX_SECONDS, UUID_PATTERN
 from priomon_monitor.heartbeats.output import MAX_OUTPUT_BYTES
 from priomon_monitor.heartbeats.pings import parse_event
 from priomon_monitor.heartbeats.runs import FAILURE, START, SUCCESS
 from priomon_node.agent import Agent
+from priomon_node.network.peers import find_local_address
 from priomon_node.network.udp import IPV4_MAPPED_PREFIX
 from priomon_node.runtime.charsets import detect_charset
 from priomon_node.web.access import PING_PREFIX
@@ -132,5 +132,5 @@ def name_client(request: Request, agent: Agent) -> str:
     if address.is_loopback or str(address) == agent.identity.address.host:
         return agent.identity.name
     members = agent.replica.latest.identities()
-    names = {each.name for each in members if local_address_of(each.address).host == str(address)}
+    names = {each.name for each in members if find_local_address(agent, each).host == str(address)}
     return names.pop() if len(names) == 1 else str(address)

@@ -17,7 +17,6 @@ import click
 
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
-from priomon_core.state.nat_addresses import local_address_of
 from priomon_node.cli import systemd
 from priomon_node.cli.passwords import is_unlogged_terminal, password_rows
 from priomon_node.cli.root_services import ROOT_SERVICE_FLAGS
@@ -27,6 +26,7 @@ from priomon_node.features import has_page
 from priomon_node.network.address import is_exposed
 from priomon_node.network.invitations import InvitationError
 from priomon_node.network.keys import Keyring
+from priomon_node.network.peers import find_local_address
 from priomon_node.network.tokens import Permission, derive_local_token, find_token
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.settings.agent import AgentSettings
@@ -200,7 +200,7 @@ def print_greeting(program: Program) -> None:
         rows.append(("Keep running", command, "after Ctrl-C here"))
     greeting = format_greeting(
         f"{agent.identity.name} is up",
-        local_address_of(agent.identity.address).host,
+        find_local_address(agent).host,
         program.http,
         link,
         rows,

@@ -11,7 +11,7 @@ from priomon_core.failure import explain
 from priomon_core.reads import Outcome
 from priomon_core.shared.filesystems import FileSystem
 from priomon_core.state.description import parse_description
-from priomon_core.state.nat_addresses import describe_router, local_address_of
+from priomon_core.state.nat_addresses import describe_router
 from priomon_node.cluster.diagnosis import find_problems
 from priomon_node.cluster.last_sign import date_failure
 from priomon_node.cluster.machine_status import describe_status
@@ -24,6 +24,7 @@ from priomon_node.cluster.metric_settings import (
 from priomon_node.cluster.readings import Reading, describe_reading
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.network.firewalls import name_blocked, name_relays
+from priomon_node.network.peers import find_local_address
 from priomon_node.runtime.types import Json
 
 if TYPE_CHECKING:
@@ -83,7 +84,7 @@ def describe_machine(agent: Agent, machine: Machine, now: int) -> Json:
     return {
         "name": machine.name,
         "generation": machine.generation,
-        "address": str(local_address_of(machine.address)),
+        "address": str(machine.local_address),
         "behind": describe_router(machine.address),
         "tags": dict(machine.tags),
         "release": machine.release,
@@ -138,7 +139,7 @@ def describe_agent(agent: Agent) -> Json:
     return {
         "name": agent.identity.name,
         "generation": agent.identity.generation,
-        "address": str(local_address_of(agent.identity.address)),
+        "address": str(find_local_address(agent)),
         "behind": describe_router(agent.identity.address),
         "blocked": name_blocked(agent),
         "relays": name_relays(agent),

@@ -20,11 +20,12 @@ from ipaddress import ip_address
 
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
+from priomon_core.shared.status import StatusItem
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import hashed_address, nat_address, nat_group_of
 from priomon_node.network.address import is_local, is_successor
 from priomon_node.network.nat import PROBE_ATTEMPTS, NatProbe
-from priomon_node.network.peers import AgentView, live_peers
+from priomon_node.network.peers import HOST_TOPIC, AgentView, live_peers
 
 ADDRESS_CHECK_INTERVAL_NS = 10 * SECOND  # a lost address or a NAT hint triggers an earlier check
 PROBE_INTERVAL_SECONDS = 10  # the minimum time between two rounds of probes
@@ -227,6 +228,9 @@ class AddressTracker:
         address = nat_address(router, self._local)
         if address is not None and all(peer.address != address for peer in live_peers(self._agent)):
             return address
+        is_translated = router != self._local.host and not is_local(router)
+        items = {} if is_translated else {HOST_TOPIC: StatusItem(self._local.host, 100)}
+        self._agent.node.stores.status.publish(HOST_TOPIC, items, self._agent.now_ns())
         return hashed_address(self._agent.identity.name, self._local.port)
 
 

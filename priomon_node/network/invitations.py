@@ -26,9 +26,9 @@ from typing import Any
 
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
-from priomon_core.state.nat_addresses import local_address_of, nat_group_of
+from priomon_core.state.nat_addresses import nat_group_of
 from priomon_node.network.keys import Keyring
-from priomon_node.network.peers import AgentView, live_peers
+from priomon_node.network.peers import AgentView, find_local_address, live_peers
 from priomon_node.settings.values import GOSSIP_PORT, is_loopback
 from priomon_node.state.directory import SavedFile, Stored
 
@@ -143,7 +143,7 @@ class Invitations:
 
         `line` is the command to run on the joining machine. Raises `InvitationError`.
         """
-        address = local_address_of(self._agent.identity.address)
+        address = find_local_address(self._agent)
         bound = self._bound()
         if not (0 < seconds <= MAX_LIFETIME_SECONDS and 0 < uses <= MAX_USES):
             max_days = MAX_LIFETIME_SECONDS // 86_400
@@ -266,7 +266,7 @@ class Invitations:
         """Return the cluster name, keys and seeds for a joining machine."""
         keyring = self._keyring()
         keys = keyring.keys if keyring else ()
-        addresses = [local_address_of(self._agent.identity.address)]
+        addresses = [find_local_address(self._agent)]
         addresses += [peer.address for peer in live_peers(self._agent)]
         seeds = [str(address) for address in addresses if nat_group_of(address.host) is None]
         return {

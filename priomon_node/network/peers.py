@@ -22,12 +22,14 @@ from typing import Protocol
 from priomon_core.cluster.live_nodes import live_keys
 from priomon_core.node import GossipNode
 from priomon_core.state.identity import Address, Identity
+from priomon_core.state.nat_addresses import local_address_of
 from priomon_core.state.replica import AgentReplica
 from priomon_node.network.address import lookup
 from priomon_node.network.nat import NatProbes, Routes
 from priomon_node.runtime.logs import Log
 
 MAX_REMEMBERED_ADDRESSES = 256
+HOST_TOPIC = "host"  # in the status store
 LOOKUP_INTERVAL_SECONDS = 60.0
 LOOKUP_INTERVAL_ALONE_SECONDS = 5.0  # while no other live node is known
 # After a start, Docker Swarm publishes a service's name only once a container has passed its health
@@ -186,6 +188,18 @@ class AgentView(Protocol):
 def predates_0_14(peer: Identity) -> bool:
     """Return whether a peer's release has no TLS for members, and ignores others' revocations."""
     return peer.release.version.startswith(tuple(f"0.{minor}." for minor in range(14)))
+
+
+def read_published_host(agent: AgentView, name: str) -> str:
+    """Return the IP address that did not fit into a machine's placeholder address, or ""."""
+    host = agent.node.stores.status.get(name, HOST_TOPIC).get(HOST_TOPIC, "")
+    return host if host.strip("0123456789abcdef:.") == "" else ""
+
+
+def find_local_address(agent: AgentView, machine: Identity | None = None) -> Address:
+    """Return the own address of a machine, by default this one, instead of a placeholder."""
+    machine = machine or agent.identity
+    return local_address_of(machine.address, read_published_host(agent, machine.name))
 
 
 def live_peers(agent: AgentView) -> list[Identity]:

@@ -153,7 +153,7 @@ def test_port_in_use_gives_exit_code_1(start: Start, kind: int, flag: str, messa
         agent = start("late", flag, address)
         assert agent.process.wait(WAIT_SECONDS) == 1
     assert f"Error: {message.format(address)}" in agent.log
-    assert flag in agent.log.partition("Error: ")[2]
+    assert ("--http off" if flag == "--http" else flag) in agent.log.partition("Error: ")[2]
     assert "Traceback" not in agent.log
 
 

@@ -180,7 +180,7 @@ class DemoCluster:
         self.history = program.monitor.history
         # The peers' addresses are made up, so nothing may be sent to them.
         self.agent.send = lambda payload, peer, purpose=None: len(payload)
-        program.peer_client.url_of = lambda identity: None
+        program.peer_client.find_obstacle = lambda peer: f"{peer.name} is a demo machine"
         fleet = FLEET
         if show:  # nas has the most to show, so even a small cluster gets it
             fleet = {name: FLEET[name] for name in ("gateway", "nas", "web-3", "db-1")} | FLEET

@@ -215,6 +215,7 @@ class VirtualCluster(VirtualNetwork):
         self.agents: dict[str, Agent] = {}
         self.reports: list[tuple[str, str, dict[str, Any]]] = []
         self.unroutable: set[Address] = set()
+        self.seed = Address("10.0.0.1", 7946)
         self._transports: dict[str, MemoryTransport] = {}
 
     def start(
@@ -230,7 +231,7 @@ class VirtualCluster(VirtualNetwork):
     ) -> None:
         for name in names:
             address = Address(f"{network}{int(name[1:]) + 1}", port)
-            peers = Peers([address], [Address("10.0.0.1", 7946)])
+            peers = Peers([address], [self.seed])
 
             def report(kind: str, name: str = name, /, **fields: Any) -> None:
                 self.reports.append((name, kind, fields))

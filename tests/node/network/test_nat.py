@@ -22,6 +22,7 @@ from priomon_node.network.nat import (
     NatProbe,
     NatProbes,
 )
+from priomon_node.network.peers import find_local_address
 from tests.support.moving_cluster import MovingCluster
 from tests.support.virtual_cluster import NatRouter, VirtualCluster
 
@@ -169,6 +170,17 @@ def test_forbidden_address_is_refused_and_reported_once(machines: MovingCluster)
     assert machines.find_reports("own address not found") == [
         ("n2", {"reason": "make a key first"})
     ]
+
+
+def test_ipv6_machine_behind_its_own_firewall_is_known_at_its_address(virtual_loop: Any) -> None:
+    machines, nas = MovingCluster(virtual_loop, 0), Address("fd00:0:0:1::2", 7946)
+    machines.seed = Address("fd00::1", 7946)
+    machines.cut = lambda source, target: target == nas and source.port != nas.port
+    machines.join("n0", network="fd00::")
+    machines.join("n1", network="fd00:0:0:1::")
+    machines.until(lambda: machines.known_at("n1", nas), SOON)
+    assert describe_router(machines.agents["n1"].identity.address) == "a firewall"
+    assert find_local_address(machines.agents["n1"]) == nas
 
 
 @pytest.mark.verify

@@ -166,6 +166,6 @@ def test_long_cookie_is_refused_before_it_is_parsed():
 @pytest.mark.linux(reason="only Linux binds to an address that comes later")
 def test_agent_can_listen_on_an_address_that_is_not_yet_assigned_to_the_machine(caplog):
     caplog.set_level("INFO")  # other tests configure the root logger
-    with listen("203.0.113.7", 0, wait_for_address=True) as listener:
+    with listen("203.0.113.7", 0, is_agent=True) as listener:
         assert listener.getsockname()[0] == "203.0.113.7"
     assert "waiting for it" in caplog.text

@@ -116,7 +116,7 @@ def test_accept_is_retried_after_running_out_of_files(
                 raise OSError(errno.EMFILE, "Too many open files")
             return super().accept()
 
-    def listen(host: str, port: int, wait_for_address: bool) -> socket.socket:
+    def listen(host: str, port: int, is_agent: bool) -> socket.socket:
         with usual(host, port) as listener:
             return Scarce(fileno=listener.detach())
 
