@@ -126,6 +126,8 @@ class Machine:
 
     def fetch(self, path: str) -> str:
         key_file = self.config / "cluster.key"  # which a starting agent has not written yet
+        if self.name == "windows" and key_file.exists():
+            key_file.chmod(0o600)  # Wine ignores the mode, and Linux refuses a readable key
         request = Request(
             self.url + path, headers=reader_headers(key_file) if key_file.exists() else {}
         )
