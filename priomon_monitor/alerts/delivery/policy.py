@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from priomon_core.alerting.delivery import Notification
 from priomon_core.alerting.episodes import Firing
-from priomon_core.alerting.incidents import CUT_OFF, Incident, Subject
+from priomon_core.alerting.incidents import CUT_OFF, Incident
 from priomon_core.alerting.receipts import Kind
 from priomon_core.alerting.recorder import MAX_BATCH_WAIT_NS
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
@@ -26,7 +26,7 @@ class SendPolicy:
         if self._evaluator.is_silenced(item.incident, self._silences):
             return False
         if item.episode.is_firing:
-            if self._evaluator.muting.holds_back(item.incident) or self._is_duplicate(item):
+            if self._evaluator.muting.holds_back(item.incident):
                 return False
             return not self._has_cleared(item) and self._can_vouch_for(item)
         return not self._evaluator.holds(item.incident) and self._is_known_to_be_owed(item)
@@ -43,19 +43,6 @@ class SendPolicy:
             return True  # it has not been evaluated yet, so it may have
         is_clear = self._evaluator.has_cleared(item.incident)
         return is_clear and self._now - self._written_at(item) >= MAX_BATCH_WAIT_NS
-
-    def _is_duplicate(self, item: Notification) -> bool:
-        """Return whether another "cut-off" speaks for this side, as two can be recorded at once."""
-        rule, subject = Incident.parse(item.incident)
-        if rule != CUT_OFF or item.kind != Kind.FIRING:
-            return False
-        ledger, freshness = self._evaluator.ledger, self._evaluator.freshness
-        return any(
-            (key := Incident(CUT_OFF, Subject(name)).key) in ledger.firing
-            and not freshness.leaves_to_majority(ledger.episode_stamp(key).at, self._now)
-            for name, machine in self._evaluator.machines.items()
-            if machine.is_live and name < subject.node
-        )
 
     def _can_vouch_for(self, item: Notification) -> bool:
         """Return whether this agent has reason to say that an open episode is firing."""

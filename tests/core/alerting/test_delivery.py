@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import pairwise
 
 import pytest
 
-from priomon_core.alerting.episodes import RESOLVE_DELAY_NS
+from priomon_core.alerting.delivery import Notification
+from priomon_core.alerting.episodes import RESOLVE_DELAY_NS, Episode
 from priomon_core.alerting.outages import Outages
+from priomon_core.alerting.receipts import Kind, Receipt
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
+from tests.support import notifying_cluster
 from tests.support.core_cluster import seeds
 from tests.support.notifying_cluster import settled
 
@@ -242,3 +246,32 @@ def test_failing_channel_is_retried_less_and_less_often() -> None:
         300,
         300,
     ]
+
+
+@pytest.mark.parametrize("first_dies", [False, True])
+def test_two_survivors_that_record_a_cut_off_at_once_send_one(monkeypatch, first_dies) -> None:
+    monkeypatch.setattr("priomon_core.alerting.recorder.turn_delay", lambda *_: 0)
+    alerts = partial(notifying_cluster.OutageAlerts, reports_cut_off=True)
+    monkeypatch.setattr(notifying_cluster, "OutageAlerts", alerts)
+    inbox = settled(5, loss=0)
+    for name in ("n2", "n3", "n4"):
+        inbox.cluster.crash(name)
+    inbox.run(70)
+    assert all(len(each.ledger.firing) in (0, 2) for each in inbox.alerts.values())
+    if first_dies:
+        inbox.cluster.crash("n0")
+        inbox.run(40)
+    assert inbox.changes == [("cut-off n0", True), ("cut-off n1", True)][: 1 + first_dies]
+
+
+def test_cut_off_from_before_the_isolation_does_not_speak_for_it(monkeypatch) -> None:
+    alerts = partial(notifying_cluster.OutageAlerts, reports_cut_off=True)
+    monkeypatch.setattr(notifying_cluster, "OutageAlerts", alerts)
+    inbox = settled(5, loss=0)
+    inbox.cluster.split(["n0"], ["n1", "n2", "n3", "n4"])
+    inbox.run(60)
+    own, now = inbox.alerts[id(inbox.cluster.members["n0"])], inbox.cluster.now
+    item = Notification(Kind.FIRING, "cut-off n1", Episode(1), Receipt())
+    assert own.outbox._is_second_cut_off(item, now)
+    own.outbox._freshness.isolated_since = now
+    assert not own.outbox._is_second_cut_off(item, now)

@@ -31,14 +31,8 @@ def decide(
     silenced=False,
     own_view=False,
     held=False,
-    rival=None,
-    rival_age=0,
-    rival_lives=True,
 ):
-    """Return what the agent "a" allows. It has been `alone` for some seconds, if at all.
-
-    `rival` names another machine whose "cut-off" episode is open.
-    """
+    """Return what the agent "a" allows. It has been `alone` for some seconds, if at all."""
     agent = Mock(now_ns=lambda: NOW)
     agent.identity.name = "a"
     evaluator = Mock(
@@ -47,12 +41,9 @@ def decide(
         holds=lambda key: sees == "holds",
         has_cleared=lambda key: sees in ("clear", "back but suspected"),
         is_silenced=lambda *_, **__: silenced,
-        machines={rival: Mock(is_live=rival_lives)} if rival else {},
     )
     evaluator.muting.holds_back.return_value = held
-    ages = {f"cut-off {rival}": rival_age, incident: age}
-    evaluator.ledger.firing = ages.keys()
-    evaluator.ledger.episode_stamp = lambda key: Stamp(at=NOW - ages[key] * SECOND)
+    evaluator.ledger.episode_stamp.return_value = Stamp(at=NOW - age * SECOND)
     if alone is not None:
         evaluator.freshness.set_majority(False, NOW - alone * SECOND)
     episode = Episode(1 if kind in (FIRING, REMINDER) else 2, is_own_view=own_view)
@@ -109,16 +100,3 @@ def test_news(kind, sees, situation, is_allowed):
 )
 def test_reminder(sees, situation, reminds, keeps_alive):
     assert decide(REMINDER, sees, **situation) == (reminds, keeps_alive)
-
-
-@pytest.mark.parametrize(
-    ("situation", "is_allowed"),
-    [
-        ({"rival": "a"}, False),
-        ({"rival": "c"}, True),
-        ({"rival": "a", "rival_lives": False}, True),
-        ({"rival": "a", "rival_age": 60}, True),
-    ],
-)
-def test_only_the_first_cut_off_of_one_side_is_sent(situation, is_allowed):
-    assert decide(FIRING, "unknown", "cut-off b", alone=30, **situation) == (is_allowed, is_allowed)
