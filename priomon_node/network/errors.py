@@ -114,6 +114,12 @@ class DatagramErrors:
                 if kind == SEND_FAILED or not record.peers:
                     del self.active[kind, cause]
 
+    def lacks_route(self, peer: str) -> bool:
+        """Return whether datagrams to `peer` fail because this machine has lost its network."""
+        causes = "ENETUNREACH", "ENETDOWN", "EADDRNOTAVAIL"
+        records = (self.active.get((SEND_FAILED, cause)) for cause in causes)
+        return any(record and peer in record.peers for record in records)
+
     def recent(self, now: int, blocked: Container[str] = ()) -> list[Problem]:
         """Return the recurring errors that have a known likely cause.
 

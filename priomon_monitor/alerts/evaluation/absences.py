@@ -80,6 +80,11 @@ class Absences:
                 else:
                     self._permanent.add(machine.name)
         self.outages.transient = self._transient_keys if self._permanent else frozenset()
+        self.outages.is_offline = any(
+            self._agent.datagram_errors.lacks_route(str(machine.address))
+            for machine in by_key.values()
+            if machine.state == State.DEAD and machine.name in self._permanent
+        )
         self.is_cut_off = self.outages.evaluate(now).get(CUT_OFF, False)
         address = self._agent.identity.address
         if address != self._address:
