@@ -62,17 +62,15 @@ def is_only_a_visit(request: Request) -> bool:
         return False
     headers = request.headers
     is_prefetch = any(name in headers for name in ("sec-purpose", "purpose", "x-purpose"))
+    user_agent = headers.get("user-agent", "")
     # Browsers send Sec-Fetch-Dest only over HTTPS. With "empty", a script has made the request.
-    is_opened = (
-        "upgrade-insecure-requests" in headers or headers.get("sec-fetch-dest", "empty") != "empty"
-    )
+    # Mail scanners pose as browsers, all of which name Gecko, or as Office.
+    is_browser = "Gecko" in user_agent or "ms-office" in user_agent
+    is_opened = headers.get("sec-fetch-dest", "document" if is_browser else "empty") != "empty"
+    is_page = "upgrade-insecure-requests" in headers
     is_image = headers.get("accept", "").startswith("image/")
-    return (
-        is_prefetch
-        or is_opened
-        or is_image
-        or bool(PREVIEW_USER_AGENT.search(headers.get("user-agent", "")))
-    )
+    is_preview = PREVIEW_USER_AGENT.search(user_agent)
+    return any((is_prefetch, is_opened, is_page, is_image, is_preview))
 
 
 def read_event(suffix: str, parameters: Mapping[str, str]) -> str:
