@@ -1,11 +1,12 @@
 """Measures the rate of a counter that may advance in steps.
 
 Some network cards update their counters only every 1 or 2 s. Readings in between find no traffic,
-and the next one finds too much. Once a counter has paused twice in a row for the same time, its
-rate is measured between its advances, and holds until the next one is overdue. Any other advance
-counts at once, so the start and the end of a flood on an ordinary card do not wait.
+and the next one finds too much. So an advance after a pause is spread over that step, and its rate
+holds until the next one is overdue.
 
-Real bursts that are 1 or 2 s apart look the same. When they end, an alarm can be one check late.
+A counter that has ever advanced in two readings in a row is probably an ordinary one. Its advances
+count at once, so that the alarm for a flood does not wait, unless it has paused twice in a row for
+the same time. Real bursts that are 1 or 2 s apart look the same, and are shown as their mean.
 """
 
 from __future__ import annotations
@@ -14,7 +15,8 @@ from priomon_core.config import SECOND
 from priomon_node.measure.sliding_mean import SlidingMean
 
 STEP_TOLERANCE_NS = 6 * SECOND // 10  # each advance is seen up to one check late
-MAX_STEP_NS = 2 * SECOND + STEP_TOLERANCE_NS
+LONG_STEP_NS = 2 * SECOND
+MAX_STEP_NS = LONG_STEP_NS + STEP_TOLERANCE_NS
 SMOOTHED_STEPS = 4  # the length of a step is averaged, for the same reason
 STRAY_DIVISOR = 16  # an early advance below 1/16 of the rate does not end the steps
 
@@ -24,7 +26,8 @@ class SteppedCounter:
 
     def __init__(self, start: int) -> None:
         self.mean = SlidingMean()
-        self._read_at = self._advanced_at = start
+        self._start = self._read_at = self._advanced_at = start
+        self._is_ordinary = False
         self._step = 0  # the time between the last advances, if that may be a step
         self._held_rate = 0.0
 
@@ -35,9 +38,16 @@ class SteppedCounter:
         if pause < self._step - STEP_TOLERANCE_NS and STRAY_DIVISOR * rate < self._held_rate:
             rate += self._held_rate
         elif rate:
-            may_be_step = self._advanced_at < since and pause <= MAX_STEP_NS
+            has_paused = self._advanced_at < since
+            may_be_step = has_paused and pause <= MAX_STEP_NS
+            self._is_ordinary |= self._start < self._advanced_at == since
+            is_step = has_paused and not self._is_ordinary and now - since < LONG_STEP_NS
             if may_be_step and self._step and abs(pause - self._step) <= STEP_TOLERANCE_NS:
                 self._step += (pause - self._step) // SMOOTHED_STEPS
+                is_step = True
+            elif is_step:
+                self._step = min(pause, LONG_STEP_NS) if self._step else LONG_STEP_NS
+            if is_step:
                 rate = self._held_rate = rate * (now - since) / self._step
                 since = self._advanced_at
             elif self._held_rate:  # keep the step once, because a reading may have been late

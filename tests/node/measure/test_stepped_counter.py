@@ -35,10 +35,23 @@ def test_advances_that_are_seen_early_or_late_hardly_change_the_rate():
     ids=["out of step", "slow steps", "one pause", "silence"],
 )
 def test_flood_on_an_ordinary_card_starts_and_ends_without_delay(before):
-    means = read_means(before + [100] * 4 + [0] * 4)[-8:]
+    means = read_means([1] * 3 + before + [100] * 4 + [0] * 4)[-8:]
     assert means == pytest.approx([100, 200, 300, 400, 300, 200, 100, 0], abs=1)
 
 
 def test_stray_packet_or_one_late_advance_does_not_end_the_steps():
     assert max(read_means(step(200) * 2 + step(1, 3) + step(200, 5))[15:]) == 101
     assert read_means(step(200) * 2 + step(200, 12) + step(200))[-1] == 100
+
+
+@pytest.mark.parametrize("readings", [4, 8])
+@pytest.mark.parametrize("silence", [-2, 0, 3, 40])
+def test_first_advances_of_a_stepped_card_do_not_exceed_its_rate(readings, silence):
+    increases = [0] * 50 + step(25 * readings, readings) * 6
+    means = read_means(increases[50 - silence :])[3:]
+    assert max(means) == means[-1] == 100
+
+
+def test_flood_on_a_card_that_was_never_used_is_at_most_one_check_late():
+    means = read_means([0] * 40 + [100] * 5)[-4:]
+    assert all(mean >= least for mean, least in zip(means, (100, 200, 300, 400), strict=True))
