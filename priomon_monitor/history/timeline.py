@@ -10,6 +10,7 @@ never parsed.
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -23,6 +24,7 @@ from priomon_node.runtime.logs import EVENTS, UP
 DUPLICATE_SECONDS = 30.0  # two agents' records of one event can differ by their clock skew
 GROUP_SECONDS = 60.0  # the same event on several machines within this time is one entry
 RESTART_SECONDS = 300.0  # a machine that is back within this time has restarted
+CRASH_SECONDS = 60.0  # an agent crashes within this time of its last write
 MAX_TEXT_LENGTH = 200  # of an event's text, in characters
 
 # Event kinds. These strings are stored in the history, so they cannot change.
@@ -70,18 +72,33 @@ def remove_duplicates(events: Iterable[HistoryEvent]) -> Iterator[HistoryEvent]:
     An event that both this agent and a peer recorded is yielded once.
     """
     previous_key, previous_time = "", 0.0
-    for event in sorted(events, key=lambda event: event.at):
+    for event in sorted(_date_crashes(sorted(events)), key=lambda event: event.at):
         key = _identity(event)
         if key != previous_key or event.at > previous_time + DUPLICATE_SECONDS:
             yield event
         previous_key, previous_time = key, event.at
 
 
+def _date_crashes(events: list[HistoryEvent]) -> Iterator[HistoryEvent]:
+    """Move a crash, which its machine dates by its last write, to the death that peers saw next."""
+    turns = [event for event in events if event.kind in (DIED, *START_KINDS)]
+    for event in events:
+        if event.kind in (INTERRUPTED, KILLED):
+            # The first write of a run is as old as its start.
+            index = bisect_right(turns, event.at + 1, key=lambda turn: turn.at)
+            turn = turns[index] if index < len(turns) else event
+            if turn.kind == DIED and turn.at < event.at + CRASH_SECONDS:
+                event = event._replace(at=turn.at + 0.001)
+        yield event
+
+
 def _identity(event: HistoryEvent) -> str:
     """Return what two agents' records of one machine's event have in common."""
     if event.kind in START_KINDS:
         return "start"
-    return event.text if event.kind in ("alert", CHECK) else event.kind
+    if event.kind == CHECK:  # each agent writes the age that it has seen
+        return re.sub(r"\d+", "", event.text)
+    return event.text if event.kind == "alert" else event.kind
 
 
 def find_missing(

@@ -291,7 +291,8 @@ class AlertEvaluator:
             alert = self.alerts.get(key)
             if alert and alert.state != "pending" and _is_new_or_worse(alert, previous.get(key)):
                 event, fields = self.texts.log_event(key, alert, self._observations.get(key))
-                if key not in previous and self._is_old_news(key):
+                has_fired = key in previous and previous[key].state != "pending"
+                if not has_fired and self._is_old_news(key):
                     fields["fired"] = "earlier"
                 self._report(event, **fields)
 

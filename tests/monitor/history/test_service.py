@@ -247,6 +247,20 @@ def test_rolling_restart_is_one_timeline_entry() -> None:
     ]
 
 
+def test_crash_is_dated_by_the_peers_that_saw_the_machine_die() -> None:
+    steps = [(0, "a", "started"), (1, "a", "interrupted"), (28, "a", "died"), (50, "a", "started")]
+    texts = [text for _, text in timeline(*steps)]
+    assert texts == ["started", "died", "restarted after a crash or power cut"]
+    steps = [(0, "a", "interrupted"), (9, "a", "started"), (28, "a", "died")]
+    assert [text for _, text in timeline(*steps)] == texts[:0:-1]
+
+
+def test_records_of_a_check_that_differ_only_in_a_figure_are_one_event() -> None:
+    texts = ["it last ran 36 s ago", "it last ran 45 s ago", "no longer late"]
+    events = [HistoryEvent(START + at, "heartbeat:a", "check", texts[at]) for at in range(3)]
+    assert [entry["text"] for entry in build_timeline(events)] == texts[::2]
+
+
 def test_timeline_lists_a_long_absence_as_separate_ordered_events_instead_of_a_restart() -> None:
     steps = [
         (0, "b", "left"),

@@ -86,6 +86,21 @@ def test_new_member_repeats_no_event():
 
 
 @pytest.mark.verify
+def test_agent_that_has_stopped_during_a_wait_repeats_no_event():
+    with create_cluster(HEARTBEATS) as cluster:
+        cluster.start("n0", "n1", "n2")
+        cluster.wait(15)
+        add_job(cluster, every="30s", grace="5s")("0")
+        cluster.wait(40)
+        cluster.stop("n2")
+        cluster.wait(60)
+        cluster.start("n2")
+        cluster.wait(100)
+        for host in cluster.running:
+            assert sum("job is late" in text for text in read_events(host)) == 1
+
+
+@pytest.mark.verify
 def test_values_that_a_full_disk_has_dropped_come_from_a_peer(monkeypatch):
     def refuse(*_):
         raise sqlite3.OperationalError("database or disk is full")
