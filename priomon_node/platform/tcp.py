@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import selectors
 import socket
+import sys
 import time
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -19,7 +20,8 @@ from typing import Any
 from priomon_node.platform.processes import describe_errno
 
 ATTEMPT_DELAY_SECONDS = 0.25  # the head start that each address of a name gets over the next one
-SOCKET_TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
+# On Windows, any user could create these files.
+SOCKET_TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6")) if sys.platform == "linux" else ()
 LISTENING = "0A"  # the state in those tables
 
 AddressInfo = tuple[Any, ...]  # one result of `socket.getaddrinfo`
