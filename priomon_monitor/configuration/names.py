@@ -7,12 +7,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from priomon_core.errors import FieldError, SettingError
-from priomon_node.settings.fields import (
-    PATTERNS,
-    ValueType,
-    declare,
-    list_items,
-)
+from priomon_node.settings.fields import PATTERNS, ValueType, declare, list_items
 from priomon_node.settings.values import RawValue, list_of, suggest_name
 
 MAX_NAME_BYTES = 63

@@ -7,11 +7,7 @@ from typing import Any, TypeVar
 
 import click
 
-from priomon_node.settings.fields import (
-    FLAG,
-    Field,
-    FieldTable,
-)
+from priomon_node.settings.fields import FLAG, Field, FieldTable
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 

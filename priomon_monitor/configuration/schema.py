@@ -12,11 +12,7 @@ from priomon_monitor.configuration.section import (
     Section,
     list_sections,
 )
-from priomon_node.settings.fields import (
-    TEXT,
-    FieldTable,
-    one_or_more,
-)
+from priomon_node.settings.fields import TEXT, FieldTable, one_or_more
 
 SECRET: Fields = {"$ref": "#/definitions/secret"}
 

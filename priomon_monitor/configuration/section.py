@@ -9,9 +9,7 @@ from typing import Any, ClassVar, Generic, TypeVar
 from priomon_core.errors import SettingError
 from priomon_core.shared.store import StoreFullError
 from priomon_node.features import installed_features, load
-from priomon_node.settings.fields import (
-    FieldTable,
-)
+from priomon_node.settings.fields import FieldTable
 
 Fields = dict[str, Any]  # the keys and JSON values of one entry of a document
 Item = TypeVar("Item")

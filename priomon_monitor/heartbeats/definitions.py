@@ -13,23 +13,10 @@ from typing import Any
 from priomon_core.errors import FieldError, SettingError
 from priomon_core.formatting import format_exact_duration
 from priomon_monitor.configuration.names import declare_dependencies, validate_name
-from priomon_monitor.heartbeats.schedule import (
-    Cron,
-    Interval,
-    Schedule,
-    typical_interval,
-)
+from priomon_monitor.heartbeats.schedule import Cron, Interval, Schedule, typical_interval
 from priomon_monitor.schedules.cron import strip_command
 from priomon_node.runtime.redaction import HIDDEN
-from priomon_node.settings.fields import (
-    DURATION,
-    FLAG,
-    TEXT,
-    Field,
-    FieldTable,
-    declare,
-    include,
-)
+from priomon_node.settings.fields import DURATION, FLAG, TEXT, Field, FieldTable, declare, include
 from priomon_node.settings.timezones import parse_timezone
 from priomon_node.settings.values import RawValue, parse_duration, parse_text
 

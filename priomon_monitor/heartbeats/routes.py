@@ -32,12 +32,7 @@ from priomon_node.network.address import is_exposed
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.types import Json
 from priomon_node.web.access import ADMIN_REQUIRED_ERROR, PING_PREFIX
-from priomon_node.web.endpoints import (
-    endpoint,
-    is_admin,
-    read_json_body,
-    read_unvalidated_json,
-)
+from priomon_node.web.endpoints import endpoint, is_admin, read_json_body, read_unvalidated_json
 from priomon_node.web.prometheus.text_format import Family, gauge
 from priomon_node.web.registry import Registry
 

@@ -7,11 +7,7 @@ from typing import TYPE_CHECKING
 
 from priomon_core.errors import FieldError
 from priomon_monitor.configuration.section import Fields, Section
-from priomon_monitor.heartbeats.definitions import (
-    HEARTBEAT_FIELDS,
-    MAX_HEARTBEATS,
-    Heartbeat,
-)
+from priomon_monitor.heartbeats.definitions import HEARTBEAT_FIELDS, MAX_HEARTBEATS, Heartbeat
 
 if TYPE_CHECKING:
     from priomon_monitor.heartbeats.service import HeartbeatService

@@ -9,12 +9,7 @@ import click
 from priomon_core.formatting import escape_terminal
 from priomon_monitor.settings.definitions import CLUSTER_SETTINGS
 from priomon_node.cli import examples
-from priomon_node.cli.common import (
-    agent_options,
-    format_columns,
-    print_result,
-    read_input_line,
-)
+from priomon_node.cli.common import agent_options, format_columns, print_result, read_input_line
 from priomon_node.platform.processes import hide_from_process_list
 
 if TYPE_CHECKING:

@@ -10,11 +10,7 @@ from priomon_core.errors import SettingError
 from priomon_monitor.configuration.section import Fields, Section
 from priomon_monitor.settings.definitions import CLUSTER_SETTINGS
 from priomon_monitor.settings.store import ClusterSettings, redact_setting
-from priomon_node.settings.fields import (
-    TEXT,
-    Field,
-    FieldTable,
-)
+from priomon_node.settings.fields import TEXT, Field, FieldTable
 
 
 class Setting(NamedTuple):

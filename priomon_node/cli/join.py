@@ -22,15 +22,8 @@ from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
 from priomon_node.cli import DEFAULT_COMMAND, examples, systemd
 from priomon_node.cli.greeting import local_client, local_greeting
-from priomon_node.cli.root_services import (
-    ROOT_SERVICE_OPTIONS,
-    split_options,
-)
-from priomon_node.cli.run import (
-    load_or_exit,
-    setting_options,
-    settings_loader,
-)
+from priomon_node.cli.root_services import ROOT_SERVICE_OPTIONS, split_options
+from priomon_node.cli.run import load_or_exit, setting_options, settings_loader
 from priomon_node.cli.saved_options import is_second_agent, save_options
 from priomon_node.cli.service_setup import prepare_service
 from priomon_node.cli.services import local_service, require_service_support

@@ -13,10 +13,7 @@ import click
 
 from priomon_core import __version__
 from priomon_node.cli import systemd
-from priomon_node.cli.root_services import (
-    ROOT_SERVICES,
-    RootService,
-)
+from priomon_node.cli.root_services import ROOT_SERVICES, RootService
 from priomon_node.cli.services import require_service_support
 from priomon_node.platform.processes import is_root
 

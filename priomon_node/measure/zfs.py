@@ -19,11 +19,7 @@ from typing import Any, NamedTuple
 from priomon_core.config import SECOND
 from priomon_node.platform.zfs import LIST_ARGUMENTS, parse_pool_space
 from priomon_node.state.file import StoredError
-from priomon_node.state.root_snapshot import (
-    decode_pool_space,
-    is_fresh,
-    read_snapshot_file,
-)
+from priomon_node.state.root_snapshot import decode_pool_space, is_fresh, read_snapshot_file
 
 DEVICE = "dev/zfs"
 LIST_INTERVAL_NS = 300 * SECOND  # a pool's size rarely changes, and starting a process is costly

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from hashlib import sha256
 
 from starlette.exceptions import HTTPException
@@ -22,25 +23,20 @@ BUILD_TIMEOUT_SECONDS = 60
 CACHE_SECONDS = 60  # downloads share one wheel, and an idle agent holds none
 
 
+@dataclass
 class InstallApi:
     """The request handler. It imports the module that builds wheels only when it is used."""
 
-    def __init__(
-        self,
-        invitations: Invitations,
-        page_url: Callable[[], str],
-        get_http: Callable[[], Address | None],
-    ) -> None:
-        self._invitations = invitations
-        self._page_url = page_url
-        self._get_http = get_http
-        self._worker = DiskWorker(BUILD_TIMEOUT_SECONDS)
-        self._building: asyncio.Task[memoryview] | None = None
+    invitations: Invitations
+    page_url: Callable[[], str]
+    get_http: Callable[[], Address | None]
+    _worker: DiskWorker = field(default_factory=lambda: DiskWorker(BUILD_TIMEOUT_SECONDS))
+    _building: asyncio.Task[memoryview] | None = None
 
     @endpoint("GET /install/{token}/{file}")
     async def download(self, request: Request) -> Response:
         """Return the wheel. `token` is the download token of an open invitation."""
-        if not self._invitations.allows_download(request.path_params["token"]):
+        if not self.invitations.allows_download(request.path_params["token"]):
             raise HTTPException(404, "no such invitation is open; `priomon invite` creates one")
         try:
             wheel = await self._build()
@@ -60,7 +56,7 @@ class InstallApi:
             checksum = sha256(await self._build()).hexdigest()
         except (PriomonError, OSError) as error:
             return {"error": str(error)}
-        origin = self._page_url() or f"{scheme}://{self._get_http()}"
+        origin = self.page_url() or f"{scheme}://{self.get_http()}"
         return {"url": f"{origin}/install/{token}/{FILE_NAME}", "sha256": checksum}
 
     async def _build(self) -> memoryview:

@@ -7,10 +7,7 @@ from zlib import crc32
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
-from starlette.responses import (
-    JSONResponse,
-    Response,
-)
+from starlette.responses import JSONResponse, Response
 from starlette.routing import Mount, Route
 
 COMMON_FILES = Path(__file__).with_name("static")
