@@ -117,7 +117,8 @@ class Tokens:
 
         Open streams check their credentials again when it changes.
         """
-        self._tokens_revoked_at = 0.0  # Unix time at which a token was last removed from a file
+        # When a token was last removed from a file (Unix time), perhaps just before this start.
+        self._tokens_revoked_at = 0.0 if self.are_derived else time.time() - 2
         self.load()
 
     def load(self) -> None:

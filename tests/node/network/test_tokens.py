@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import time
 from pathlib import Path
 
 import pytest
 
 from priomon_node.network.keys import Key, Keyring, KeyringError, write_key
 from priomon_node.network.tokens import (
+    Holder,
     Permission,
     Tokens,
     derive_token,
     load_local_keys,
     read_token,
+    sign_ticket,
 )
 from tests.support.secret_files import write_secret
 
@@ -125,3 +128,17 @@ def test_key_variable_overrides_the_default_key_file(tmp_path: Path, variable: s
         variable: key.text,
     }
     assert load_local_keys(environment) == (key,)
+
+
+@pytest.mark.parametrize("has_file", [False, True])
+def test_restart_does_not_revive_the_ticket_of_a_removed_token(
+    tmp_path: Path, has_file: bool
+) -> None:
+    key = Key.generate()
+    earlier = sign_ticket(key, time.time() - 60)
+    tokens = Tokens(
+        write_secret(tmp_path, "new") if has_file else None, None, lambda: Keyring((key,))
+    )
+    assert (tokens.read_ticket(earlier) is None) == has_file
+    assert tokens.read_ticket(tokens.issue_ticket(Holder(Permission.READ)))
+    assert tokens.read_ticket(sign_ticket(key))
