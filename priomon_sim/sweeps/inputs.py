@@ -20,7 +20,7 @@ from priomon_sim.user_code.sources import (
     find_outdated,
     find_sources,
     hash_class,
-    hash_notebook_data,
+    hash_data,
     modules_without_file,
 )
 
@@ -31,9 +31,7 @@ class InputHashes:
     def __init__(self, base: BaseScenario) -> None:
         self._folder = base.folder
         classes = find_classes(base.source.data)
-        self._hashes = {
-            name: hash_class(cls) + hash_notebook_data(cls) for name, cls in classes.items()
-        }
+        self._hashes = {name: hash_class(cls) + hash_data(cls) for name, cls in classes.items()}
 
     def of_values(self, values: Mapping[str, Any]) -> dict[str, str]:
         """Return the hashes of a point's inputs, by name."""

@@ -1,7 +1,7 @@
 """Checks the runs of the user's code by repeating some of them.
 
-Hashes cover the code, but not the files, arguments and other values that it reads. And a process
-cannot restore all that a run may leave behind.
+Hashes cover the code and its data, but not what a native library reads, or the environment. And a
+process cannot restore all that a run may leave behind.
 """
 
 from __future__ import annotations
@@ -11,18 +11,21 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cache
+from pathlib import Path
 from typing import Any
 
 from priomon_core.subclassing import is_built_in
 from priomon_results.store import Store
 from priomon_results.sweep.store import FILE_HASHES_KEY, Outcome, Point
+from priomon_sim.inputs.copies import hash_file
 from priomon_sim.scenario.classes import find_classes
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.plan import BaseScenario
+from priomon_sim.sweeps.reads import FILES_READ_KEY
 from priomon_sim.user_code.runs import join_names
 
-IGNORED_KEYS = {"wall_seconds", "notes"}
+IGNORED_KEYS = {"wall_seconds", "notes", FILES_READ_KEY}
 LEAK_NOTE = "a repetition gave another result, so runs may have seen each other's state"
 
 
@@ -48,25 +51,34 @@ class LeakCheck:
             self.first_stored = self.first_stored or (outcome if is_stored else None)
 
 
-def choose_runs(
-    base: BaseScenario, store: Store, sweep: int, planned: Sequence[Point] | None = None
-) -> list[Point]:
+def find_changed_file(store: Store, stored: Sequence[Point]) -> str | None:
+    """Return a phrase if a file that a stored run has read has another content now."""
+    files = store.query(
+        f"SELECT DISTINCT file.key, file.value FROM point, json_each(summary, '$.{FILES_READ_KEY}')"
+        " AS file WHERE point.id IN (SELECT value FROM json_each(?))",
+        json.dumps([run.id for run in stored]),
+    )
+    # A missing file was temporary, or is on a worker's machine.
+    changed = (name for name, old in files if Path(name).is_file() and hash_file(Path(name)) != old)
+    return next((f"{name}, which your code reads, has changed" for name in changed), None)
+
+
+def choose_runs(stored: Sequence[Point], planned: Sequence[Point] | None) -> list[Point]:
     """Choose the stored runs to repeat before the `planned` ones (by default, all) are reused.
 
     Each point gets its latest run, which is the most likely to have seen the state of others. Its
     seed need not be planned, because a later plan may mix it with new ones.
     """
-    stored = _read_users_runs(base, store, sweep)
     wanted = {*map(_identify, stored if planned is None else planned)}
     latest = {_identify(run): run for run in stored if _identify(run) in wanted}
-    return [*latest.values()] or stored[-1:]  # new points must not join an outdated sweep
+    return [*latest.values()] or [*stored[-1:]]  # new points must not join an outdated sweep
 
 
 def _identify(run: Point) -> str:
     return json.dumps(run.parameters)
 
 
-def _read_users_runs(base: BaseScenario, store: Store, sweep: int) -> list[Point]:
+def read_users_runs(base: BaseScenario, store: Store, sweep: int) -> list[Point]:
     """Return the complete runs that have a user's class and current files, the latest last."""
     if all(map(is_built_in, find_classes(base.source.data).values())):
         return []

@@ -1,11 +1,12 @@
-"""Describes a class that has no source file, as in a notebook, by its compiled code."""
+"""Describes a class by its data and its compiled code, which is all that a notebook has."""
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dis import get_instructions
 from functools import cached_property
 from hashlib import blake2b
-from inspect import unwrap
+from inspect import getattr_static, unwrap
 from types import CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any
 
@@ -16,16 +17,17 @@ class Definition:
     """The code of a class, with the functions, classes and constants of its module that it uses.
 
     `parts` changes when any of these is edited. `modules` names the other modules that it may use.
-    Mutable values such as dicts count only `with_data`, because a single run may fill them.
+    Mutable values such as dicts count only if `data_of` names the user's modules, which are then
+    followed too. A single run may fill them.
     """
 
-    def __init__(self, cls: type, with_data: bool = False) -> None:
+    def __init__(self, cls: type, data_of: Collection[str] = ()) -> None:
         self.parts: list[str] = []
         self.modules: set[str] = set()
-        self._home = cls.__module__
+        self._homes = {cls.__module__, *data_of}
         self._seen: set[object] = set()
-        self._with_data = with_data
-        self._seen_data: set[int] = set()
+        self._with_data = bool(data_of)
+        self._seen_data: dict[int, object] = {}  # which keeps the IDs in use
         self._data: list[Any] = []
         self._add(cls)
         while self._data:  # not by recursion, because objects can form long chains
@@ -46,12 +48,12 @@ class Definition:
                 self._add(function)
             case type() | FunctionType():
                 self._add_definition(value)
-            case _ if hasattr(value, "__wrapped__"):  # such as a class method or a cached function
+            case _ if getattr_static(value, "__wrapped__", None):  # such as a cached function
                 self._add(unwrap(value))
             case _:
-                self._add((type(value), getattr(value, "default", None)))  # as in sim.parameter
+                self._add((type(value), getattr_static(value, "default", None)))  # of sim.parameter
                 if self._with_data and id(value) not in self._seen_data:
-                    self._seen_data.add(id(value))
+                    self._seen_data[id(value)] = value
                     self._data.append(value)
 
     def _add_data(self, value: Any) -> None:
@@ -66,7 +68,11 @@ class Definition:
                 self.parts.append(repr(value))
             case np.ndarray() | np.generic() if not value.dtype.hasobject:
                 self._add((value.shape, blake2b(value.tobytes()).digest()))
-            case _ if isinstance(value, SimpleNamespace) or type(value).__module__ == self._home:
+            case np.ndarray():
+                self._add(value.tolist())
+            case _ if hasattr(type(value), "to_numpy"):  # a data frame
+                self._add(value.to_numpy())
+            case _ if isinstance(value, SimpleNamespace) or type(value).__module__ in self._homes:
                 self._add(getattr(value, "__dict__", None))
 
     def _add_definition(self, value: type | FunctionType) -> None:
@@ -74,7 +80,7 @@ class Definition:
             return
         self._seen.add(value)
         self.parts.append(value.__qualname__)
-        if value.__module__ != self._home:
+        if value.__module__ not in self._homes:
             self.modules.add(str(value.__module__))
         elif isinstance(value, type):
             self._add(value.__bases__)
@@ -89,7 +95,9 @@ class Definition:
         self._add((code.co_code, code.co_names))
         for instruction in get_instructions(code):
             if instruction.opname == "LOAD_GLOBAL":
-                self._add(namespace.get(instruction.argval))
+                self._add(value := namespace.get(instruction.argval))
+                if isinstance(value, ModuleType) and value.__name__ in self._homes:
+                    self._add(tuple(map(vars(value).get, code.co_names)))
             elif instruction.opname == "IMPORT_NAME":
                 self.modules.add(instruction.argval)
         for constant in code.co_consts:

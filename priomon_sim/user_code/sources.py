@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from priomon_core.errors import SettingError
-from priomon_sim.user_code.imports import find_file, find_imports, find_user_file
+from priomon_sim.user_code.imports import find_file, find_imports, find_user_file, is_installed
 from priomon_sim.user_code.notebooks import Definition
 
 # Appended to a file whose imported version is lost, so that the two versions' hashes differ.
@@ -92,9 +92,11 @@ def hash_class(cls: type) -> str:
     return "".join(blake2b(content, digest_size=6).hexdigest() for content in contents)
 
 
-def hash_notebook_data(cls: type) -> str:
-    """Hash the dicts, lists and arrays that a notebook's class uses. Return "" for any other."""
-    parts = [found.parts for found in _definitions_without_file(cls, with_data=True)]
+def hash_data(cls: type) -> str:
+    """Hash the values that a user's class uses, such as a table that its module has loaded."""
+    own = {name for name, source in find_sources([cls]).items() if not is_installed(source.file)}
+    own |= modules_without_file(cls)
+    parts = [Definition(base, own).parts for base in _bases_of(cls) if base.__module__ in own]
     return blake2b(repr(parts).encode(), digest_size=6).hexdigest() if parts else ""
 
 
@@ -129,9 +131,9 @@ def _bases_of(cls: type) -> tuple[type, ...]:
     return getattr(cls, "__mro__", (cls,))  # a plug-in can also be a function
 
 
-def _definitions_without_file(cls: type, with_data: bool = False) -> list[Definition]:
+def _definitions_without_file(cls: type) -> list[Definition]:
     modules = modules_without_file(cls)
-    return [Definition(base, with_data) for base in _bases_of(cls) if base.__module__ in modules]
+    return [Definition(base) for base in _bases_of(cls) if base.__module__ in modules]
 
 
 def _spec_of(module: str) -> ModuleSpec | None:

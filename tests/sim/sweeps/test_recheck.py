@@ -76,7 +76,9 @@ def test_outdated_runs_are_kept_and_never_mixed_with_new_ones(user_folder, capsy
         user_folder.write("value", str(value))
         assert sweep(grid={"nodes": sizes}) == [value] * len(sizes)
     restart, counts = capsys.readouterr().err.splitlines()
-    assert "another value of 'answer'" in restart and restart.endswith("as sweep 1.")
+    assert "value, which your code reads, has changed" in restart and restart.endswith(
+        "as sweep 1."
+    )
     assert counts == "runs: 1 completed, 1 reused from the database"
     with Store("out/notebook-sweep.db", readonly=True) as store:
         assert list(read_runs(store, 1)["answer max"]) == [3]
@@ -145,3 +147,37 @@ def test_edit_of_a_notebooks_data_counts_even_if_no_repeated_run_shows_it(
     for value in (7, 3):
         exec(PROTOCOL.format(top=f"K = {data % value}", before="", answer="K[1]"), vars(notebook))
         assert sweep() == [value]
+
+
+@pytest.mark.parametrize(
+    ("top", "answer"),
+    [
+        ("", READ),
+        ("import numpy", "numpy.loadtxt('value').item()"),
+        (f"N = {READ}", "N"),
+        ("from table import ROWS", "ROWS[0]"),
+        ("import table", "table.ROWS[0]"),
+        ("import table", "table.read()"),
+        (f"import numpy; T = numpy.array([{READ}, 'a'], object)", "T[0]"),
+        (f"class D(dict): __getattr__ = dict.__getitem__\nC = D(n={READ})", "C.n"),
+    ],
+)
+def test_edit_of_a_file_counts_even_if_no_repeated_run_shows_it(
+    user_folder, monkeypatch, capsys, top, answer
+):
+    monkeypatch.setattr("priomon_sim.sweeps.run.find_change", lambda *_: None)
+    user_folder.write("table.py", f"def read(): return {READ}\nROWS = [read()]")
+    user_folder.write_protocol(answer, top)
+    for value, is_reused in ((7, False), (7, True), (3, False)):
+        user_folder.write("value", str(value))
+        user_folder.forget()
+        assert sweep() == [value]
+        assert ("1 reused" in capsys.readouterr().err) == is_reused
+
+
+def test_repeated_run_shows_a_change_that_no_hash_covers(user_folder, monkeypatch, capsys):
+    user_folder.write_protocol("int(os.environ['ANSWER'])", "import os")
+    for value in (3, 7):
+        monkeypatch.setenv("ANSWER", str(value))
+        assert sweep() == [value]
+    assert "another value of 'answer'" in capsys.readouterr().err
