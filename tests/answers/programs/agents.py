@@ -11,7 +11,7 @@ from dataclasses import asdict
 from pathlib import Path
 from threading import Timer
 from urllib.error import HTTPError
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 import yaml
 from asking import ask, run_command, without
@@ -27,6 +27,7 @@ METRICS = {
 VALUES = {"idle": (45, 45, 0.1, 3), "calm": (49, 51, 0.7, 13), "busy": (69, 69, 3.5, 500)}
 HOST_METRICS = "cpu,memory,network,storage,load,swap,temperature,battery,disk,gpu"
 TOKEN = "5bf66975-d4c7-4bf5-bcc8-b8d8a82ea278"
+READ_TOKEN = "0123456789abcdef" * 4
 CONFIGURATION = {
     "rules": {"long_queue": {"metric": "queue", "above": 100, "for": "0s"}},
     "heartbeats": {"backup": {"every": "1d", "token": TOKEN}},
@@ -58,6 +59,7 @@ def start_agent(name, bind, seed, stack):
     settings = {"name": name, "bind": bind, "seeds": seed, "http": http, "state_dir": name}
     settings |= {"metrics": metrics, "tags": {"role": name}, "check_networks": "loopback"}
     settings |= {"disable": HOST_METRICS, "disable_health": "all", "log_level": "error"}
+    settings["http_token_file"] = "http.token"
     Path(f"{name}.yaml").write_text(json.dumps(settings))
     command = [sys.executable, "-m", "priomon", "run", "--config", f"{name}.yaml"]
     process = stack.enter_context(subprocess.Popen(command))
@@ -75,7 +77,8 @@ def wait_until(condition):
 
 
 def read(path):
-    with urlopen(os.environ["PRIOMON_URL"] + path) as response:
+    headers = {"Authorization": f"Bearer {READ_TOKEN}"}
+    with urlopen(Request(os.environ["PRIOMON_URL"] + path, headers=headers)) as response:
         return response.read().decode()
 
 
@@ -168,6 +171,8 @@ def explain_crash(name, process):
 
 
 run_command("keygen cluster.key")
+Path("http.token").touch(0o600)
+Path("http.token").write_text(READ_TOKEN)
 os.environ["PRIOMON_KEY_FILE"] = "cluster.key"
 with ExitStack() as stack:
     binds = {name: find_address(socket.SOCK_DGRAM) for name in VALUES}
