@@ -15,8 +15,8 @@ from a new port, both to that source and to the node's announced address. If a t
 host can reach the node at that address.
 
     hint      1 B format
-    question  1 B format, 8 B random number, 4 B key of the asking node, then 1 B with the value 2
-              (omitted if either side supports only wire format 1)
+    question  1 B format, 8 B random number, 4 B key of the asking node, then 1 B with the value 2,
+              which a node of wire format 1 omits
     answer    the question's first 13 B, then the host (4 or 16 B) and port (2 B) that the peer saw
     trial     the question's first 13 B, then 1 B: 0 if sent to the announced address, 1 if sent to
               the question's source
@@ -29,7 +29,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from ipaddress import ip_address
 
@@ -167,15 +167,13 @@ class NatProbe:
     """The result of asking one peer for this node's public address.
 
     It has the address that the peer saw (`seen_at`), and says which of the peer's test datagrams
-    ("trials") arrived. A peer that supports only wire format 1 sends no test datagrams, and is
-    assumed to reach this node at `seen_at`.
+    ("trials") arrived.
     """
 
     peer: Address
     seen_at: Address | None = None
     reached_announced: bool = False
     reached_source: bool = False
-    sends_trials: bool = True
 
 
 class NatProbes:
@@ -206,18 +204,12 @@ class NatProbes:
         self._hint_times[sender] = now
         return True
 
-    def build_questions(self, peers: Mapping[Address, bool], own_key: int) -> list[bytes]:
-        """Start a round of NAT detection, and return the request to send to each peer.
-
-        `peers` maps each address to whether that peer can send test datagrams from a new port.
-        """
-        self._probes = {}
-        datagrams = []
-        for peer, sends_trials in peers.items():
-            question = FORMAT + secrets.token_bytes(NUMBER_LENGTH) + own_key.to_bytes(KEY_BYTES)
-            self._probes[question] = NatProbe(peer, sends_trials=sends_trials)
-            datagrams.append(question + WANTS_TRIALS if sends_trials else question)
-        return datagrams
+    def build_questions(self, peers: Iterable[Address], own_key: int) -> dict[Address, bytes]:
+        """Start a round of NAT detection, and return the request to send to each peer."""
+        key = own_key.to_bytes(KEY_BYTES)
+        questions = {peer: FORMAT + secrets.token_bytes(NUMBER_LENGTH) + key for peer in peers}
+        self._probes = {question: NatProbe(peer) for peer, question in questions.items()}
+        return {peer: question + WANTS_TRIALS for peer, question in questions.items()}
 
     def receive(self, datagram: bytes, source: Address) -> list[tuple[Address, bytes]]:
         """Handle a NAT detection message, and return the (recipient, payload) pairs to send."""
@@ -241,8 +233,6 @@ class NatProbes:
             port = int.from_bytes(result[-2:])
             if port:
                 probe.seen_at = Address(str(ip_address(result[:-2])), port)
-                if not probe.sends_trials:
-                    probe.reached_source = True
 
     def _send_trials(self, question: bytes, source: Address) -> None:
         announced = self._peer_of(int.from_bytes(question[-KEY_BYTES:]))

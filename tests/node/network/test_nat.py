@@ -8,7 +8,6 @@ import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.conflicts import RENEWAL_BURST, RENEWAL_INTERVAL_NS
-from priomon_core.state.description import UNKNOWN_RELEASE
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import describe_router, local_address_of
 from priomon_node.cluster.views import describe_nodes
@@ -75,24 +74,6 @@ def test_machine_behind_nat_learns_its_public_address(machines: MovingCluster) -
     machines.move(n2="10.0.0.3")
     machines.until(lambda: machines.known_at("n2", Address("10.0.0.3", 7946)), SOON)
     assert not machines.find_reports("node died")
-
-
-def test_machine_learns_its_public_address_from_peers_that_use_wire_format_1(
-    virtual_loop: Any,
-) -> None:
-    """Format 1 peers ignore NAT probes that request trial datagrams, and never send any."""
-    machines = MovingCluster(virtual_loop, 1)
-    machines.start("n1", "n2", "n3", release=UNKNOWN_RELEASE)
-    for name in ("n1", "n2", "n3"):
-
-        def answer(data, source, probes=machines.agents[name].nat_probes):
-            return [] if data[QUESTION_LENGTH:] == WANTS_TRIALS else probes.receive(data, source)
-
-        machines.replace_nat_answers(name, answer)
-    machines.until(machines.all_alive, 20)
-    machines.behind["n0"] = machines.address_of("n0")
-    machines.move(n0=PUBLIC.host)
-    machines.until(lambda: machines.known_at("n0", PUBLIC), SOON)
 
 
 def test_node_with_an_unroutable_address_is_answered_at_its_source_address(
@@ -231,7 +212,7 @@ def test_machines_behind_nat_and_public_machines_see_each_other(virtual_loop: An
 )
 def test_malformed_probe_datagram_is_ignored(garbage: bytes) -> None:
     probes = NatProbes(lambda key: None, lambda peer, said: None)
-    probes.build_questions({PUBLIC: True}, 7)
+    probes.build_questions([PUBLIC], 7)
     assert (probes.receive(garbage, PUBLIC), probes.answers, probes.hinted) == (
         [],
         [],
@@ -250,7 +231,7 @@ def test_nat_probe_counts_one_answer_per_peer_and_records_which_addresses_are_re
     asked = NatProbes({7: home}.get, lambda peer, said: trials.append((peer, said)))
     first, second = (
         question.removesuffix(WANTS_TRIALS)
-        for question in asking.build_questions(dict.fromkeys(others, True), 7)
+        for question in asking.build_questions(others, 7).values()
     )
     # Nodes of format 1 do not ask for trials.
     assert asked.receive(first, elsewhere) == asked.receive(first + WANTS_TRIALS, elsewhere)
