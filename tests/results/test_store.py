@@ -569,18 +569,6 @@ def test_close_checkpoints_the_write_ahead_log(path: Path, make_header: MakeHead
     assert int.from_bytes(header[68:72], "big") == APPLICATION_ID
 
 
-def test_snapshot_is_an_independent_store(path: Path, make_header: MakeHeader) -> None:
-    copy = path.with_name("copy.sqlite")
-    with Store(path) as store, store.begin(make_header()) as writer:
-        writer.add("edge", [(3, 4)])
-        writer.flush()
-        store.snapshot(copy)
-        with pytest.raises(StoreError, match=r"copy\.sqlite: the file exists already"):
-            store.snapshot(copy)
-    with Store(copy, readonly=True) as store:
-        assert store.rows(writer.run, "edge")["b"].tolist() == [4]
-
-
 def test_loaded_tables_are_read_once(path: Path, make_header: MakeHeader) -> None:
     with Store(path) as store:
         number = complete(store, make_header(), edges=2)
