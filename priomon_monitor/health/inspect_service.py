@@ -37,11 +37,7 @@ def install() -> None:
     """Install and start the root service."""
     unit_file().write_text(render_unit(), "utf-8")
     unit_file().chmod(0o644)
-    if not (
-        systemd.systemctl("daemon-reload")
-        and systemd.systemctl("enable", "--quiet", UNIT_NAME)
-        and systemd.systemctl("restart", UNIT_NAME)
-    ):
+    if not systemd.start_unit(unit_file()):
         raise click.ClickException(
             f"the agent is running, but {UNIT_NAME} failed to start; "
             f"see `journalctl -u {UNIT_NAME}`"

@@ -69,6 +69,12 @@ def systemctl(*arguments: str) -> bool:
     return subprocess.run(["systemctl", *arguments], check=False).returncode == 0
 
 
+def start_unit(file: Path) -> bool:
+    """Load, enable and restart a unit, and return whether it has started."""
+    steps = [["daemon-reload"], ["enable", "--quiet", file.name], ["restart", file.name]]
+    return all(systemctl(*step) for step in steps)
+
+
 def has_systemd() -> bool:
     """Return whether systemd manages this machine. In most containers it does not."""
     return Path("/run/systemd/system").is_dir()
@@ -133,11 +139,7 @@ def install_service(
         save_channels(folder / "environment", channels)
     cache_bytecode()
     UNIT_FILE.write_text(render_unit(key_file, arguments), "utf-8")
-    if not (
-        systemctl("daemon-reload")
-        and systemctl("enable", "--quiet", UNIT_FILE.name)
-        and systemctl("restart", UNIT_FILE.name)
-    ):
+    if not start_unit(UNIT_FILE):
         log = subprocess.run(SHOW_LOG_COMMAND, capture_output=True, text=True, check=False).stdout
         raise click.ClickException(f"the service failed to start. Its log ends with:\n{log}")
 
