@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -26,36 +27,27 @@ if TYPE_CHECKING:
     from priomon_node.agent import Agent
 
 
+@dataclass
 class LiveApi:
     """The request handlers. Streams end when `stop` is set."""
 
-    def __init__(
-        self,
-        get_agent: Callable[[], Agent],
-        get_http: Callable[[], Address | None],
-        evaluator: AlertEvaluator,
-        list_checks: Callable[[], list[CheckView]],
-        slow_lines: SlowLineNotices,
-        data_usage: DataUsage,
-        tokens: Tokens,
-        stop: asyncio.Event,
-        has_history: bool,
-    ) -> None:
-        self._get_agent = get_agent
-        self._get_http = get_http
-        self._evaluator = evaluator
-        self._list_checks = list_checks
-        self._slow_lines = slow_lines
-        self._data_usage = data_usage
-        self._tokens = tokens
-        self._stop = stop
-        self._has_history = has_history
+    get_agent: Callable[[], Agent]
+    get_http: Callable[[], Address | None]
+    evaluator: AlertEvaluator
+    list_checks: Callable[[], list[CheckView]]
+    slow_lines: SlowLineNotices
+    data_usage: DataUsage
+    tokens: Tokens
+    stop: asyncio.Event
+    has_history: bool
+
+    def __post_init__(self) -> None:
         self._tracker = Overview()
         self._resource_usage = ResourceUsage()
 
     @property
     def _agent(self) -> Agent:
-        return self._get_agent()
+        return self.get_agent()
 
     @endpoint("GET /v1/overview")
     def get_overview(self, request: Request) -> Json:
@@ -69,21 +61,21 @@ class LiveApi:
         if "once" in request.query_params:
             _, update = poll(0)
             return update
-        return Stream(live_updates(poll), self._stop)
+        return Stream(live_updates(poll), self.stop)
 
     def _live_update(self, request: Request, revision: int) -> tuple[int, Json]:
         holder = request.scope.get("holder") or Holder(Permission.READ)
         revision, changes = self._changes_since(self._tracker, revision)
-        http = self._get_http()
+        http = self.get_http()
         return revision, changes | {
             "version": __version__,
             "cost": self._resource_usage(self._agent),
-            "data": self._data_usage.status(),
-            "has_history": self._has_history,
-            "is_catching_up": not self._evaluator.freshness.may_act(self._agent.now_ns()),
+            "data": self.data_usage.status(),
+            "has_history": self.has_history,
+            "is_catching_up": not self.evaluator.freshness.may_act(self._agent.now_ns()),
             "may_change": is_admin(request),
             "login": holder.login and ("reader" if holder.role is Permission.READ else "admin"),
-            "ticket": self._tokens.issue_ticket(holder),
+            "ticket": self.tokens.issue_ticket(holder),
             "port": http and http.port,
         }
 
@@ -93,7 +85,7 @@ class LiveApi:
         return overview
 
     def _changes_since(self, tracker: Overview, revision: int) -> tuple[int, Json]:
-        notices = [*self._evaluator.notices(), *self._slow_lines.notices()]  # the worst first
+        notices = [*self.evaluator.notices(), *self.slow_lines.notices()]  # the worst first
         return tracker.changes_since(
-            revision, self._agent, notices, self._evaluator.exempt, self._list_checks()
+            revision, self._agent, notices, self.evaluator.exempt, self.list_checks()
         )

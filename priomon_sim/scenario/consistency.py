@@ -187,10 +187,8 @@ def _has_bandwidth(scenario: Scenario) -> bool:
 @check("network", "nodes", "topology")
 def _check_routers(scenario: Scenario) -> Iterator[Conflict]:
     if scenario.network.routers:
-        try:
-            scenario.network.nat_groups(scenario.node_names(), scenario.seed)
-        except SettingError as error:
-            yield ("network", "routers"), str(error)
+        assign = scenario.network.nat_groups
+        yield from _attempt(("network", "routers"), assign, scenario.node_names(), scenario.seed)
 
 
 @check("network", "nodes", "topology")
@@ -283,10 +281,8 @@ def _check_data_budget(scenario: Scenario) -> Iterator[Conflict]:
         return
     if strategy != "tree":
         yield ("data",), needs_tree
-    try:
-        scenario.data.budgets_by_node(scenario.node_names(), scenario.seed)
-    except SettingError as error:
-        yield ("data", "nodes"), str(error)
+    assign = scenario.data.budgets_by_node
+    yield from _attempt(("data", "nodes"), assign, scenario.node_names(), scenario.seed)
 
 
 @check("queries", "nodes")
