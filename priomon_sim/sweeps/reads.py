@@ -22,7 +22,8 @@ _watches: list[tuple[Collection[str], dict[str, str]]] = []
 def noting_reads(modules: Collection[str]) -> Iterator[dict[str, str]]:
     """Yield a dict that gets the hash of each file that these modules read, by its path."""
     _add_hook()
-    _watches.append((modules, hashes := {}))
+    hashes: dict[str, str] = {}
+    _watches.append((modules, hashes))
     try:
         yield hashes
     finally:

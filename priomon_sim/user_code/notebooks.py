@@ -68,7 +68,7 @@ class Definition:
                 self.parts.append(repr(value))
             case np.ndarray() | np.generic() if not value.dtype.hasobject:
                 self._add((value.shape, blake2b(value.tobytes()).digest()))
-            case np.ndarray():
+            case np.ndarray() | np.generic():
                 self._add(value.tolist())
             case _ if hasattr(type(value), "to_numpy"):  # a data frame
                 self._add(value.to_numpy())
