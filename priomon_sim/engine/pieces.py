@@ -21,7 +21,8 @@ PIECES_PER_QUEUE = 64
 MAX_PIECE_NS = 5_000_000  # the longest time for which a piece of several packets occupies a line
 MAX_PIECES = 10_000  # per message; this takes precedence over the other two limits
 
-Deliver = Callable[[int], None]  # called with the time of arrival (ns)
+# Called with the time of arrival, and with the delays (ns) in queues and due to resends.
+Deliver = Callable[[int, int, int], None]
 
 
 class Paths:

@@ -48,11 +48,11 @@ class LargeDatagrams:
                 at = end - transmission_time(behind, route[0].line_model.bandwidth)
                 self._paths.call_at(max(at, earliest), self._forward, transfer, piece, position)
 
-    def _forward(self, transfer: Transfer, size: int, position: int) -> None:
+    def _forward(self, transfer: Transfer, size: int, position: int, queued: int = 0) -> None:
         if transfer.is_lost:
             return
         if position == transfer.target:
-            self._receive(transfer, size)
+            self._receive(transfer, size, queued)
             return
         links, now = self._links, self._paths.now
         hop = links.routes.next_hop(transfer.source, transfer.target, position)
@@ -64,17 +64,16 @@ class LargeDatagrams:
             end = departure + transmission_time(transfer.size - size, hop.line_model.bandwidth)
             transfer.delays[position] = links.draw_delays(hop, transfer.state, transfer.size, end)
         if delays := transfer.delays[position]:
-            self._paths.call_at(
-                departure + min(delays), self._forward, transfer, size, hop.position
-            )
+            at, queued = departure + min(delays), queued + departure - now
+            self._paths.call_at(at, self._forward, transfer, size, hop.position, queued)
 
-    def _receive(self, transfer: Transfer, size: int) -> None:
+    def _receive(self, transfer: Transfer, size: int, queued: int) -> None:
         transfer.missing -= size
         if transfer.missing:
             return
         now = self._paths.now
-        transfer.deliver(now)
+        transfer.deliver(now, queued, 0)
         for delays in transfer.delays.values():
             if len(delays) > 1:
                 copy_at = now + max(delays) - min(delays)
-                self._paths.call_at(copy_at, transfer.deliver, copy_at)
+                self._paths.call_at(copy_at, transfer.deliver, copy_at, 0, 0)

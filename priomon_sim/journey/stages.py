@@ -5,7 +5,7 @@ the *filter's*. On each hop, the update is *waiting* until it is sent and while 
 queue, and otherwise in *flight*.
 
 Once an attempt to reach a node has failed, the time until the next one belongs to the cause of
-that failure, even if the update then comes by another way. Only a dropped datagram makes it
+that failure, even if the update then comes by another way. Only a dropped packet makes it
 *recovering losses*. The time of a partition or a pause is waiting, whatever it interrupts.
 """
 
@@ -73,8 +73,10 @@ def _divide_hop(hop: Hop, index: int, failures: Sequence[Datagram]) -> Iterator[
         return
     arrived = hop.until if delivery.arrived is None else min(delivery.arrived, hop.until)
     left = min(sent + delivery.queued, arrived)
+    resent = min(left + delivery.resent, arrived)
     yield Stage(sent, left, Part.WAITING, index, Wait.QUEUE)
-    yield Stage(left, arrived, Part.FLIGHT, index)
+    yield from _cut_out(Stage(left, resent, Part.RECOVERING, index), hop.outages)
+    yield Stage(resent, arrived, Part.FLIGHT, index)
     yield Stage(arrived, hop.until, Part.WAITING, index, Wait.RECEIVER_DOWN, hop.target)
 
 

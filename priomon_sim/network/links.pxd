@@ -25,6 +25,7 @@ cdef class Links:
     cdef public object routers
     cdef readonly dict lost
     cdef readonly object queued_time
+    cdef readonly object resent_time
     cdef readonly bint is_simple, is_direct, limited
     cdef readonly Routes routes
     cdef bint _is_flat

@@ -128,6 +128,7 @@ class Links:
     - `lost`: the number of lost datagrams, by cause. TCP segments are retransmitted instead.
     - `routers`: the outgoing edges of the nodes that forward traffic only while they run.
     - `queued_time`: the sum of the times (ns) that packets have spent in queues.
+    - `resent_time`: the sum of the times (ns) that resends have added in `stream_arrival`.
     - `is_simple`: whether all links have only the default's latency and independent loss.
     - `is_direct`: the same, but these two may depend on the regions of a link's ends.
     - `limited`: whether datagrams must be moved step by step with `cross`, because a bandwidth is
@@ -159,6 +160,7 @@ class Links:
         self.lost = {"loss": 0, "queue": 0, "unreachable": 0}
         self.routers: Mapping[int, Set[Pair]] = {}
         self.queued_time = 0
+        self.resent_time = 0
         self._seed = seed & 0xFFFFFFFFFFFFFFFF
         self._default = default
         self._regions = regions
@@ -367,6 +369,9 @@ class Links:
         delay, retransmitted = tcp_delay(self._seed, link, number, size, hop.count, loss, latency)
         if delay < 0:
             return -1, retransmitted
+        if retransmitted:
+            flight, _ = tcp_delay(self._seed, link, number, size, hop.count, 0.0, latency)
+            self.resent_time += max(delay - flight, 0)
         return now + delay, retransmitted
 
     def cross(

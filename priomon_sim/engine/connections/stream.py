@@ -53,6 +53,9 @@ class Transfer:
     count_sent: Callable[[int], None]  # bytes have left the source, perhaps not for the first time
     arrived: int = 0  # bytes
     draws: int = 0
+    queued_at: int = 0
+    sent_at: int = 0  # when the latest of its bytes first left
+    latency: int = 0
 
 
 @dataclass(slots=True, eq=False)
@@ -97,6 +100,7 @@ class Stream:
 
     def send(self, transfer: Transfer) -> None:
         """Queue a message. It starts in a later event, so that its sender can still cancel it."""
+        transfer.queued_at = self._paths.now
         heappush(self._unsent, Piece(transfer, transfer.size))
         self._paths.call_at(self._paths.now, self._proceed)
 
@@ -169,7 +173,10 @@ class Stream:
         if not transfer.handle.started:
             transfer.handle.started = True
             self._undelivered.append(transfer)
-            self._longest_latency = max(self._longest_latency, self._latency(transfer))
+            transfer.latency = self._latency(transfer)
+            self._longest_latency = max(self._longest_latency, transfer.latency)
+        if not rest.losses:
+            transfer.sent_at = self._paths.now
         self._bytes_in_flight += size
         return Piece(transfer, size, rest.losses, self._paths.now)
 
@@ -290,7 +297,9 @@ class Stream:
         piece.transfer.arrived += piece.size
         undelivered = self._undelivered
         while undelivered and undelivered[0].arrived == undelivered[0].size:
-            undelivered.popleft().deliver(self._paths.now)
+            done, now = undelivered.popleft(), self._paths.now
+            resent = max(piece.sent_at - done.sent_at, 0) if piece.losses else 0
+            done.deliver(now, max(now - done.queued_at - done.latency - resent, 0), resent)
         if undelivered or self._unsent:
             self._listener.note_progress()
         self._send_acknowledgement(piece)
