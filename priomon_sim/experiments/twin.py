@@ -62,9 +62,9 @@ MAX_SMALL_NODE_ROUNDS = 10_000
 # part has some rounds more than the longest warm-up.
 SHORTENED_SHARE = 0.4
 MIN_SHORTENED_ROUNDS = MAX_WARMUP_ROUNDS + 8
-# It shares the first rounds with its run, which cost the most. It cannot share more: on a lossy
-# network, nodes take tens of rounds to adapt their copies to the traffic without a filter.
-SHARED_ROUNDS = 2
+# It shares a cold start with its run, which costs the most, but no steady rounds. On a lossy
+# network, those set a node's copies for tens of rounds; see `has_subtree_until` and redundancy.py.
+SHARED_ROUNDS = 5
 MEMORY_FACTOR = 3  # the run, and a twin that keeps every sample
 OOM_SCORE = Path("/proc/self/oom_score_adj")
 
@@ -90,7 +90,8 @@ class Twin(RunObserver):
         self._display = display
         self._end = end
         if end is not None:
-            self.pause_at = min(SHARED_ROUNDS * scenario.gossip.period, end // 4)
+            rounds = 0 if scenario.start == "known" else SHARED_ROUNDS
+            self.pause_at = min(rounds * scenario.gossip.period, end // 4)
         self._series = series
         self._quiet = quiet
         self._totals: dict[int, Totals] = {}  # of the run itself, if this twin has observed it

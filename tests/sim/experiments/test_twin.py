@@ -147,7 +147,7 @@ def test_shortened_twin_is_compared_over_the_seconds_that_it_names(
 def test_forked_twin_leaves_its_run_alone_and_is_not_judged_by_shared_rounds(call, large):
     call(duration="12 s", measure={"after": 0})
     run = read_run()
-    assert run.summary["traffic_cut"]["seconds"] == [4.5, 12]
+    assert run.summary["traffic_cut"]["seconds"] == [6.3, 12]
     assert run.trace_hash == run_separately()["trace_hash"]
     with Store("it.db", readonly=True) as store:
         assert store.query("SELECT count(*) - count(DISTINCT t) FROM sample") == [(0,)]
