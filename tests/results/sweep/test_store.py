@@ -27,6 +27,7 @@ from priomon_results.sweep.store import (
     planned_points,
     record_outcomes,
 )
+from priomon_results.sweep.table import read_table
 
 MakeSweep = Callable[..., Path]
 HEADER = Sweep(
@@ -120,6 +121,8 @@ def test_point_table_view_has_the_quartiles_over_the_seeds(values: list[float | 
                 "INSERT INTO point_value VALUES (?, 'lag p50', ?)", list(enumerate(values, 1))
             )
         ((seeds, *found),) = store.query("SELECT seeds, low, median, high FROM point_table")
+        [row] = read_table(store).rows
+    assert [row.seeds, row.low, row.median, row.high] == [seeds, *found]
     expected = quartiles(values)
     assert seeds == len(values)
     for value, quartile in zip(found, (expected.low, expected.median, expected.high), strict=True):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import json
 import math
+import os
 from collections.abc import Callable
 from pathlib import Path
 
@@ -15,7 +16,7 @@ from pyarrow import parquet
 from priomon_core.errors import SettingError
 from priomon_results.files import write_columns
 from priomon_results.plots.chart import PALETTE, Chart
-from priomon_results.plots.render import update_chart
+from priomon_results.plots.render import save_chart
 from priomon_results.stats.quantiles import interval_name, median_interval
 from priomon_results.store import Store
 from priomon_results.sweep.plots import plot_heat_map, plot_measure, plot_overview
@@ -38,12 +39,15 @@ FANOUT, LOSS = "gossip.fanout", "network.loss"
 
 def test_chart_is_drawn_again_only_if_its_files_show_something_else(tmp_path: Path) -> None:
     png = tmp_path / "it.png"
-    update_chart(Chart("one", "", reason="empty"), tmp_path / "it")
-    png.write_bytes(b"kept")
-    update_chart(Chart("one", "", reason="empty"), tmp_path / "it")
-    assert png.read_bytes() == b"kept"
-    update_chart(Chart("two", "", reason="empty"), tmp_path / "it")
-    assert png.read_bytes().startswith(b"\x89PNG")
+
+    def save(title: str) -> tuple[int, bytes]:
+        save_chart(Chart(title, "", reason="empty"), tmp_path / "it")
+        return png.stat().st_mtime_ns, png.read_bytes()
+
+    assert (first := save("one")) == save("one")
+    os.utime(png, (1e10, 1e10))  # as if something else had replaced it
+    assert save("one")[0] not in (first[0], 10**19)
+    assert save("two")[1] != first[1]
 
 
 def read(path: Path) -> SweepTable:
