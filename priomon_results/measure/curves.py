@@ -15,6 +15,7 @@ from priomon_results.measure.entry import Summary
 from priomon_results.schema import Rows
 
 CURVE_TABLES = ("sample", "distribution", "custom_sample", "custom_distribution")
+CURVE_MEASURES = ("lag", "age")  # of the table `distribution`, whose rows start with these
 TableReader = Callable[[str], Rows]
 
 
@@ -79,7 +80,7 @@ def _built_in_series(samples: Rows) -> Iterator[MeasureCurve]:
 
 
 def _built_in_distributions(bins: Rows) -> Iterator[MeasureCurve]:
-    for name in ("lag", "age"):
+    for name in CURVE_MEASURES:
         rows = _rows_of(name, bins)
         # The bins are 2% wide, so more digits would only take space in a sweep's database.
         values = np.array([float(f"{edge:.3g}") for edge in rows["high"].tolist()])

@@ -48,6 +48,7 @@ class Fleet:
         for index, group in enumerate(groups):
             self.group_of[[*group.nodes]] = index
         self.priorities: Integers = np.array([[m.priority for m in g.metrics] for g in groups])
+        self._indexes = np.indices(self.priorities.shape)
 
     @staticmethod
     def without_groups(nodes: int, metrics: Sequence[Metric]) -> Fleet:
@@ -67,7 +68,7 @@ class Fleet:
         self, *, group: int | None = None, metric: int | None = None, priority: int | None = None
     ) -> Selection:
         """Select the metrics that meet all given conditions, in the groups that have nodes."""
-        groups, metrics = np.indices(self.priorities.shape)
+        groups, metrics = self._indexes
         selected: Selection = self.sizes[groups] > 0
         for wanted, actual in ((group, groups), (metric, metrics), (priority, self.priorities)):
             if wanted is not None:

@@ -146,7 +146,7 @@ class IntervalBuffer:
         if self._slots is None:
             self._slots = snapshot.slots
             # What nodes know at time 0 needed no delivery.
-            self._live[:] = ~self._is_absent & (snapshot.now > 0)
+            self._live[:] = ~self._is_absent & (snapshot.now > 0 or not snapshot.versions.any())
         self._latest = snapshot
         self._samples += [sample for sample in samples if sample[1] in self._tracked]
         arrivals = NO_ARRIVALS if arrivals is None else arrivals

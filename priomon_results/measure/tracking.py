@@ -84,6 +84,7 @@ class Tracking:
         self._fleet = fleet
         self._windows = windows
         self._receivers = 0
+        self._latencies: dict[tuple[Start, int], dict[tuple[int, int], Latencies]] = {}
 
     def mark_absent(self, nodes: list[int]) -> None:
         """Record, before the run, that these nodes will join later."""
@@ -102,6 +103,7 @@ class Tracking:
         interval = self._buffer.take()
         if interval is None:
             return
+        self._latencies.clear()
         edges = np.array(self._windows.edges())
         edges = edges[(edges > interval.start) & (edges < interval.end)]
         stages = self._stages.advance(interval, edges)
@@ -126,10 +128,13 @@ class Tracking:
     def latencies(self, start: Start, since: int) -> dict[tuple[int, int], Latencies]:
         """Return the durations of deliveries from `since` (ns) on, by group and priority or metric.
 
-        A change that still waits to be published is pending at every other node.
+        A change that still waits to be published is pending at every other node. Do not change
+        the result, because later calls return it again.
         """
+        if (start, since) in self._latencies:
+            return self._latencies[start, since]
         pending = self.dissemination.pending()
-        result = {
+        result = self._latencies[start, since] = {
             (group, timing[1]): self.deliveries.latencies(timing, group, since, pending)
             for group in np.flatnonzero(self._fleet.sizes).tolist()
             for timing in self.deliveries.timings
@@ -141,8 +146,8 @@ class Tracking:
                 self._add_waiting(result[group, self._fleet.priorities[group, metric]], began)
             elif start is Start.CHANGE:
                 self._add_waiting(result[group, metric], self.changes.waiting(group, metric, since))
-        if start is not Start.ALARM:  # the alarms of all nodes are followed
-            for (group, _), latencies in result.items():
+        for (group, _), latencies in result.items():
+            if start is not Start.ALARM and self.weights[group] != 1:  # all alarms are followed
                 latencies.weigh(self.weights[group])
         return result
 

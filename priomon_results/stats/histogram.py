@@ -74,7 +74,7 @@ class Histogram:
         """Return the indexes and the counts of the non-empty bins."""
         if self._bins is not None:
             return self._bins, self._counts
-        bins = np.nonzero(self._counts != 0)[0]  # much faster on booleans
+        bins = (self._counts != 0).nonzero()[0]  # much faster on booleans
         return bins, self._counts[bins]
 
     def add(self, values: NDArray[np.float64], weights: NDArray[np.int64]) -> None:

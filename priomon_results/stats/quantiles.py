@@ -10,7 +10,7 @@ on one is infinite.
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -38,18 +38,16 @@ def quantiles(
     The result has one row per share. `counts` gives optional weights, which need not be integers.
     """
     values = np.asarray(values, np.float64)
+    ordered = np.sort(values, axis=0)
     if counts is None:
-        ordered = np.sort(values, axis=0)
         cumulative: NDArray[Any] = np.arange(1.0, len(values) + 1)
     else:
-        order = np.argsort(values, axis=0)
-        ordered = np.take_along_axis(values, order, axis=0)
-        cumulative = _snap_to_integers(np.cumsum(np.asarray(counts, np.float64)[order]))
+        cumulative = _snap_to_integers(np.asarray(counts, np.float64)[values.argsort()].cumsum())
     if not len(cumulative) or not cumulative[-1]:
         return np.full((len(shares), *values.shape[1:]), math.nan)
     ranks = _snap_to_integers(np.multiply(shares, cumulative[-1] - 1.0))
-    low = ordered[np.searchsorted(cumulative, np.floor(ranks), side="right")]
-    high = ordered[np.searchsorted(cumulative, np.ceil(ranks), side="right")]
+    low = ordered[cumulative.searchsorted(np.floor(ranks), "right")]
+    high = ordered[cumulative.searchsorted(np.ceil(ranks), "right")]
     fraction = (ranks % 1).reshape(-1, *[1] * (values.ndim - 1))
     with np.errstate(invalid="ignore"):
         return np.where(np.isfinite(high), low + fraction * (high - low), math.inf)
@@ -133,15 +131,14 @@ def finite_or_none(value: float) -> float | None:
     return float(value) if math.isfinite(value) else None
 
 
-def median_interval(values: Values) -> tuple[float, float]:
+def median_interval(values: Iterable[float | None]) -> tuple[float, float]:
     """Return a distribution-free 95% confidence interval for the median.
 
     The ends are order statistics. Each value is below the true median with probability 1/2, so the
     binomial distribution gives the confidence. With fewer than `MIN_VALUES_FOR_INTERVAL` values,
     the result is their range.
     """
-    numbers = np.asarray(values, np.float64).tolist()
-    ordered = sorted(math.inf if math.isnan(number) else number for number in numbers)
+    ordered = sorted(math.inf if n is None or math.isnan(n) else float(n) for n in values)
     count = len(ordered)
     rank = 0
     # Count the outcomes, of 2**count, with exactly and with at most `rank` values below the median.

@@ -5,6 +5,7 @@ The simulator cannot import the agent, so a test compares them with a default ag
 
 from __future__ import annotations
 
+from functools import cache
 from typing import Any
 
 from priomon_core.alarm_checks import MEAN_METRICS
@@ -39,6 +40,7 @@ def add_defaults(given: dict[str, Any]) -> dict[str, Any]:
     return _merge(defaults, given)
 
 
+@cache
 def create_default_workload(defaults: str | None) -> Synthetic:
     """Return the built-in models, at the speed that the setting `defaults` gives them."""
     every = "sample" if defaults == "simulator" else SYNTHETIC_STEP

@@ -439,10 +439,9 @@ class Scenario(Settings):
         seeds = {"fault_seed": self.fault_seed, "workload_seed": self.workload_seed}
         fixed = {key: seed for key, seed in seeds.items() if seed is not None}
         if self._origin.fields | fixed == vars(self):
-            source = deepcopy(self._origin.source)
-            source.data.update(fixed)
-            source.written = None  # it has passed its checks
-            return source
+            source = self._origin.source  # its copy is not `written`, as it has passed its checks
+            data = deepcopy(source.data) | fixed
+            return Source(data, dict(source.keys), dict(source.values), None, source.is_accepted)
         # `model_copy` has changed some fields, so the original source is out of date.
         return Source(self.dump(), {}, {(): Location("settings")})
 

@@ -362,8 +362,8 @@ def _history_bytes(scenario: Scenario) -> int:
     """Estimate the memory for a run's samples, publications and stored rows."""
     samples = count_values(scenario)
     probes = scenario.duration // scenario.measure.every
-    per_node = samples * len(scenario.enabled_metrics()) * SAMPLE_BYTES + probes * PROBE_BYTES
-    return scenario.nodes * per_node
+    metrics = sum(each.enabled for each in scenario.metrics.values())
+    return scenario.nodes * (samples * metrics * SAMPLE_BYTES + probes * PROBE_BYTES)
 
 
 def _cluster_bytes(nodes: int, generations: int, history_bytes: int) -> int:
