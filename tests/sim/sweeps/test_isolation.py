@@ -27,6 +27,7 @@ from priomon_sim.sweeps.plan import load_plan
 from priomon_sim.sweeps.recheck import LEAK_NOTE
 from priomon_sim.sweeps.run import make_pool
 from priomon_sim.user_code.generators import seeded_globally
+from priomon_sim.user_code.imports import overwrites_on_import
 from priomon_sim.workers.pools import RunTimeoutError, WorkerDiedError
 
 SCENARIO = """
@@ -522,3 +523,39 @@ def test_adaptive_cluster_starts_and_finds_the_trace_from_another_folder(
             monkeypatch.chdir("elsewhere")  # the worker starts here
             assert [answer_of(pool.submit(POINT).result(120))] == expected
     assert "waiting for workers" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("top", "before"),
+    [
+        ("LOG = open('log', 'w'); LOG.write('n ')", "LOG.write('x ')"),
+        ("with open('log', mode='w') as f: f.write('n ')", "print('x', file=open('log', 'a'))"),
+    ],
+)
+@pytest.mark.verify
+def test_workers_never_overwrite_a_file_that_is_opened_on_import(user_folder, top, before):
+    user_folder.write_protocol(1, top, before)
+    user_folder.write(
+        "both.py",
+        """
+        import priomon_sim as sim, study
+        if __name__ == "__main__":
+            for _ in range(2):
+                sim.sweep("study.yaml", grid={"nodes": [2]}, seeds=4, jobs=2)
+        """,
+    )
+    subprocess.run([sys.executable, "both.py"], check=True, timeout=120)
+    assert Path("log").read_text().split() == ["n"] + ["x"] * 8
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "open('log', 'a')",
+        "open('a')",
+        "def f(): open('a', 'w')",
+        "if __name__ == '': open('a', 'w')",
+    ],
+)
+def test_other_uses_of_files_keep_the_workers(source):
+    assert not overwrites_on_import(source.encode())
