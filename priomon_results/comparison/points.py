@@ -15,7 +15,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from statistics import fmean
 from typing import Any, NamedTuple, cast
 
-from priomon_results.comparison.corrections import Correction, find_corrections
 from priomon_results.comparison.trade import (
     Effect,
     Pairs,
@@ -38,8 +37,6 @@ from priomon_results.stats.significance import (
 
 # Tuned on sweeps that differed only in their seeds: a higher weight flags noisy points too often.
 POOLED_WEIGHT = 3
-UNMEASURED = {Missing.NOTHING_TO_TIME, Missing.NOT_STORED}
-ONE_SIDED = "Only one side has measured it."
 HEADINGS = ("measure", "point", "mean before", "mean after", "change", "p-value")
 
 RunKey = tuple[str, int]  # a point, and a seed
@@ -113,30 +110,6 @@ def pair_headlines(before: Side, after: Side) -> Iterator[PointRow]:
                 yield row
 
 
-def pair_measures(before: Side, after: Side, criteria: Sequence[Criterion]) -> Iterator[PointRow]:
-    """Yield a row for each of the chosen measures at each point that has it.
-
-    A measure is not comparable if only one side has it, or if a release has corrected it.
-    """
-    for point, first, second in split_by_point(before, after):
-        corrections = find_corrections(
-            *((side.source.code_version, side.summaries) for side in (first, second))
-        )
-        for criterion in criteria:
-            old, new = ([*map(criterion.measure.reading, s.summaries)] for s in (first, second))
-            pairs = [
-                (_to_number(a), _to_number(b))
-                for a, b in zip(old, new, strict=True)
-                if not {a, b} & UNMEASURED
-            ]
-            if {*old, *new} <= UNMEASURED:
-                continue
-            if remark := _find_correction(criterion.measure, corrections) if pairs else ONE_SIDED:
-                yield PointRow(criterion, point, pairs, "not comparable", None, str(remark))
-            else:
-                yield PointRow(criterion, point, pairs)
-
-
 def judge_points(
     rows: Iterable[PointRow], level: float = SIGNIFICANCE_LEVEL, adjust: bool = True
 ) -> list[PointRow]:
@@ -188,17 +161,6 @@ def split_by_point(before: Side, after: Side) -> Iterator[tuple[str, Side, Side]
     for point, keys in points.items():
         first, second = ([runs[key] for key in keys] for runs in (old, new))
         yield point, Side(before.source, keys, first), Side(after.source, keys, second)
-
-
-def _to_number(reading: float | Missing) -> float:
-    return math.inf if isinstance(reading, Missing) else reading
-
-
-def _find_correction(measure: Measure, corrections: Iterable[Correction]) -> Correction | None:
-    """Return a correction of the measure, or of another figure of the same entry."""
-    siblings = measure.entry.measures() if measure.entry else []
-    names = {each.name for each in (measure, *siblings)}
-    return next((each for each in corrections if any(map(each.rules_out, names))), None)
 
 
 def _find_direction(row: PointRow) -> Effect:
