@@ -11,6 +11,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from contextlib import closing
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -403,10 +404,9 @@ def test_client_that_sees_no_locks_destroys_nothing(path, make_header, opens_aft
 
     with Store(path) as store:
         client = None
-        with store.begin(make_header()) as writer:
+        with store.begin(make_header(), clock=count().__next__) as writer:
             client = connect() if opens_after == "begin" else client
             writer.add("edge", [(0, index) for index in range(3000)])
-            writer.flush()
             client = connect() if opens_after == "flush" else client
             writer.finish("complete", summary={}, **END)
         with closing(client or connect()):
