@@ -89,6 +89,11 @@ def get(path):
         return error.code
 
 
+def read_alerts():
+    answer = get("/v1/alerts")  # a release may add a rule
+    return answer | {"rules": {each["rule"]: each for each in answer["rules"]}}
+
+
 def read_series():
     wanted = tuple(f"priomon_node_{name}" for name in ("up{", "state", *METRICS))
     lines = read("/metrics").splitlines()
@@ -120,8 +125,9 @@ def ask_cluster():
     read(f"/ping/{TOKEN}/2")
     time.sleep(SETTLING_SECONDS)
 
-    for route in ("nodes", "nodes/nobody", "overview", "alerts", "silences", "checks"):
+    for route in ("nodes", "nodes/nobody", "overview", "silences", "checks"):
         ask(f"GET /v1/{route}", get, f"/v1/{route}")
+    ask("GET /v1/alerts", read_alerts)
     ask("gaps in the history", lambda: get("/v1/history/calm?seconds=30")["gaps"])
     ask("period", lambda: get("/v1/status")["period_seconds"])
     ask("firewalls", lambda: {key: get("/v1/status")[key] for key in ("blocked", "relays")})
