@@ -10,10 +10,12 @@ Above level 0, the node is *saving*:
 - The *gate* rations what it sends, and what peers send to it. Each kind of message has its own
   tokens, which return with the send interval. A strict order would starve the search for a parent.
 
-The gate never makes a running node look dead. It passes every answer to a ping and all relaying,
-and it passes a probe whole or cancels it. It also passes alarms, which tree/allowance.py limits,
-and the pings of the node's own jobs. A node that carries others' traffic, such as a gateway, is not
-rationed in that work: only its longer send interval makes it cheaper.
+- A gateway pays for what it relays, so the gate also rations the messages that would cross it.
+- A new process knows no budgets, and joining is costly. So each process leaves a `Hold` to the
+  next one, and a node that keeps restarting contacts saving nodes only as often as they can afford.
+
+The gate never makes a running node look dead. It passes every answer to a ping, and it passes a
+probe whole or cancels it. It also passes alarms, which tree/allowance.py limits, and jobs' pings.
 
 Peers of a release before 0.14.0 would take a slower pace for a failure. Beside them, a node
 announces nothing. A leaf then rations only itself, and any other node does not save.
@@ -47,7 +49,8 @@ from priomon_core.state.replica import Replica
 from priomon_core.state.update_log import has_critical_update
 
 TOKEN_BYTES = 100  # a small datagram
-JOINING_NS = 30 * SECOND  # a new process is not rationed for this long
+JOINING_NS = 60 * SECOND  # a new process is not rationed for this long after its `Hold`
+JOIN_INTERVALS, JOIN_BURST = 6, 2  # the send intervals that pay for a join, and the joins on credit
 MIN_STEP_NS = 60 * SECOND  # between two rises of the announced level
 EXCHANGE_NS = SECOND  # datagrams that follow each other within this time form an exchange
 PROBE_UNITS = 12  # a probe lasts at most this many suspicion units, unless its line is slow
@@ -65,11 +68,24 @@ class Share(NamedTuple):
 
 
 PINGS = Share("failure detection", 8, 3)
+RELAYS = Share("relaying", 16, 2)
 TREE = Share("updates", 12, 3)
 REPAIR = Share("repairs", 12, 3)
 SHARED = Share("shared state, such as heartbeats", 12, 1)
 ALERTS = Share("alerts and settings", 60, 1)
 QUERIES = Share("queries", 20, 1)
+
+
+class Hold(NamedTuple):
+    """Keeps a new process from `peers` until a time, or from all if it `is_saving` itself.
+
+    Each process that outlasts its hold may join, and extends the next one's by `price` ns.
+    """
+
+    until: int = -NEVER
+    price: int = 0
+    peers: frozenset[Peer] = frozenset()
+    is_saving: bool = False
 
 
 def _choose_share(message: Message) -> Share:
@@ -93,6 +109,7 @@ class Account:
     node cannot announce a level, and saves as it does beside older peers.
 
     Attributes:
+        hold: What the previous process has left; see `choose_next_hold`. The driver sets it.
         level: The node's own level. Peers know only the one in `Replica.levels`.
         saving_since: When the node first started to save, or None.
         uses: The bytes by kind since the balance was highest, which are those that overspent it.
@@ -108,6 +125,7 @@ class Account:
         neighbours: Callable[[], Sequence[int]],
         now: int,
     ) -> None:
+        self.hold = Hold()
         self.level = 0
         self.saving_since: int | None = None
         self.uses: Counter[str] = Counter()
@@ -117,13 +135,14 @@ class Account:
         self._replica = replica
         self._directory = directory
         self._neighbours = neighbours
-        self._started_at = self._announced_at = now
+        self._started_at = now
+        self._announced_at = -NEVER
         self._repeat_until = -NEVER
         self._buckets: dict[tuple[int, Share], tuple[float, int]] = {}  # by the node that pays
         self._pushed_at: dict[int, int] = {}  # the last free push to each neighbour
         self._sent_at: dict[int, int] = {}
         self._probed_at: dict[int, int] = {}
-        self._replaced: set[int | None] = set()  # saving nodes at whose address another one sends
+        self._asked: tuple[Peer, int] = None, -NEVER  # the last message, unless it was a ping
 
     # The balance
 
@@ -161,13 +180,16 @@ class Account:
         return max(n for n in range(self.level + 1) if not n or pace << n <= MAX_PACE_NS)
 
     def _announce(self, level: int, detection: FailureDetection, now: int) -> None:
-        """Announce a level. Rise by one at a time, and only while a neighbour can hear of it."""
+        """Announce a level. Behind NAT, a running node rises by one at a time; see budgets.py."""
         replica, membership = self._replica, detection.membership
         announced = replica.levels.get(replica.key, 0)
-        if level > announced:
+        if level > announced and not self._neighbours():
+            level = announced  # nobody would hear of it
+        elif level > announced and not self._is_joining(now):
             pause = max(replica.pace(replica.key) * 5 // 4, MIN_STEP_NS)
-            heard = [detection.direct.get(key, -NEVER) for key in self._neighbours()]
-            level = announced + (self._announced_at < now - pause < max(heard, default=-NEVER))
+            heard_at = max(detection.direct.get(key, -NEVER) for key in self._neighbours())
+            if detection.relays.is_behind_nat(replica.key):
+                level = announced + (self._announced_at < now - pause < heard_at)
         if (level == announced == level_of(membership.incarnation)) or membership.has_left:
             return
         self._announced_at = now
@@ -184,10 +206,7 @@ class Account:
     def note_received(self, message: Message, source: Peer, now: int) -> None:
         """Count a message to this node. A saving node pays for the replies that it asks for."""
         replica = self._replica
-        if replica.levels and (key := self._directory.key_at(source)) in replica.levels:
-            self._replaced &= replica.levels.keys() - {key}
-            if key != message.sender:
-                self._replaced.add(key)
+        self._asked = source, -NEVER if isinstance(message, Call) else now
         if not replica.has_budget(replica.key):
             return
         share = self._count(message)
@@ -200,14 +219,43 @@ class Account:
         self.uses[share.label] += _size_on_wire(message)
         return share
 
+    # Restarts
+
+    def is_held(self, peer: Peer, now: int) -> bool:
+        """Return whether to exchange nothing with an address. The gate covers the known nodes."""
+        hold = self.hold
+        if now >= hold.until or not (hold.is_saving or peer in hold.peers):
+            return False
+        return self._directory.key_at(peer) is None
+
+    def choose_next_hold(self, now: int) -> Hold:
+        """Return the `hold` for the next process, in case this one ends now."""
+        replica, hold = self._replica, self.hold
+        if now < hold.until:
+            return hold
+        paces = [*map(replica.pace, replica.levels)]
+        if self.level:
+            paces.append(min(replica.base_pace(replica.key) << self.level, MAX_PACE_NS))
+        if paces:
+            peers = frozenset(map(self._directory.peer_of, replica.levels)) - {None}
+            hold = Hold(hold.until, JOIN_INTERVALS * max(paces), peers, self.level > 0)
+        elif not (hold.price and self._is_joining(now)):  # else it may not have heard of them yet
+            return Hold()
+        until = max(hold.until, self._started_at - JOIN_BURST * hold.price) + hold.price
+        return hold._replace(until=until)
+
+    def _is_joining(self, now: int) -> bool:
+        return 0 <= now - max(self._started_at, self.hold.until) < JOINING_NS
+
     # The gate
 
     def ration(self, outbox: Outbox, now: int) -> None:
         """Remove the messages from `outbox` that a saving node cannot pay for."""
         replica = self._replica
-        if self.level or replica.levels:
-            key_at = self._directory.key_at
-            outbox[:] = [each for each in outbox if self._admit(each[1], key_at(each[0]) or 0, now)]
+        if is_on_hold := now < self.hold.until:
+            outbox[:] = [each for each in outbox if not self.is_held(each[0], now)]
+        if (is_on_hold or self.level or replica.levels) and not self._is_joining(now):
+            outbox[:] = [each for each in outbox if self._admit(*each, now)]
         if not replica.has_budget(replica.key):
             return
         if self._detection is not None and (
@@ -225,27 +273,34 @@ class Account:
     def _find_payer(self, key: int, now: int) -> int | None:
         """Return the saving node that pays for a message to the node `key`, if there is one."""
         replica, own = self._replica, self._replica.key
-        is_saving = own in replica.levels or (self.level and not self._is_carrier(own))
-        if is_saving and now - self._started_at > JOINING_NS:
+        if own in replica.levels or (self.level and not self._is_carrier(own)):
             return own
-        return key if key in replica.levels and key not in self._replaced else None
+        is_held = now < self.hold.until and self._directory.peer_of(key) in self.hold.peers
+        if key in replica.levels or is_held:
+            return key
+        return self._detection and self._detection.budgets.find_saving_relay(key)
 
     def _is_carrier(self, key: int) -> bool:
         """Return whether others may depend on a metered node for their updates."""
         replica = self._replica
         return key in replica.gateways or (not replica.is_spared(key) and bool(self._neighbours()))
 
-    def _admit(self, message: Message, key: int, now: int) -> bool:
-        """Return whether to send a message to the node `key`, which is 0 if it is unknown."""
-        detection = self._detection
+    def _admit(self, peer: Peer, message: Message, now: int) -> bool:
+        """Return whether to send a message."""
+        detection, key = self._detection, self._directory.key_at(peer) or 0
+        is_answer = self._asked[0] == peer and now - self._asked[1] < EXCHANGE_NS
+        if detection is not None and not is_answer and detection.budgets.is_asleep(key):
+            if now - detection.direct.get(key, -NEVER) < self._replica.pace(self._replica.key):
+                detection.detector.heard(key, now)  # its next call is not overdue
+            return False
         if isinstance(message, Call) and detection is not None:
             return self._admit_call(message, key, detection, now)
         payer = self._find_payer(key, now)
         if payer is None:
             return True
         is_own, share = payer == self._replica.key, _choose_share(message)
-        is_answer = detection is not None and now - detection.direct.get(key, -NEVER) < EXCHANGE_NS
-        if not (self._is_free(message, key, payer, now) or (is_answer and not is_own)):
+        is_paid = is_answer and (not is_own or self._is_carrier(payer))  # by the node that asked
+        if not (is_paid or self._is_free(message, key, payer, now)):
             is_continued = is_answer and now - self._sent_at.get(key, -NEVER) < EXCHANGE_NS
             needed = 1 - share.capacity if is_continued else 1  # half an exchange is useless
             if not self._take(payer, share, _size_on_wire(message) / TOKEN_BYTES, needed, now):
@@ -258,16 +313,15 @@ class Account:
         """Return whether a message needs no token, because other rules limit it or it must pass."""
         replica = self._replica
         is_own, is_carrier = payer == replica.key, self._is_carrier(payer)
+        is_neighbour = key in self._neighbours()
         if isinstance(message, Sync):
-            if message.push and is_carrier:
-                return True
             is_ping = any(item.store == PING_STORE for item in message.entries)
-            return is_own and message.push and (is_ping or not message.urgent)
-        if is_carrier and _choose_share(message) is TREE:
-            return True
-        if not isinstance(message, Push) or message.begin or key not in self._neighbours():
+            if is_ping and (is_own or (is_carrier and is_neighbour)):
+                return message.push
+            return is_own and message.push and not message.urgent
+        if not isinstance(message, Push) or message.begin or not is_neighbour:
             return False
-        if has_critical_update(message.entries, replica.values):
+        if is_carrier or has_critical_update(message.entries, replica.values):
             return True
         if not is_own:
             return False  # a leaf polls for all else, also for the nodes that have restarted
@@ -286,14 +340,24 @@ class Account:
         if not (is_request or call.kind == Ask.PING):
             return True  # an answer, or help with the probe of a node that has paid for it
         target = call.target if is_request else key
-        payer = self._find_payer(target, now)
-        if payer is None or payer in self._replica.gateways:
-            return True  # pings teach the routes through a gateway, and keep NAT mappings open
-        if detection.membership.state(target) == State.SUSPECT:
-            return True  # it must hear of that
-        if now - self._probed_at.get(target, -NEVER) < PROBE_UNITS * detection.membership.period:
+        payer = self._find_payer(key, now) or self._find_payer(target, now)
+        if payer is None:
             return True
-        if self._take(payer, PINGS, 2, 1, now):  # with the answer
+        is_in_doubt = detection.reach.is_in_doubt(peer := self._directory.peer_of(target))
+        is_relayed = payer not in (target, self._replica.key)
+        share, cost = (RELAYS, 4) if is_relayed else (PINGS, 2)  # with the answer
+        if is_relayed and is_request and target in detection.direct and not is_in_doubt:
+            return self._take(payer, share, cost, cost, now)  # the probe can do without this helper
+        state = detection.membership.state(target)
+        if state == State.SUSPECT or (peer in detection.reach.doubts and now >= self.hold.until):
+            return True  # it must hear of that, or a new firewall must become known
+        _, helped_at = detection.indirect.get(target, (0, -NEVER))
+        heard_at = max(detection.direct.get(target, -NEVER), helped_at)
+        began_at = self._probed_at.get(target, -NEVER)
+        if began_at > max(heard_at, now - PROBE_UNITS * detection.membership.period):
+            return True
+        is_reported = any(claim.key == target and claim.accuser for claim in call.claims)
+        if (is_reported and state == State.ALIVE) or self._take(payer, share, cost, cost / 2, now):
             self._probed_at[target] = now
             return True
         detection.detector.heard(target, now)
@@ -307,7 +371,7 @@ class Account:
             interval = max(interval, replica.base_pace(payer) << self.level)
         elif share is not ALERTS:
             tokens = 0  # so that a restart earns a peer nothing
-            if share is not PINGS:
+            if share not in (PINGS, RELAYS):
                 gain /= replica.roster_size
         left, at = self._buckets.get((payer, share), (tokens, self._started_at))
         left = min(share.capacity, left + gain * (now - at) / interval)

@@ -30,8 +30,8 @@ EMPTY_PUSH_BYTES = 30
 UPDATE_BYTES = 12  # a typical update of one node
 ROUTINE_SHARE = 0.6
 RESERVE_SHARE = 1 / 31  # one day of the budget may be spent in advance; see account.py
-MAX_LEVEL = 5
-_LEVEL_STEP, _LEVELS = 1024, 8
+MAX_LEVEL = 7
+_LEVEL_STEP, _LEVELS = 1024, MAX_LEVEL + 1
 LINK_ALARM_BURST = 100  # token bucket size for urgent pushes over one tree link
 CONTACT_BURST = 50  # token bucket size for extra gossip exchanges that announce a death
 MAX_REPEATED = 8  # departures in reply to one digest on a metered link
@@ -69,7 +69,7 @@ def _cost(nodes: int, metered: int) -> float:
 
 def level_of(incarnation: int) -> int:
     """Return how often a metered node has doubled its send interval; see account.py."""
-    return min(incarnation // _LEVEL_STEP % _LEVELS, MAX_LEVEL)
+    return incarnation // _LEVEL_STEP % _LEVELS
 
 
 def next_incarnation(incarnation: int, level: int) -> int:

@@ -22,7 +22,8 @@ from random import Random
 from priomon_core.config import BACKLOG_NS, NEVER, SECOND
 from priomon_core.data_budget import CONTACT_BURST, MAX_REPEATED, TokenBucket, call_interval
 from priomon_core.failure.liveness import Membership
-from priomon_core.relays import Relays
+from priomon_core.failure.reach import Reach
+from priomon_core.relays import Directory, Relays
 from priomon_core.state.messages import (
     ACCUSATIONS,
     Ask,
@@ -55,6 +56,8 @@ class BudgetRules:
         self,
         membership: Membership,
         relays: Relays,
+        reach: Reach,
+        directory: Directory,
         random: Random,
         period: int,
         peers: Callable[[], Iterable[int | None]] = list,
@@ -63,6 +66,9 @@ class BudgetRules:
         self._membership = membership
         self._replica = membership.replica
         self._relays = relays
+        self._reach = reach
+        self._directory = directory
+        self._sleep = self._sleep_until = 0  # see `note_round`
         self._random = random
         self._period = period
         self._contacts = TokenBucket(CONTACT_BURST)
@@ -97,15 +103,17 @@ class BudgetRules:
         budget_interval = max(self._replica.pace(self._replica.key), self._replica.pace(key))
         return budget_interval <= interval or self._random.random() * budget_interval < interval
 
-    def may_reconnect(self, key: int, is_contested: bool, route_pace: int, now: int) -> bool:
+    def may_reconnect(self, key: int, is_contested: bool, now: int) -> bool:
         """Return whether to send a ping that is due to a departed node.
 
-        `route_pace` is the send interval of a gateway on the way, which calls that node itself.
+        A gateway on the way calls that node itself.
         A leaf calls an unmetered node that a peer considers alive, because it may be the root.
         """
         if is_contested and self._is_leaf() and not self._replica.has_budget(key):
             return self.may_call(now)
         interval = self._membership.settings.reconnect // RECONNECT_INTERVALS
+        route = self._reach.list_route(self._directory.peer_of(key))
+        route_pace = min(map(self._replica.pace, route), default=0)
         if route_pace > interval and not is_contested:
             return self._random.random() * route_pace < interval
         return self.may_ping(key, interval)
@@ -142,6 +150,31 @@ class BudgetRules:
     def _is_leaf(self) -> bool:
         return self._replica.is_spared(self._replica.key)
 
+    # Saving gateways
+
+    def find_saving_relay(self, key: int) -> int | None:
+        """Return the saving node that may have to relay a datagram to the node `key`, if any."""
+        if self._relays.needs_relay(key):
+            relays = self._relays.relays_of(key)
+        else:
+            relays = self._reach.list_route(self._directory.peer_of(key))
+        return next((relay for relay in relays if relay in self._replica.levels), None)
+
+    def is_asleep(self, key: int) -> bool:
+        """Return whether this node is a saving relay, and a node's NAT mapping has expired."""
+        return (
+            self._replica.key in self._replica.levels
+            and self.find_saving_relay(key) == self._replica.key
+        )
+
+    def note_round(self, now: int) -> None:
+        """Note how rarely the nodes behind NAT call a saving relay. They hear late of a change."""
+        replica = self._replica
+        relays = self._relays.list_metered_relays() if replica.levels else []
+        sleep = max([replica.pace(key) for key in relays if key in replica.levels], default=0)
+        if sleep >= self._sleep or now >= self._sleep_until:
+            self._sleep, self._sleep_until = sleep, now + 2 * sleep
+
     # Accusations
 
     def can_judge(self, key: int) -> bool:
@@ -150,18 +183,25 @@ class BudgetRules:
         return not (are_dormant and self._relays.needs_relay(key))
 
     def ignores(self, claim: Claim) -> bool:
-        """Return whether to leave a reported suspicion to the nodes without a budget."""
-        if claim.state != State.SUSPECT or claim.key == self._replica.key or not self._is_leaf():
+        """Return whether to leave a reported suspicion to the nodes that can afford to check it."""
+        replica = self._replica
+        if claim.state != State.SUSPECT or claim.key == replica.key:
+            return False
+        is_saving = replica.key in replica.levels
+        if not (self._is_leaf() or is_saving or self.find_saving_relay(claim.key)):
             return False
         return self._membership.state(claim.key) == State.ALIVE
 
     def time_to_reach(self, key: int) -> int:
         """Return how long a running node may be unable to receive, or 0 if it is not dormant."""
-        interval = self._replica.pace(key)
+        replica, home = self._replica, self._directory.home
+        is_housemate = key != replica.key and home(key) == home(replica.key)
+        sleep = 0 if is_housemate else self._sleep
+        interval = max(replica.pace(key), sleep)
         if not interval or not self._relays.is_behind_nat(key):
             return 0
-        if key in self._replica.levels:
-            interval *= 2  # its retries are rationed, and the news of its next level may get lost
+        if sleep or key in replica.levels:
+            interval *= 2  # its retries are rationed, and the news of a new level may get lost
         return min(max(interval, IDLE_PERIODS * self._period) * 5 // 4, MAX_SILENCE_NS)
 
     def hold_question(self, question: Claim, now: int) -> bool:

@@ -16,8 +16,10 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from priomon_core.account import Hold
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
 from priomon_core.data_budget import RESERVE_SHARE, budget_for
+from priomon_core.state.identity import Address
 from priomon_node.agent import Agent
 from priomon_node.cluster.saving import describe_saving
 from priomon_node.platform.processes import process_memory
@@ -40,16 +42,31 @@ class Month(NamedTuple):
     spent_bytes: int
 
 
-def _parse_months(content: Any) -> list[Month]:
+class Saved(NamedTuple):
+    """The content of data.json. The `hold` counts from the Unix time `saved_at`."""
+
+    months: list[Month]
+    hold: Hold = Hold()
+    saved_at: float = 0.0
+
+
+def _parse(content: Any) -> Saved:
     months = []
     for entry in (content, *content.get("left", ())):
         month = Month(str(entry["month"]), float(entry["since"]), int(entry["spent_bytes"]))
         _month_bounds(month.month)  # raises ValueError if the name is invalid
         months.append(month)
-    return months
+    if not (hold := content.get("hold")):
+        return Saved(months)
+    peers = frozenset(Address(str(host), int(port)) for host, port in hold["peers"])
+    return Saved(
+        months,
+        Hold(int(hold["wait_ns"]), int(hold["price_ns"]), peers, bool(hold["saving"])),
+        int(hold["from"]),
+    )
 
 
-FILE = Stored("data.json", _parse_months, (unchanged,))
+FILE = Stored("data.json", _parse, (unchanged,))
 
 
 class DataUsage:
@@ -109,9 +126,14 @@ class DataUsage:
             "saving": self.saving,
         }
 
-    def restore(self, saved: list[Month] | None) -> None:
-        """Restore the monthly byte counts that the previous run saved."""
-        self._months = saved or self._months
+    def restore(self, saved: Saved | None) -> None:
+        """Restore the monthly byte counts and the hold that the previous run saved."""
+        if saved is not None:
+            self._months = saved.months
+            passed = round(max(self._clock() - saved.saved_at, 0) * SECOND)
+            if saved.hold != Hold():
+                until = self._agent.now_ns() + saved.hold.until - passed
+                self._agent.node.account.hold = saved.hold._replace(until=until)
         self._select_month(self._clock())
 
     @property
@@ -121,14 +143,19 @@ class DataUsage:
 
     def _change_marker(self) -> object:
         step = self.budget * RESERVE_SHARE / SAVES_PER_RESERVE
-        return self._clock() // SAVE_INTERVAL_SECONDS, step and self.spent_bytes // step
+        hold = self._agent.node.account.choose_next_hold(self._agent.now_ns())
+        return self._clock() // SAVE_INTERVAL_SECONDS, step and self.spent_bytes // step, hold
 
     def _file_content(self) -> dict[str, Any]:
         current, *earlier = (
             month._replace(spent_bytes=month.spent_bytes + self._agent.interface_bytes)._asdict()
             for month in self._months
         )
-        return current | {"left": earlier}
+        content, now = current | {"left": earlier}, self._agent.now_ns()
+        if (hold := self._agent.node.account.choose_next_hold(now)) != Hold():
+            wait = {"from": int(self._clock()), "wait_ns": hold.until - now, "price_ns": hold.price}
+            content["hold"] = wait | {"peers": sorted(hold.peers), "saving": hold.is_saving}
+        return content
 
     def _select_month(self, now: float) -> None:
         """Make the month that contains `now` the current one."""

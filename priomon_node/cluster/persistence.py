@@ -13,7 +13,6 @@ from priomon_core.shared.entry import Entry
 from priomon_core.shared.kinds import CLOSED_RUN, OPEN_RUN
 from priomon_core.shared.store import Store
 from priomon_core.shared.timekeeper import Timekeeper
-from priomon_core.state.identity import Address
 from priomon_node.agent import Agent
 from priomon_node.cluster.membership import remove_previous_name
 from priomon_node.state.directory import (
@@ -72,15 +71,9 @@ def agent_files(agent: Agent) -> list[SavedFile]:
             time.time() // MEMBERS_REFRESH_SECONDS,
         )
 
-    def list_peers() -> list[Address]:
-        """Leave out the saving leaves. A new process knows no budgets, and would greet them."""
-        replica, known = agent.replica, list(agent.peers.known)
-        saving = {replica.peer_of(key) for key in replica.levels if replica.is_spared(key)}
-        return [peer for peer in known if peer not in saving] or known
-
     return [
         SavedFile(GENERATION, lambda: agent.identity.generation),
-        SavedFile(PEERS, lambda: encode_peers(list_peers())),
+        SavedFile(PEERS, lambda: encode_peers(agent.peers.known)),
         *[store_file(agent, store) for store in agent.node.stores.persistent],
         runs_file(agent),
         SavedFile(MEMBERS, members_content, members_marker),

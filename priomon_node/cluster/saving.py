@@ -29,10 +29,12 @@ def describe_saving(node: GossipNode, budget: int) -> str:
             sentences.append(f"The machine {name} keeps restarting or failing to answer.")
     if older := account.list_older_peers():
         sentences.append(f"It can keep the budget only if you upgrade {format_names(older)}.")
-    elif level := account.choose_announced_level():
+    elif node.detection and (level := account.choose_announced_level()):
         usual = CRASH_INTERVALS * replica.base_pace(replica.key) / SECOND
         sentences.append(
             f"It saves data, so its values are older, and its crash is noticed within about "
             f"{format_duration(usual * 2**level)} instead of {format_duration(usual)}."
         )
+        if replica.key in node.detection.relays.list_metered_relays():
+            sentences.append("Machines behind NAT get alarms and notice crashes about as late.")
     return " ".join(sentences)

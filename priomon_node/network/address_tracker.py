@@ -128,7 +128,7 @@ class AddressTracker:
 
         That is due if a peer reported an unexpected source address, if this node was suspected of
         being down, or if it has been unable to receive unsolicited datagrams for
-        `OUTBOUND_ONLY_RETRY_SECONDS`.
+        `OUTBOUND_ONLY_RETRY_SECONDS` while no node saves data.
         """
         agent = self._agent
         was_hinted = agent.nat_probes.hinted
@@ -138,7 +138,7 @@ class AddressTracker:
         incarnation = 0 if detection is None else detection.membership.incarnation
         was_suspected = incarnation > self._incarnation
         self._incarnation = incarnation
-        if nat_group_of(agent.identity.address.host) is None:
+        if nat_group_of(agent.identity.address.host) is None or agent.replica.levels:
             self._outbound_only_seconds = 0.0
         else:
             self._outbound_only_seconds += 1
@@ -182,6 +182,8 @@ class AddressTracker:
         live = [] if detection is None else detection.random_live_peers(3 * MAX_PROBED_PEERS)
         candidates = live or self._agent.peers.list
         reachable = [peer for peer in candidates if nat_group_of(peer.host) is None]
+        is_held, now = self._agent.node.account.is_held, self._agent.now_ns()
+        reachable = [peer for peer in reachable if not is_held(peer, now)]
         reachable.sort(key=lambda peer: _is_same_subnet(peer, self._local))
         return reachable[:MAX_PROBED_PEERS]
 

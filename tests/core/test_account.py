@@ -78,6 +78,74 @@ def test_calm_gateway_spends_at_most_three_times_its_rate(seed):
     assert fleet.take_deaths() == set()
 
 
+SITE = {
+    "office": group(2),
+    "shop": group(1, "20 MB"),
+    "far": group(3, reaches=["shop", "far"]),
+}
+BEHIND_NAT = {"shop": group(1, "20 MB"), "far": group(5, nat="each")}
+LONE_SERVER = {"office": group(1), "shop": group(1, "20 MB")}
+
+
+def keep_crashing(node, seconds):
+    times = range(200, seconds, 15)
+    return [{"kind": "crash", "at": at, "nodes": node, "back_after": 5} for at in times]
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize(
+    ("groups", "victim"),
+    [
+        (SITE, "office-0"),
+        (SITE, "far-0"),
+        (BEHIND_NAT, "far-0"),
+        (LONE_SERVER, "office-0"),
+        (LONE_SERVER, "shop-0"),
+    ],
+)
+def test_crash_loop_stays_within_the_reserve(groups, victim):
+    fleet = WatchedFleet(groups, faults=keep_crashing(victim, 1800))
+    (shop,) = fleet.members("shop")
+    overspend(fleet, [shop], 0.88)
+    fleet.run(1700)
+    assert fleet.driver.traffic.budget_spent(shop) < DAY_BYTES * (1 + 1800 / 86400)
+    assert fleet.take_deaths() <= set(fleet.members(victim))
+
+
+@pytest.mark.verify
+def test_node_that_has_stopped_crashing_joins_again():
+    fleet = WatchedFleet(LONE_SERVER, faults=keep_crashing("shop-0", 400))
+    (shop,) = fleet.members("shop")
+    overspend(fleet, [shop], 0.55)
+    fleet.run(400)
+    assert fleet.parent(shop) is None
+    assert fleet.seconds_until(lambda: fleet.parent(shop) is not None, 700) < 700
+
+
+@pytest.mark.verify
+def test_relay_for_nat_starts_and_stops_saving_without_a_false_death():
+    fleet = WatchedFleet(BEHIND_NAT)
+    shop = fleet.members("shop")
+    overspend(fleet, shop, 0.9)
+    fleet.run(900)
+    assert fleet.measure_spending(shop, 1500) < 1
+    overspend(fleet, shop, -0.9)  # the nodes behind NAT hear of that only when they next call
+    fleet.run(1500)
+    assert fleet.take_deaths() == set()
+
+
+@pytest.mark.parametrize("number", [0, 1])
+def test_saving_relay_notices_a_crash_behind_nat_within_five_intervals(number):
+    fleet = WatchedFleet(BEHIND_NAT)
+    (shop,), victim = fleet.members("shop"), fleet.members("far")[number]
+    overspend(fleet, [shop], 0.55)
+    fleet.run(600)
+    fleet.driver.stop(victim)
+    limit = 5 * fleet.driver.nodes[shop].replica.pace(fleet.key(shop)) // SECOND
+    assert fleet.time_verdict(victim, limit) < limit
+    assert fleet.take_deaths() == {victim}
+
+
 @pytest.mark.verify
 @pytest.mark.parametrize("seed", [1, 2])
 def test_gateway_that_saves_from_the_start_joins_its_sites(seed):

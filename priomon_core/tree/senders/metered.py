@@ -104,6 +104,8 @@ class MeteredSender(Sender):
             if critical.sources[index] != link.index:
                 slot, version = critical.slots[index], critical.versions[index]
                 updates.append((slot, critical.before[index], version))
+        if link.interval > link.allowance.interval:  # while a node saves, new origins can wait
+            updates = [(slot, base, version) for slot, base, version in updates if base]
         if not updates:
             return False
         return link.allowance.take_for(updates, replica.values, now)

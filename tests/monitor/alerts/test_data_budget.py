@@ -2,7 +2,9 @@
 
 import pytest
 
+from priomon_node.client.peers import REQUEST_BYTES
 from tests.monitor.heartbeats.test_service import HeartbeatSite
+from tests.support.app_client import send_request
 
 pytestmark = pytest.mark.verify
 
@@ -65,3 +67,36 @@ def test_saving_makes_no_punctual_job_late(site, node):
         site.wait(9)
     assert site["n0"].agent.replica.levels
     assert site.titles == [FIRING]
+
+
+@pytest.mark.parametrize("victim", ["n0", "boat"])
+def test_agent_that_keeps_crashing_joins_only_as_often_as_the_budget_allows(victim):
+    with HeartbeatSite() as site:
+        site.start("n0")
+        site.start("boat", data="20MB/month")
+        site.wait(40)
+        overspend(site, 0.11)
+        site.wait(30)
+        joins = 0
+        for _ in range(10):
+            site.crash(victim)
+            site.start(victim)
+            site.wait(10)
+            joins += site[victim].agent.replica.roster_size == 2
+        assert joins <= 3
+        site.until(lambda: site[victim].agent.replica.roster_size == 2, 900)
+
+
+def test_requests_of_other_agents_count_but_those_of_a_browser_do_not(site):
+    boat = site["boat"]
+
+    def measure(client):
+        async def app(scope, receive, send):
+            await boat.app(scope | {"client": (client, 50000)}, receive, send)
+
+        before = boat.agent.interface_bytes
+        _, _, body = boat.run(send_request(app, "GET", "/v1/nodes"))
+        return boat.agent.interface_bytes - before - len(body)
+
+    assert measure(site["n0"].agent.identity.address.host) == REQUEST_BYTES
+    assert measure("192.0.2.77") < 0
