@@ -278,7 +278,7 @@ class Account:
         is_held = now < self.hold.until and self._directory.peer_of(key) in self.hold.peers
         if key in replica.levels or is_held:
             return key
-        return self._detection and self._detection.budgets.find_saving_relay(key)
+        return self._detection.budgets.find_saving_relay(key) if self._detection else None
 
     def _is_carrier(self, key: int) -> bool:
         """Return whether others may depend on a metered node for their updates."""

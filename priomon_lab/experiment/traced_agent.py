@@ -22,7 +22,7 @@ from priomon_core.tree.strategy import Tree
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_node.agent import Agent, Tracer
-from priomon_node.cluster.data_usage import DataUsage, Month
+from priomon_node.cluster.data_usage import DataUsage, Month, Saved
 from priomon_node.network.peers import Peers
 from priomon_node.runtime.concurrency import now_ns
 from priomon_node.runtime.logs import event_type_name
@@ -154,7 +154,7 @@ class TracedAgent(Tracer):
             self._program.log.report,
             lambda: start + self._run_time() / SECOND,
         )
-        usage.restore([Month(BUDGET_MONTH, start, spent_bytes)])
+        usage.restore(Saved([Month(BUDGET_MONTH, start, spent_bytes)]))
         self.agent.before_sampling = usage.update
         return usage
 
