@@ -24,7 +24,6 @@ from priomon_core.errors import SettingError
 from priomon_core.repair import Scuttlebutt
 from priomon_core.state.messages import Message
 from priomon_core.strategy import Outbox, Strategy
-from priomon_core.strategy_hooks import guard_hooks
 from priomon_core.subclassing import accepts, alias, call_override
 from priomon_sim.user_code.hooks import find_method
 from priomon_sim.user_code.message_checks import check_peer
@@ -92,7 +91,6 @@ class Adapter(Scuttlebutt):
     def connect(self) -> None:
         """Take over what the protocol's `__init__` has set, before the node starts."""
         protocol = self.protocol
-        guard_hooks(protocol)
         self._core_congestion = protocol._core_congestion
         self.adapts_rate = protocol.adapts_rate
         self._node_outbox = self.outbox
