@@ -122,6 +122,36 @@ def recording(rows: int, hosts: int = 10, has_dates: bool = False) -> Files:
     return cluster(10, 10, workload) | {"load.csv": "\n".join(lines) + "\n"}
 
 
+def wide_recording(columns: int) -> Files:
+    """Return a cluster that replays a dashboard's export, with a column for each machine."""
+    draw = Random(1).uniform
+    lines = [",".join(["time", *(f"host{n}" for n in range(columns))])]
+    for row in range(100):
+        lines.append(",".join([str(row), *(f"{draw(0, 99):.2f}" for _ in range(columns))]))
+    off = ", ".join(f"{name}: {{enabled: false}}" for name in ("memory", "network", "storage"))
+    more = f"metrics: {{{off}}}\nworkload: {{kind: trace, path: load.csv}}"
+    return cluster(10, 10, more) | {"load.csv": "\n".join(lines) + "\n"}
+
+
+def jumps(count: int) -> Files:
+    """Return a cluster in which spikes travel like alarms."""
+    spike = "kind: spike, lasts: 2 s, nodes: 1, metric: cpu, value: 95"
+    faults = [f"- {{{spike}, at: {5 + 50 * n / count} s}}" for n in range(count)]
+    return cluster(30, 60, "\n".join(["metrics: {cpu: {jump: 30}}", "faults:", *faults]))
+
+
+def budgets(seconds: int) -> Files:
+    """Return a cluster whose nodes have a data budget."""
+    return cluster(6, seconds, "data: 20 MB/month")
+
+
+def trade_off(seeds: int) -> Files:
+    """Return a sweep that compares two filters at equal error."""
+    axes = "{filter: [bounded, weighted], metrics.cpu.bound: [1, 3, 9]}"
+    plot = "{x: bytes per node, y: 'cpu: mean error', by: filter}"
+    return cluster(6, 20, f"sweep: {{seeds: {seeds}, grid: {axes}}}\nplots: {{error: {plot}}}")
+
+
 def usual(size: int) -> Files:
     """Return the usual cluster, for a case whose command has the size, or that has none."""
     return cluster()
@@ -136,6 +166,8 @@ CASES = {
     "run: metrics": Case(RUN, metrics, 5),
     "run: crashes": Case(RUN, crashes, 10),
     "run: seconds of churn": Case(RUN, churn, 40),
+    "run: jumps": Case(RUN, jumps, 10),
+    "run: seconds with budgets": Case(RUN, budgets, 600),
     "run: seeds": Case(f"{RUN} --seeds 1..SIZE --jobs 1", usual, 2),
     "show: seconds": Case(f"{SIM} show {DB}", long_run, 100, RUN),
     "report: seconds": Case(f"{SIM} report {DB}", long_run, 100, RUN),
@@ -144,6 +176,9 @@ CASES = {
     "play: seconds": Case(f"{SIM} play {DB}", long_run, 100, RUN),
     "play: nodes": Case(f"{SIM} play {DB}", cluster, 10, RUN),
     "export: seconds": Case(f"{SIM} export {DB} node_sample", long_run, 100, RUN),
+    "export as JSON: seconds": Case(
+        f"{SIM} export {DB} node_sample --format json", long_run, 100, RUN
+    ),
     "compare: nodes": Case(f"{SIM} compare a/it.db b/it.db", cluster, 10, RUN_TWICE),
     "why: nodes": Case(f"{SIM} why it.yaml --set metrics.cpu.alarm=20", cluster, 10),
     "why: seconds": Case(f"{SIM} why {DB} node5 --metric cpu --at 20s", long_run, 100, RUN),
@@ -153,6 +188,11 @@ CASES = {
     "sweep's table: points": Case(f"{SIM} points {SWEEP_DB}", grid, 20, SWEEP),
     "sweep's CSV: points": Case(f"{SIM} points {SWEEP_DB} --format csv", grid, 20, SWEEP),
     "sweep-plot: points": Case(f"{SIM} sweep-plot {SWEEP_DB}", grid, 20, SWEEP),
+    "equal error: seeds": Case(f"{SIM} points {SWEEP_DB} --equal-error", trade_off, 3, SWEEP),
+    "sweep with a plot again: seeds": Case(SWEEP, trade_off, 3, SWEEP),
+    "plot of means: seeds": Case(
+        f"{SIM} sweep-plot {SWEEP_DB} --statistic mean", trade_off, 3, SWEEP
+    ),
     "edge list: nodes": Case(RUN, partial(graph, file="edges.txt"), 2000),
     "GML: nodes": Case(RUN, partial(graph, file="graph.gml"), 1000),
     "underlay: nodes": Case(RUN, partial(graph, file="edges.txt", role="underlay"), 600),
@@ -160,6 +200,8 @@ CASES = {
     "recording: rows": Case(RUN, recording, 30_000),
     "recording: rows with dates": Case(RUN, partial(recording, has_dates=True), 30_000),
     "recording: hosts": Case(RUN, lambda hosts: recording(30 * hosts, hosts), 300),
+    "recording: columns": Case(RUN, wide_recording, 1000),
+    "validate a recording: rows": Case(f"{SIM} validate it.yaml", recording, 30_000),
     "API: import": Case(API.format(""), usual),
     "API: nodes": Case(API.format('sim.run("it.yaml", quiet=True)'), cluster, 20),
     "API: tiny runs": Case(
