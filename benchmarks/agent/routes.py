@@ -25,6 +25,7 @@ from benchmarks.tables import format_table
 from priomon_node import run as agents
 
 COMMANDS = ("--help", "nodes", "show", "status", "alerts", "history", "settings", "export")
+OVER_TLS = "nodes --key-file cluster.key"
 ROUTES = (
     *("/", "/text", "/metrics", "/v1/overview", "/v1/nodes", "/v1/nodes/measured", "/v1/status"),
     *("/v1/alerts", "/v1/happened", "/v1/history/measured", "/v1/checks", "/v1/heartbeats"),
@@ -44,9 +45,12 @@ def time_requests(port: int, folder: Path, costs: dict[str, list[float]]) -> Non
     variables = {name: value for name, value in os.environ.items() if "PRIOMON" not in name}
     variables["PRIOMON_URL"] = f"http://127.0.0.1:{port}"
     variables["PRIOMON_HTTP_COMMAND_TOKEN_FILE"] = str(folder / "admin.token")
-    for command in COMMANDS:
+    for command in (*COMMANDS, OVER_TLS):
+        if command == OVER_TLS:
+            del variables["PRIOMON_HTTP_COMMAND_TOKEN_FILE"]
         began = read_clock()
-        run([sys.executable, "-m", "priomon", command], env=variables, stdout=DEVNULL, check=True)
+        arguments = [sys.executable, "-m", "priomon", *command.split()]
+        run(arguments, cwd=folder, env=variables, stdout=DEVNULL, check=True)
         costs[f"priomon {command}"].append(read_clock() - began)
     for route in ROUTES:
         began = read_clock()

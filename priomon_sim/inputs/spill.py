@@ -20,6 +20,10 @@ from priomon_sim.inputs.csv_file import TraceError
 
 MEMORY_BYTES = 4_000_000  # a smaller recording needs no file
 FLOAT_BYTES = 8
+# Many machines have short rows next to each other. These are read in pages, to save system calls.
+SHORT_FLOATS = 256
+PAGE_FLOATS = 4096
+MAX_PAGES = 100
 
 
 class Rows(Protocol):
@@ -38,6 +42,7 @@ class Spill:
             os.fdopen(inherited.detach(), "rb") if inherited else SpooledTemporaryFile(MEMORY_BYTES)  # noqa: SIM115
         )
         self._length = 0
+        self._pages: dict[int, Floats] = {}
         self._room = MEMORY_BYTES // FLOAT_BYTES  # for `keep`
         self.close = weakref.finalize(self, _close, self._file)
 
@@ -65,8 +70,16 @@ class Spill:
 
     def read(self, start: int, into: Floats) -> None:
         """Fill an array with the numbers from a position on."""
-        self._file.seek(start * FLOAT_BYTES)
-        self._file.readinto(into.data)
+        offset, size = start % PAGE_FLOATS, PAGE_FLOATS + SHORT_FLOATS
+        if len(into) > SHORT_FLOATS or (page := start - offset) + size > self._length:
+            self._file.seek(start * FLOAT_BYTES)
+            self._file.readinto(into.data)
+            return
+        if page not in self._pages:
+            if len(self._pages) == MAX_PAGES:
+                self._pages.clear()
+            self.read(page, self._pages.setdefault(page, np.empty(size)))
+        into[:] = self._pages[page][offset : offset + len(into)]
 
     def keep(self, columns: Iterable[Floats], *shape: int) -> Rows:
         """Return the array with these columns, which is on the disk unless there is room for it."""

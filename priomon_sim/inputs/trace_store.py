@@ -42,7 +42,7 @@ class MachineRows:
         self.file = file
         """The first of its files."""
         self._store = store
-        self._starts, self._counts = array("q"), array("q")  # each piece has column after column
+        self._pieces = array("q")  # three numbers for each; see `add`
         self._length = 0
 
     def __len__(self) -> int:
@@ -60,20 +60,19 @@ class MachineRows:
     def load(self, column: int) -> Floats:
         """Return one of the stored columns."""
         values, end = np.empty(self._length), 0
-        for start, count in zip(self._starts, self._counts, strict=True):
-            self._store.spill.read(start + column * count, values[end : (end := end + count)])
+        for start, stride, count in zip(*[iter(self._pieces)] * 3, strict=True):
+            self._store.spill.read(start + column * stride, values[end : (end := end + count)])
         return values
 
-    def add(self, columns: Iterable[Floats], count: int) -> None:
-        """Append `count` rows."""
-        self._starts.append(self._store.spill.write(columns))
-        self._counts.append(count)
+    def add(self, start: int, stride: int, count: int) -> None:
+        """Append `count` rows, which are in the spill with `stride` from one column to the next."""
+        self._pieces.extend((start, stride, count))
         self._length += count
 
     def rewrite(self, columns: Iterable[Floats], count: int) -> None:
         """Replace all rows by `count` others, which may be made from them meanwhile."""
-        self._starts = array("q", [self._store.spill.write(columns)])
-        self._counts, self._length = array("q", [count]), count
+        self._pieces = array("q", [self._store.spill.write(columns), count, count])
+        self._length = count
 
     def replace(self, column: int, values: Floats) -> None:
         """Replace one of the stored columns."""
@@ -87,13 +86,12 @@ class MachineRows:
 
     def compact(self) -> None:
         """Copy many short pieces into one."""
-        if len(self._counts) > 4 + len(self) // MIN_PIECE_ROWS:
+        if len(self._pieces) // 3 > 4 + len(self) // MIN_PIECE_ROWS:
             self.keep(np.s_[:])
 
     def extend(self, other: MachineRows) -> None:
         """Append the rows from another file."""
-        self._starts += other._starts
-        self._counts += other._counts
+        self._pieces += other._pieces
         self._length += other._length
 
     def merge(self, combine: Sequence[np.ufunc]) -> None:
@@ -184,8 +182,8 @@ class RowSorter:
     def _flush(self) -> None:
         machines, table = (np.concatenate(each, -1) for each in zip(*self._buffer, strict=True))
         self._buffer, self._buffered = [], 0
-        table = table.take(machines.argsort(kind="stable"), axis=1)
-        counts, end = np.bincount(machines), 0
+        start = self._store.spill.write([table.take(machines.argsort(kind="stable"), axis=1)])
+        counts = np.bincount(machines)
         for machine in np.flatnonzero(counts).tolist():
-            count = int(counts[machine])
-            self._machines[machine].add([table[:, end : (end := end + count)]], count)
+            self._machines[machine].add(start, len(machines), count := counts.item(machine))
+            start += count
