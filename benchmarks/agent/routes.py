@@ -11,6 +11,7 @@ import os
 import sys
 import time
 from collections import defaultdict
+from contextlib import closing
 from http.client import HTTPConnection
 from pathlib import Path
 from resource import RUSAGE_CHILDREN, getrusage
@@ -23,9 +24,10 @@ import click
 from benchmarks.agent import idle_cost
 from benchmarks.tables import format_table
 from priomon_node import run as agents
+from priomon_node.client.http_client import Client
+from priomon_node.network.keys import Keyring
 
 COMMANDS = ("--help", "nodes", "show", "status", "alerts", "history", "settings", "export")
-OVER_TLS = "nodes --key-file cluster.key"
 ROUTES = (
     *("/", "/text", "/metrics", "/v1/overview", "/v1/nodes", "/v1/nodes/measured", "/v1/status"),
     *("/v1/alerts", "/v1/happened", "/v1/history/measured", "/v1/checks", "/v1/heartbeats"),
@@ -45,12 +47,9 @@ def time_requests(port: int, folder: Path, costs: dict[str, list[float]]) -> Non
     variables = {name: value for name, value in os.environ.items() if "PRIOMON" not in name}
     variables["PRIOMON_URL"] = f"http://127.0.0.1:{port}"
     variables["PRIOMON_HTTP_COMMAND_TOKEN_FILE"] = str(folder / "admin.token")
-    for command in (*COMMANDS, OVER_TLS):
-        if command == OVER_TLS:
-            del variables["PRIOMON_HTTP_COMMAND_TOKEN_FILE"]
+    for command in COMMANDS:
         began = read_clock()
-        arguments = [sys.executable, "-m", "priomon", *command.split()]
-        run(arguments, cwd=folder, env=variables, stdout=DEVNULL, check=True)
+        run([sys.executable, "-m", "priomon", command], env=variables, stdout=DEVNULL, check=True)
         costs[f"priomon {command}"].append(read_clock() - began)
     for route in ROUTES:
         began = read_clock()
@@ -63,6 +62,12 @@ def time_requests(port: int, folder: Path, costs: dict[str, list[float]]) -> Non
             if response.status != 200:
                 raise click.ClickException(f"{route} has status {response.status}")
         costs[f"GET {route}"].append((read_clock() - began) / REQUESTS)
+    [key] = Keyring.load(folder / "cluster.key", {}).keys
+    began = read_clock()
+    for _ in range(REQUESTS):
+        with closing(Client(variables["PRIOMON_URL"], idle_cost.TOKEN, key=key)) as client:
+            client.request("GET", "/v1/nodes", "nodes")
+    costs["GET /v1/nodes with a member's TLS"].append((read_clock() - began) / REQUESTS)
 
 
 @click.command(help=__doc__)
