@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from priomon_core.metrics import Metric
-from priomon_sim.engine.group_machines import find_group_machines
+from priomon_sim.engine.recorded_machines import find_group_machines
 from priomon_sim.engine.recordings import load_trace
 from priomon_sim.engine.true_values import draw_phases
 from priomon_sim.engine.workload import create_rows

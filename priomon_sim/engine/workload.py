@@ -19,8 +19,12 @@ from priomon_core.config import SECOND
 from priomon_core.formatting import format_count
 from priomon_core.metrics import Metric
 from priomon_results.formatting import format_duration, format_number
-from priomon_sim.engine.group_machines import assign_group_replays, find_group_machines
-from priomon_sim.engine.recorded_machines import assign_replays, reorder_machines
+from priomon_sim.engine.recorded_machines import (
+    assign_group_replays,
+    assign_replays,
+    find_group_machines,
+    reorder_machines,
+)
 from priomon_sim.engine.recordings import load_trace
 from priomon_sim.inputs.trace import Trace
 from priomon_sim.inputs.trace_clock import align_machines

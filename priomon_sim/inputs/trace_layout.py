@@ -30,8 +30,8 @@ from priomon_sim.inputs.csv_header import (
     split_rows,
 )
 from priomon_sim.inputs.csv_table import CsvTable, SimilarTables
-from priomon_sim.inputs.influx_table import InfluxTable, is_influx_header, join_headers
 from priomon_sim.inputs.trace_columns import TIME_COLUMNS, list_column_keys
+from priomon_sim.inputs.trace_influx import InfluxTable, is_influx_header, join_headers
 from priomon_sim.inputs.trace_order import CLOCK_WORDS
 from priomon_sim.inputs.trace_reading import Reading
 

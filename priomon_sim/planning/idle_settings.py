@@ -14,8 +14,8 @@ from priomon_sim.faults.targets import parse_targets
 from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkModel
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.network.routes import ActiveFault, Pair
-from priomon_sim.planning.gateway_notes import note_metered_gateways
 from priomon_sim.planning.network_plan import NetworkPlan, Rule
+from priomon_sim.planning.notes import note_metered_gateways
 from priomon_sim.planning.sampling import note_frequent_refreshes, note_idle_checks
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.scenario.errors import Idle

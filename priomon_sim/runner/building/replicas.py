@@ -36,7 +36,7 @@ from priomon_sim.faults.spikes import Spike
 from priomon_sim.host.resources import available_memory
 from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.network.identities import node_identities
-from priomon_sim.planning.default_notes import note_undelayed_metrics
+from priomon_sim.planning.notes import note_undelayed_metrics
 from priomon_sim.planning.plan import Plan, create_plan
 from priomon_sim.planning.sampling import plan_averaging
 from priomon_sim.planning.seed_node import choose_seed_node

@@ -38,10 +38,8 @@ from priomon_sim.runner.building.replicas import ClusterPlan, ReplicaSimulation
 from priomon_sim.runner.interfaces import Prober
 from priomon_sim.runner.probing.arrivals import ArrivalLogs, OriginLog
 from priomon_sim.runner.probing.fault_summary import summarise_faults
-from priomon_sim.runner.probing.firewall_watch import FirewallWatch
-from priomon_sim.runner.probing.spike_summary import summarise_spikes
-from priomon_sim.runner.probing.spike_tracker import SpikeTracker
-from priomon_sim.runner.probing.start_watch import StartWatch
+from priomon_sim.runner.probing.firewall_watch import FirewallWatch, StartWatch
+from priomon_sim.runner.probing.spike_tracker import SpikeTracker, summarise_spikes
 from priomon_sim.runner.probing.tree_watch import TreeWatch
 from priomon_sim.scenario.document import Scenario
 

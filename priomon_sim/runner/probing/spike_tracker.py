@@ -8,13 +8,14 @@ the spike. Having a later version is not enough, because that may be from after 
 from __future__ import annotations
 
 import math
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
-from priomon_core.config import SECOND
+from priomon_core.config import NEVER, SECOND
+from priomon_core.formatting import format_count
 from priomon_core.metrics import ABSENT, Metric
 from priomon_results.measure.arrays import Booleans, Integers
 from priomon_results.measure.intervals import (
@@ -33,6 +34,7 @@ from priomon_sim.runner.building.replicas import ClusterPlan
 MAX_PAIRS = 250_000  # of a spiking node and another node, at a time
 MAX_WAIT_ROUNDS = 100  # after a spike's end, so that a lasting partition causes no lasting work
 PUBLICATION_DELAY_NS = SECOND // 20  # a real agent publishes a little after its sample
+MAX_GROUPS = 3  # beyond this, all spikes of a metric form one group
 
 
 class SpikeResult(NamedTuple):
@@ -280,3 +282,56 @@ def _list_warm_start(snapshot: ClusterSnapshot, origin: int) -> Arrivals:
     """Return the versions of an origin that the nodes have without any message, as arrivals."""
     held = enumerate(snapshot.versions[:, origin].tolist())
     return np.array([(0, node, origin, 0, version) for node, version in held], np.int64)
+
+
+def summarise_spikes(plan: ClusterPlan, results: Sequence[SpikeResult]) -> dict[str, Any]:
+    """Return the summary's `spike_groups`, if there were spikes. `results` are in time order."""
+    if not results:
+        return {}
+    are_few = len({result.spike for result in results}) <= MAX_GROUPS
+    groups = defaultdict(list)
+    for result in results:
+        groups[result.spike if are_few else result.spike.metric].append(result)
+    return {"spike_groups": [_describe_group(plan, group) for group in groups.values()]}
+
+
+def _describe_group(plan: ClusterPlan, results: Sequence[SpikeResult]) -> dict[str, Any]:
+    spikes = [result.spike for result in results]
+    nodes = {result.node for result in results}
+    metric = plan.metrics[spikes[0].metric]
+    outcomes = Counter(result.outcome for result in results)
+    lengths = [(spike.end - spike.start) / SECOND for spike in spikes if spike.end != NEVER]
+    return {
+        "who": plan.names[min(nodes)] if len(nodes) == 1 else format_count(len(nodes), "node"),
+        "nodes": len(nodes),
+        "metric": metric.name,
+        "unit": metric.unit,
+        "count": len(results),
+        "at": spikes[0].start / SECOND,
+        "last_at": spikes[-1].start / SECOND,
+        "lasted_seconds": _find_range(lengths) if len(lengths) == len(spikes) else None,
+        "value": _find_range(spike.value for spike in spikes),
+        "direction": _find_direction(results),
+        "outcomes": dict(outcomes),
+        "seconds": max(
+            (each.seconds for each in results if each.seconds is not None), default=None
+        ),
+        "knew": sum(result.knew for result in results),
+        "observers": sum(result.observers for result in results),
+        "means": {
+            outcome: _find_range(each.closest_sample for each in results if each.outcome == outcome)
+            for outcome in ("averaged", "flattened")
+            if outcome in outcomes
+        },
+    }
+
+
+def _find_range(values: Iterable[float]) -> dict[str, float] | None:
+    ordered = sorted(values)
+    return {"min": ordered[0], "max": ordered[-1]} if ordered else None
+
+
+def _find_direction(results: Sequence[SpikeResult]) -> str | None:
+    if all(result.spike.value > result.before for result in results):
+        return "up"
+    return "down" if all(result.spike.value < result.before for result in results) else None

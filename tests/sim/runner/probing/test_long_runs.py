@@ -22,7 +22,7 @@ from priomon_results.plots.render import render_svg
 from priomon_results.recording import Recorder, unpack
 from priomon_results.store import Store
 from priomon_sim.experiments import run_all as experiment
-from priomon_sim.planning.probe_notes import note_frequent_probes
+from priomon_sim.planning.notes import note_frequent_probes
 from priomon_sim.runner.simulate import LEVELS, into, simulate
 
 FAULTS = """faults=[

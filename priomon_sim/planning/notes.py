@@ -1,4 +1,4 @@
-"""Finds the groups that have a data budget, but are the only way across a firewall or NAT."""
+"""Notes the effects of a scenario's settings that its author may not expect."""
 
 from __future__ import annotations
 
@@ -6,8 +6,14 @@ from collections.abc import Iterator, Sequence
 from itertools import combinations
 
 from priomon_core.formatting import format_names
+from priomon_sim.scenario.agent_defaults import find_undelayed_metrics
 from priomon_sim.scenario.groups import are_connected
 from priomon_sim.scenario.model import Scenario
+
+PROBE_SETTINGS = ("duration", "gossip.period", "measure")  # the note depends on these
+MANY_PROBES = 2000  # fewer take only a few seconds
+MANY_PROBES_PER_ROUND = 10
+SUGGESTED_PERIODS = 0.9  # out of step with the rounds, like the default
 
 
 def note_metered_gateways(scenario: Scenario, names: Sequence[str]) -> Iterator[str]:
@@ -48,3 +54,30 @@ def note_metered_gateways(scenario: Scenario, names: Sequence[str]) -> Iterator[
             "so it carries that traffic and may exceed its budget; "
             "remove the budget, or add a path through a machine without one"
         )
+
+
+def note_undelayed_metrics(scenario: Scenario) -> list[str]:
+    """Return a note for each low priority that the user set, and that an agent's filter weakens."""
+    if scenario.defaults != "agent":
+        return []
+    return [
+        f"`priority: low` does not delay {name}, because agents keep what an alert rule watches "
+        f"within its bound; to delay it, set `metrics.{name}.filter: weighted`"
+        for name in find_undelayed_metrics(scenario.source().data)
+        if scenario.metrics[name].enabled
+    ]
+
+
+def note_frequent_probes(scenarios: Sequence[Scenario]) -> list[str]:
+    """Return a note for the first of the scenarios that will mostly probe, if any."""
+    for scenario in scenarios:
+        every, period = scenario.measure.every, scenario.gossip.period
+        probes = scenario.duration // every
+        is_frequent = period >= MANY_PROBES_PER_ROUND * every
+        if scenario.level == "replica" and is_frequent and probes >= MANY_PROBES:
+            return [
+                f"with a period of {period / 1e9:g} s, most of a run's time goes into its "
+                f"{probes:,} probes; `measure.every: {SUGGESTED_PERIODS * period / 1e9:g} s` is "
+                "faster, but gives coarser plots and recovery times"
+            ]
+    return []
