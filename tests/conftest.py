@@ -68,7 +68,8 @@ def empty_pictures() -> Iterator[None]:
     """Write empty PNG and PDF files, which saves most of the time where plots do not matter."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(
-            "priomon_results.plots.render._save_with_matplotlib", lambda _, path, **__: path.touch()
+            "priomon_results.plots.render._save_with_matplotlib",
+            lambda _, path, *__, **___: path.touch(),
         )
         yield
 
