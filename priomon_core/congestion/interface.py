@@ -9,6 +9,7 @@ from priomon_core.congestion import timeouts
 from priomon_core.congestion.budget import Kind
 from priomon_core.congestion.controller import Controller
 from priomon_core.congestion.line_reports import HEARSAY, LineStatus
+from priomon_core.congestion.sharing import LINK_SHARE
 from priomon_core.congestion.symptoms import DetectionTimeouts
 from priomon_core.state.peers import Peer
 from priomon_core.state.replica import Replica
@@ -164,11 +165,17 @@ class Congestion(Activity):
         """Return whether a tree link that has a limit can take a round's datagrams all at once."""
         return self._sharing.absorbs_bursts(key)
 
-    def is_short_of_room(self, key: int, is_throttled: bool) -> bool:
-        """Return whether a tree link that has a limit needs a throttle to stay within it."""
+    def is_short_of_room(self, key: int, is_throttled: bool, now: int) -> bool:
+        """Return whether a tree link that has a limit needs a throttle to stay within it.
+
+        On a busy line, all links do. A throttled link sends only while the line is idle, so the
+        others would starve it, and it would then seem to need no throttle itself.
+        """
         if self.has_backlog(key) or not self.absorbs_bursts(key):
             return True
         margin = UNTHROTTLE_MARGIN if is_throttled else 1
+        if 0 < LINK_SHARE * self.rate < margin * self._sharing.sent.throughput(now):
+            return True
         return self.link_rate(key) < margin * self._sharing.demands.of(key)
 
     def max_bulk_bytes(self, peer: Peer) -> int:

@@ -49,7 +49,7 @@ class ThrottledSender(Sender):
             return
         neighbours = self._neighbours
         rate = self._congestion.link_rate(link.key)
-        if not (rate and self._needs_throttle(link)):
+        if not (rate and self._needs_throttle(link, now)):
             if link.throttle is not None:
                 # The peer goes back to a shared log, and anti-entropy fetches what it lacks.
                 neighbours.intervals.remove_link(link)
@@ -70,14 +70,14 @@ class ThrottledSender(Sender):
         link.throttle.set_rate(rate)
         self.has_links = True
 
-    def _needs_throttle(self, link: Link) -> bool:
+    def _needs_throttle(self, link: Link, now: int) -> bool:
         """Return whether a link that has a rate limit might exceed it without a throttle."""
         neighbours = self._neighbours
         if not (
             link.is_open() and neighbours.repair.is_stable() and neighbours.shares_roster(link)
         ):
             return True  # new origins are large, and come in bursts
-        return self._congestion.is_short_of_room(link.key, link.throttle is not None)
+        return self._congestion.is_short_of_room(link.key, link.throttle is not None, now)
 
     def next_tick(self, now: int) -> int:
         """Return when the network link becomes idle, or the next regular poll if that is sooner."""

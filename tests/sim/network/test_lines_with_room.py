@@ -88,3 +88,31 @@ def test_critical_updates_stay_quick_on_lines_that_are_too_slow():
         seeds_with_deaths += run.summary["detection"]["accused"]["death"] > 0
     assert median(times) <= 11.2
     assert seeds_with_deaths <= 2
+
+
+@pytest.mark.parametrize("seed", [6, 7])
+def test_links_of_a_busy_line_do_not_starve_each_other(seed):
+    run = sim.run(
+        nodes=100,
+        duration="180 s",
+        seed=seed,
+        start="known",
+        defaults="simulator",
+        gossip={"sealed": True},
+        detection={"detector": "swim"},
+        measure={"after": "60 s"},
+        network={"latency": "20 ms", "bandwidth": "32 kbit/s", "queue": "4 kB"},
+        metrics={
+            "cpu": {"enabled": False},
+            "network": {"enabled": False},
+            "memory": {"bound": 1, "priority": "critical"},
+            "storage": {"bound": 1, "priority": "low"},
+        },
+        workload={
+            "kind": "synthetic",
+            "memory": {"model": "random-walk", "deviation": 0.2},
+            "storage": {"model": "random-walk", "deviation": 1},
+        },
+        quiet=True,
+    )
+    assert run.dissemination_seconds_by_class["critical"]["t99"] <= 2
