@@ -11,9 +11,9 @@ tracks its answers. Each one requests the newcomer's identity, and a line sends 
 therefore shows that this answer and all earlier ones have left.
 
 A whole site may join at once. If its nodes got only addresses in other sites, each would download
-the cluster across the site's line. So a seed answers a stranger in a crowd with nothing but itself.
-The reply gives a round trip, and the next answer includes newcomers with similar ones. A newcomer
-then asks several of its addresses at once, and starts with the nearest (offers.py).
+the cluster across the site's line. So while another newcomer's reply is due, a seed first answers
+with nothing but itself. The reply gives a round trip, and the next answer includes newcomers with
+similar ones. A newcomer then asks several addresses at once, and takes the nearest (offers.py).
 """
 
 from __future__ import annotations
@@ -31,10 +31,11 @@ from priomon_core.state.table import copy_versions, hash_version, uninitialized_
 NEWCOMER_ROSTER = 2  # the newcomer and its seed
 MAX_GREETING_BYTES = DIGEST_HEADER_BYTES + (NEWCOMER_ROSTER + 1) * (KEY_BYTES + 1)
 MIN_INTRODUCED = 5  # beyond this, the answer grows with the logarithm of the cluster's size
-CROWD_BYTES = 4000  # of answers without a reply; fewer cannot build much of a queue
+CROWD = 8  # newcomers whose reply is due; fewer cannot build much of a queue
 CROWD_TIMEOUT_NS = 2 * SECOND  # after this long without any reply, those answers count as lost
 SIMILAR_INTRODUCED = 3  # of the nodes in an answer, this many may be chosen by their round trip
 SIMILAR_FACTOR = 2  # the answers of one crowd wait for different times in the same queue
+SLOW_REPLY_NS = SECOND // 2  # all later replies are similar: a queue or a loss has delayed them
 MAX_TIMED = 256  # newcomers whose round trip a seed remembers
 
 
@@ -73,32 +74,29 @@ class Newcomers:
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
-        self._unconfirmed: dict[Peer, tuple[int, int]] = {}  # time and bytes, in sending order
-        self._bytes = 0  # of those answers together
+        self._unconfirmed: dict[Peer, int] = {}  # the time of each answer, in sending order
         self._progress_at = 0  # the last reply, or the first answer after a pause
         self._round_trips: dict[int, int] = {}  # by key
 
     def may_be_queued(self, peer: Peer, now: int) -> bool:
         """Return whether the last answer to a newcomer may still be waiting at a line."""
-        return self._has_crowd(now) and peer in self._unconfirmed
-
-    def _has_crowd(self, now: int) -> bool:
         if now - self._progress_at > CROWD_TIMEOUT_NS:
             self._unconfirmed.clear()
-            self._bytes = 0
-        return self._bytes > CROWD_BYTES
+        return len(self._unconfirmed) > CROWD and peer in self._unconfirmed
 
-    def narrow(self, greeting: Digest, now: int) -> Digest:
+    def narrow(self, greeting: Digest, peer: Peer) -> Digest:
         """Return the digest to answer in place of a greeting; see `narrow_greeting`."""
-        is_alone = self._has_crowd(now) and self._replica.known(greeting.sender) is None
-        chosen = [] if is_alone else self._choose_similar(greeting.sender)
-        return narrow_greeting(greeting, self._replica, chosen, is_alone)
+        assert greeting.versions is not None
+        replica = self._replica
+        if greeting.versions[replica.own] or greeting.sender in self._round_trips:
+            return narrow_greeting(greeting, replica, self._choose_similar(greeting.sender))
+        has_company = any(other != peer for other in self._unconfirmed)
+        is_alone = has_company and replica.known(greeting.sender) is None
+        return narrow_greeting(greeting, replica, (), is_alone)
 
     def _choose_similar(self, key: int) -> list[int]:
         """Return the slots of a few newcomers that are about as far away as the node `key`."""
-        own = self._round_trips.get(key)
-        if own is None:
-            return []
+        own = self._round_trips.get(key, SLOW_REPLY_NS)
         slots = []
         for other, round_trip in self._round_trips.items():
             if other != key and max(own, round_trip) < SIMILAR_FACTOR * min(own, round_trip):
@@ -108,20 +106,18 @@ class Newcomers:
         first = hash_version(key, len(slots)) % max(len(slots), 1)
         return (slots[first:] + slots[:first])[:SIMILAR_INTRODUCED]
 
-    def note_answer(self, peer: Peer, size: int, now: int) -> None:
-        """Count an answer of `size` bytes. A reply may belong to any, so the first is timed."""
+    def note_answer(self, peer: Peer, now: int) -> None:
+        """Record an answer. A reply may belong to any, so the first is timed."""
         if not self._unconfirmed:
             self._progress_at = now
-        sent_at, earlier = self._unconfirmed.get(peer, (now, 0))
-        self._unconfirmed[peer] = sent_at, earlier + size
-        self._bytes += size
+        self._unconfirmed.setdefault(peer, now)
 
     def note_reply(self, peer: Peer, key: int, now: int) -> None:
         """Record a delta from the node `key`, which confirms any answer to its greeting."""
         if peer not in self._unconfirmed:
             return
         self._progress_at = now
-        round_trip = max(1, now - self._unconfirmed[peer][0])
+        round_trip = min(max(1, now - self._unconfirmed[peer]), SLOW_REPLY_NS)
         self._round_trips.setdefault(key, round_trip)
         if len(self._round_trips) > MAX_TIMED:
             del self._round_trips[next(iter(self._round_trips))]
@@ -130,4 +126,4 @@ class Newcomers:
         # A reply from the local network says nothing about the line to another site.
         has_overtaken = round_trip < LOCAL_ROUND_TRIP_NS <= max(self._round_trips.values())
         for each in gone[index if has_overtaken else 0 : index + 1]:
-            self._bytes -= self._unconfirmed.pop(each)[1]
+            del self._unconfirmed[each]

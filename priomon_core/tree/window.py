@@ -57,6 +57,10 @@ class StartWindow:
         """Stop limiting the bulk until the next start."""
         self._ends_at = -NEVER
 
+    def is_starting(self, now: int) -> bool:
+        """Return whether the roster has recently grown quickly."""
+        return now < self._ends_at
+
     def is_active(self, now: int) -> bool:
         """Return whether the cluster is starting, and the line may be too slow for that."""
         return now < self._ends_at and (self._has_queue() or self._size < AMPLE_WINDOW_BYTES)

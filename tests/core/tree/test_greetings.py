@@ -5,7 +5,7 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.state.messages import DIGEST_HEADER_BYTES, Delta, Digest
 from priomon_core.state.table import Row, zero_row
-from priomon_core.tree.greetings import CROWD_BYTES, CROWD_TIMEOUT_NS
+from priomon_core.tree.greetings import CROWD_TIMEOUT_NS
 from tests.support.lone_node import MS
 from tests.support.lone_tree import LoneTree
 
@@ -55,11 +55,9 @@ def reply(seed, sender):
 
 def start_crowd():
     """Return a seed whose answers to the peers 0 to 19 have not been confirmed."""
-    seed, sent = LoneTree(60), 0
+    seed = LoneTree(60)
     for sender in range(20):
         assert list_introduced(seed, sender)
-        sent += sum(message.size for _, _, message in seed.log)
-    assert sent > 2 * CROWD_BYTES
     return seed
 
 
@@ -101,12 +99,36 @@ def test_local_reply_confirms_earlier_answers_only_in_a_single_site(has_other_si
     assert bool(list_introduced(seed, 5)) != has_other_site
 
 
-def test_stranger_in_a_crowd_first_gets_only_the_seed():
-    seed = start_crowd()
+def count_introduced_to_stranger(seed, peer, knows_seed=False):
     row = zero_row(len(seed.replica.versions))
+    row[seed.replica.own] = knows_seed * seed.replica.versions[seed.replica.own]
     seed.log.clear()
-    seed.receive(40, Digest(12345, 0, len(row), row, None, DIGEST_HEADER_BYTES + 6))
-    assert [message.introductions for _, _, message in seed.log] == [1]
+    seed.receive(peer, Digest(12345 + peer, 0, len(row), row, None, DIGEST_HEADER_BYTES + 6))
+    return sum(message.introductions for _, _, message in seed.log)
+
+
+def test_stranger_first_gets_only_the_seed_while_another_one_is_joining():
+    seed = LoneTree(20)
+    assert [count_introduced_to_stranger(seed, peer) for peer in (1, 1, 2)] == [6, 6, 1]
+    assert count_introduced_to_stranger(seed, 2, knows_seed=True) == 5  # its reply was lost
+
+
+def test_newcomers_whose_replies_were_late_or_lost_are_introduced_to_each_other():
+    seed = LoneTree(200)
+    for sender, round_trip in enumerate((600 * MS, 1900 * MS)):
+        list_introduced(seed, sender)
+        seed.now += round_trip
+        reply(seed, sender)
+    slots = [seed.replica.known(key) for key in seed.keys[:2]]
+    assert slots[0] in list_introduced(seed, 1)
+    count_introduced_to_stranger(seed, 2, knows_seed=True)
+    assert all(seed.log[0][2].row[slot - seed.log[0][2].start] for slot in slots)
+
+
+def test_node_that_knows_only_its_seed_keeps_greeting_and_asks_it_for_no_repair():
+    node = LoneTree(1)
+    assert len(node.times_of(0, "comparison", 5)) == len(node.times_of(0, "offer", 5)) == 5
+    assert not node.last(0, "offer").forced
 
 
 def test_newcomer_is_introduced_to_those_at_a_similar_distance():

@@ -21,6 +21,32 @@ def test_start_leaves_most_nodes_without_a_rate_limit():
     assert fmean(node.replica.roster_size for node in driver.nodes) > 38
 
 
+@pytest.mark.parametrize(
+    ("nodes", "remote", "line", "seed"),
+    [
+        pytest.param(60, 30, "64 kbit/s", 31, marks=pytest.mark.essential),
+        *(pytest.param(60, 30, "48 kbit/s", seed, marks=pytest.mark.verify) for seed in (32, 33)),
+        *(pytest.param(70, 40, "64 kbit/s", seed, marks=pytest.mark.verify) for seed in (34, 35)),
+    ],
+)
+def test_site_behind_a_slow_line_starts_in_seconds(nodes, remote, line, seed):
+    site = {"nodes": remote, "latency": "20 ms", "bandwidth": line}
+    scenario = sim.load(
+        nodes=nodes,
+        seed=seed,
+        start="seed",
+        duration="12 s",
+        network={"latency": "1 ms"},
+        topology={"kind": "sites", "remote": [site]},
+    )
+    driver = build_simulation(scenario).driver
+    for second in range(1, 13):
+        driver.clock.run_to(second * SECOND)
+        if (known := min(node.replica.roster_size for node in driver.nodes)) == nodes:
+            break
+    assert known == nodes
+
+
 @pytest.mark.verify
 def test_large_cluster_on_limited_lines_converges_and_delivers_its_alarms():
     settings = {"nodes": 400, "network": {"bandwidth": "256 kbit/s"}, "quiet": True}
