@@ -33,7 +33,6 @@ RESERVE_SHARE = 1 / 31  # one day of the budget may be spent in advance; see acc
 MAX_LEVEL = 7
 _LEVEL_STEP, _LEVELS = 1024, MAX_LEVEL + 1
 LINK_ALARM_BURST = 100  # token bucket size for urgent pushes over one tree link
-CONTACT_BURST = 50  # token bucket size for extra gossip exchanges that announce a death
 MAX_REPEATED = 8  # departures in reply to one digest on a metered link
 REFILL_INTERVALS = 16  # send intervals in which a token bucket gains one token
 CALLS_PER_INTERVAL = 3  # by a node that is cut off; they cost about as much as its usual traffic

@@ -9,8 +9,9 @@ it receives nothing until it sends something itself. So these rules apply:
 - A metered leaf leaves reported suspicions to others, and waits for the verdict. It sees too little
   of the cluster to judge, so it sends its own verdicts only as questions (liveness.py).
 - A metered leaf probes a node itself if its polls keep bringing a question in place of a verdict.
-- A metered leaf pays for every probe of it. So a probe asks few helpers, a confirmation is short,
-  and after a stall, the leaf answers each prober once.
+- A metered leaf pays for every probe of it, so a probe asks few helpers.
+- Nodes leave the suspects beyond a saving gateway to the other side. Behind NAT, they are dormant
+  while their relay saves.
 - After an outage, it is the metered node that restores the contact. Others ping it only rarely.
 """
 
@@ -19,14 +20,13 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable
 from random import Random
 
-from priomon_core.config import BACKLOG_NS, NEVER, SECOND
-from priomon_core.data_budget import CONTACT_BURST, MAX_REPEATED, TokenBucket, call_interval
+from priomon_core.config import NEVER, SECOND
+from priomon_core.data_budget import MAX_REPEATED, call_interval
 from priomon_core.failure.liveness import Membership
 from priomon_core.failure.reach import Reach
 from priomon_core.relays import Directory, Relays
 from priomon_core.state.messages import (
     ACCUSATIONS,
-    Ask,
     Call,
     Claim,
     Digest,
@@ -38,7 +38,6 @@ from priomon_core.state.messages import (
 MAX_SILENCE_NS = 24 * 3600 * SECOND  # caps the waits for a node with a tiny data budget
 IDLE_PERIODS = 5  # even with a large budget, a node in an idle tree may send only this often
 MAX_CALLS = 8  # at once, when the node's line has returned
-GOSSIP_DIVISOR = 3  # a leaf's exchanges about a suspicion are a third of its age apart
 REFUTATION_PERIODS = 3  # by then, a running node without a budget has refuted a verdict
 RECONNECT_INTERVALS = 4  # send intervals between other pings to a departed node
 
@@ -47,9 +46,6 @@ class BudgetRules:
     """Decides which pings and accusations the data budgets allow. All times are in ns.
 
     `peers()` returns the keys of the nodes that this one may gossip with.
-
-    Attributes:
-        gossiped_at: When this node last started an exchange, for any reason.
     """
 
     def __init__(
@@ -62,7 +58,6 @@ class BudgetRules:
         period: int,
         peers: Callable[[], Iterable[int | None]] = list,
     ) -> None:
-        self.gossiped_at = -NEVER
         self._membership = membership
         self._replica = membership.replica
         self._relays = relays
@@ -71,10 +66,7 @@ class BudgetRules:
         self._sleep = self._sleep_until = 0  # see `note_round`
         self._random = random
         self._period = period
-        self._contacts = TokenBucket(CONTACT_BURST)
         self._held: dict[int, tuple[Claim, int]] = {}  # see `hold_question`
-        self._answered: set[tuple[int, tuple[Claim, ...]]] = set()  # see `has_answered`
-        self._answered_at = -NEVER
         self._called_at = -NEVER
         self._calls = 0
         self._peers = peers
@@ -83,16 +75,6 @@ class BudgetRules:
         self._is_cut_off = False
 
     # Spending
-
-    def may_gossip(self, now: int) -> bool:
-        """Return whether to start an exchange only to spread claims, and if so, count it."""
-        interval = self._replica.pace(self._replica.key)
-        if self._is_leaf():  # it asks what has become of its suspects, ever more rarely
-            peers = self._membership.peer_states.values()
-            ages = [now - peer.since for peer in peers if peer.state == State.SUSPECT]
-            if not ages or now - self.gossiped_at < min(min(ages) // GOSSIP_DIVISOR, interval):
-                return False
-        return not interval or self._contacts.take(interval, now)
 
     def may_ping(self, key: int, interval: int) -> bool:
         """Return whether to send a ping that is due once per `interval`.
@@ -117,35 +99,6 @@ class BudgetRules:
         if route_pace > interval and not is_contested:
             return self._random.random() * route_pace < interval
         return self.may_ping(key, interval)
-
-    def has_answered(self, call: Call, now: int) -> bool:
-        """Return whether a ping that has waited during a stall repeats an earlier one, and note it.
-
-        The socket then holds every step of each probe. Answers through the helpers would also look
-        like signs of a firewall.
-        """
-        own = self._replica.key
-        is_request = call.kind == Ask.PING_REQUEST and call.target == own
-        prober = call.requester if is_request else call.sender
-        is_costly = self._replica.has_budget(own) or self._replica.has_budget(prober)
-        if not (is_costly and (is_request or call.kind == Ask.PING)):
-            return False
-        if now - self._answered_at > BACKLOG_NS:
-            self._answered, self._answered_at = set(), now
-        ping = prober, tuple(claim for claim in call.claims if claim.key == own)
-        is_repeated = ping in self._answered
-        self._answered.add(ping)
-        return is_repeated
-
-    def is_brief_probe(self, key: int, heard_at: int, now: int) -> bool:
-        """Return whether a probe only confirms the suspicion of a metered leaf, as several do.
-
-        Any one of them lets the leaf refute. Behind a firewall, only a node that still hears the
-        leaf may get through, so that node makes a whole probe.
-        """
-        if not self._replica.is_spared(key) or self._membership.state(key) != State.SUSPECT:
-            return False
-        return now - heard_at > self._replica.pace(key) * 3 // 2
 
     def _is_leaf(self) -> bool:
         return self._replica.is_spared(self._replica.key)

@@ -21,11 +21,11 @@ the metered nodes that serve as relays (relays.py).
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Container, Iterable, Mapping
 from random import Random
 
 from priomon_core.config import SECOND
-from priomon_core.data_budget import TokenBucket
 from priomon_core.failure.liveness import Membership
 from priomon_core.failure.reach import Reach
 from priomon_core.relays import Relays
@@ -34,7 +34,6 @@ from priomon_core.state.peers import Directory
 from priomon_core.strategy import Strategy
 
 HUB_PERIODS = 90  # a node counts as a hub for this long after it has relayed around a firewall
-BURST = 8  # requests to one metered node; more are earned slowly, as its budget allows
 REST_NS = 120 * SECOND  # a gateway rests this long after an update, plus two send intervals
 AMPLE_PERIODS = 2  # a node that may send this often can afford to help with any probe
 
@@ -67,21 +66,20 @@ class Gateways:
         self._peers = peers
         self._hold = HUB_PERIODS * strategy.settings.period
         self._ample_pace = AMPLE_PERIODS * strategy.settings.period
-        self._round_at = 0
         self._neighbours: set[int] = set()
         self._moved_at = 0  # when they last changed
         self._nat_relays: list[int] = []
         self._roster: object = None  # for which those were listed
         self._needed_until: dict[int, int] = {}
         self._told_at: dict[int, int] = {}  # when this node last sent a probe through each gateway
-        self._requests: dict[int, TokenBucket] = {}  # limit how often each node is the last resort
+        self._requests: Counter[int] = Counter()  # how often each node was the last resort
 
     def choose_last_resort(self, target: int, helpers: Container[int], is_early: bool) -> list[int]:
         """Return the metered nodes to ask besides `helpers`, since one may be the only way.
 
         `is_early` means that the helpers without a budget have not had their chance yet.
         """
-        replica, heard, now = self._replica, self._heard(), self._round_at
+        replica, heard = self._replica, self._heard()
         is_shut_in = not any(self._is_alive(key) and not self._may_be_gateway(key) for key in heard)
         if is_early and (target in heard or not is_shut_in):
             return []
@@ -90,22 +88,16 @@ class Gateways:
         peer = self._membership.peer_state(target)
         if target in heard and (peer is None or peer.refuted_at <= heard[target]):
             keys = [key for key in keys if replica.pace(key) <= self._ample_pace]  # a likely crash
-        kept = {key: bucket for key, bucket in self._requests.items() if self._is_alive(key)}
-        self._requests = {key: TokenBucket(BURST) for key in keys} | kept
-        near = [key for key in keys if key in heard]  # a firewall may hide most of the others
-        if is_shut_in and near and target not in heard:
-            first = [self._random.choice(near)]  # this node has no other hope
-        else:
-            first = self._take_turn(near, now)
-        return first + self._take_turn([key for key in keys if key not in first], now)
+        self._requests = Counter({k: n for k, n in self._requests.items() if self._is_alive(k)})
+        first = self._take_turn([key for key in keys if key in heard])  # a firewall may hide others
+        return first + self._take_turn([key for key in keys if key not in first])
 
-    def _take_turn(self, keys: list[int], now: int) -> list[int]:
-        """Return the node that has been asked least, unless all have been asked too often."""
-        requests = self._requests
-        paces = {key: max(self._replica.pace(key), 1) for key in keys}  # 0 if its budget has gone
+    def _take_turn(self, keys: list[int]) -> list[int]:
+        """Return the node that has been asked least, if there is any."""
         self._random.shuffle(keys)
-        keys.sort(key=lambda key: (-requests[key].count(paces[key], now), paces[key]))
-        return [key for key in keys[:1] if requests[key].take(paces[key], now)]
+        keys.sort(key=lambda key: (self._requests[key], self._replica.pace(key)))
+        self._requests.update(keys[:1])
+        return keys[:1]
 
     def _can_help(self, key: int, target: int) -> bool:
         if key == target or not self._may_be_gateway(key) or not self._is_alive(key):
@@ -127,7 +119,6 @@ class Gateways:
         already tell a gateway of its role.
         """
         replica, own = self._replica, self._replica.key
-        self._round_at = now
         if self._roster != replica.roster:
             self._roster, self._nat_relays = replica.roster, self._relays.list_metered_relays()
         if not (is_relaying or self._needed_until or self._nat_relays or self._reach.is_active):

@@ -13,7 +13,7 @@ cdef class Awareness:
 
 cdef class Probe:
     cdef public long long began_at, ping_at, ask_at, expires_at
-    cdef public int pings, rounds, max_rounds
+    cdef public int pings, rounds
     cdef public bint is_slow
     cdef readonly dict helpers
 

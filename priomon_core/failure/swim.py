@@ -126,7 +126,6 @@ class Probe:
         ask_at: From this time on, each ping also goes through helpers.
         expires_at: The time at which the target is suspected.
         pings, rounds: The number of direct pings, and of rounds of indirect ones.
-        max_rounds: The number of rounds of indirect pings that the probe may have.
         helpers: The nodes that were asked, with True for those that have replied.
     """
 
@@ -137,7 +136,6 @@ class Probe:
         self.expires_at = expires_at
         self.pings = 1
         self.rounds = 0
-        self.max_rounds = INDIRECT_ROUNDS
         self.is_slow = False
         self.helpers: dict[int, bool] = {}
 
@@ -181,11 +179,6 @@ class Swim:
         self._open[key] = probe
         self.deadline = min(self.deadline, probe.ping_at)
 
-    def _shorten(self, key: int) -> None:
-        """Let the open probe of a node ask its helpers only once."""
-        if key in self._open:
-            self._open[key].max_rounds = 1
-
     def _awaits(self, key: int) -> bool:
         """Return whether an answer from a node can affect an open probe."""
         if self.deadline == NEVER:
@@ -224,7 +217,7 @@ class Swim:
                 if 2 * answer_time > self._ack_timeout:
                     probe.slow_down(answer_time)
                     probe.is_slow = self.congestion.is_congested(key, now)
-                is_waiting = probe.rounds < probe.max_rounds and self.congestion.is_active
+                is_waiting = probe.rounds < INDIRECT_ROUNDS and self.congestion.is_active
                 if is_waiting and not self.congestion.has_room_to_probe(key, now):
                     probe.postpone(self._probe_duration)  # an unsent ping proves nothing
             if now >= probe.expires_at:
@@ -253,9 +246,9 @@ class Swim:
             probe.ping_at = probe.ask_at
             return
         probe.rounds += 1
-        if probe.rounds < probe.max_rounds:
+        if probe.rounds < INDIRECT_ROUNDS:
             # Space the rounds evenly, and leave two intervals for the replies to the last one.
-            intervals_left = probe.max_rounds - probe.rounds + 2
+            intervals_left = INDIRECT_ROUNDS - probe.rounds + 2
             probe.ping_at = now + (probe.expires_at - now) // intervals_left
         else:
             probe.ping_at = probe.expires_at

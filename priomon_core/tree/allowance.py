@@ -10,9 +10,6 @@ token leaves with the next push.
 The tokens protect a node's budget, so a new link must not bring new ones. Its ends cannot know what
 the old link has spent, but critical updates reach every node. So a new link starts as if it had
 carried the recent ones.
-
-Repairs take no token, but pause once the first half is gone. A flood of alarms builds queues,
-behind which an answer takes seconds, and the link would repeat itself many times meanwhile.
 """
 
 from __future__ import annotations
@@ -20,14 +17,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from priomon_core.config import SECOND
-from priomon_core.data_budget import LINK_ALARM_BURST, Backoff, TokenBucket
+from priomon_core.data_budget import LINK_ALARM_BURST, TokenBucket
 from priomon_core.metrics import Priority
 from priomon_core.state.table import Values
 
 RESERVE = 50  # tokens
 REPEAT_WEIGHT = 8  # for each token that it has used, a cause must leave this many more to others
-FIRST_RETRY_NS, MAX_RETRY_NS = SECOND, 4 * SECOND  # pauses between repairs without spare tokens
 NEW_ORIGIN = ""  # takes the place of a metric's name
 
 Cause = tuple[int, str]  # an origin's key and the name of its metric
@@ -48,29 +43,16 @@ class Allowance:
         self._tokens = TokenBucket(LINK_ALARM_BURST + RESERVE)
         self._used_by_cause: Counter[Cause] = Counter()
         self._used_by_metric: Counter[str] = Counter()
-        self._resends = Backoff(FIRST_RETRY_NS)
-        self._gap_reports = Backoff(FIRST_RETRY_NS)
 
     def charge(self, times: Iterable[int]) -> None:
         """Take a token for each push at these past `times`, which must spare the reserve."""
         for at in times:
             self._tokens.take(self.interval, at)
 
-    def _has_spare(self, now: int) -> bool:
-        """Return whether a token of the first half is left."""
-        return self._tokens.count(self.interval, now) >= RESERVE + LINK_ALARM_BURST // 2
-
     def take_spare(self, now: int) -> bool:
         """Take a token of the first half, and return whether there was one."""
-        return self._has_spare(now) and self._tokens.take(self.interval, now)
-
-    def try_resend(self, now: int) -> bool:
-        """Return whether to resend what the peer's ack lacks, and if so, count that."""
-        return self._has_spare(now) or self._resends.try_now(MAX_RETRY_NS, now)
-
-    def try_gap_report(self, now: int) -> bool:
-        """Return whether to ask the peer for missing pushes, and if so, count that."""
-        return self._has_spare(now) or self._gap_reports.try_now(MAX_RETRY_NS, now)
+        has_spare = self._tokens.count(self.interval, now) >= RESERVE + LINK_ALARM_BURST // 2
+        return has_spare and self._tokens.take(self.interval, now)
 
     def take_for(self, updates: list[Update], values: Values, now: int) -> bool:
         """Take a token for a push of critical updates, and return whether they may have one."""

@@ -1,15 +1,13 @@
 """A metered leaf pays little for its own stalls, and for those of its parent."""
 
-from collections import Counter
-
 import networkx as nx
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.state.messages import Ask, Call, Push, Summary
+from priomon_core.state.messages import Push, Summary
 from tests.combinations.cases import Case
 from tests.combinations.story import Story, name_nodes
-from tests.combinations.test_known_conflicts import are_all_alive, start, time_verdict
+from tests.combinations.test_known_conflicts import start, time_verdict
 from tests.support.long_periods import AlarmCluster
 
 DEVICE = 4
@@ -27,32 +25,6 @@ def select(sent, node, kind):
     return [
         (message, at) for sender, message, at in sent if sender == node and type(message) is kind
     ]
-
-
-def is_suspected(cluster, node):
-    return cluster.driver.nodes[node].detection.membership.suspect_count > 0
-
-
-def test_leaf_answers_each_prober_once_after_a_stall():
-    cluster, sent = start_device()
-    cluster.driver.pause(DEVICE)
-    assert cluster.seconds_until(lambda: is_suspected(cluster, 0), 300) < 300
-    cluster.run(2)
-    sent.clear()
-    cluster.driver.resume(DEVICE)
-    cluster.run(0.01)
-    answers = Counter(call.kind for call, _ in select(sent, DEVICE, Call))
-    assert answers[Ask.ACK] + answers[Ask.INDIRECT_ACK] <= 2 * len(SERVERS)
-    assert cluster.seconds_until(lambda: not is_suspected(cluster, 0), 2) < 2
-    assert are_all_alive(cluster)
-
-
-def test_silent_leaf_gets_few_probes_until_its_verdict():
-    cluster, _ = start_device()
-    frames = cluster.driver.traffic.frames[DEVICE]
-    cluster.driver.pause(DEVICE)
-    assert cluster.seconds_until(lambda: not are_all_alive(cluster), 300) < 200
-    assert cluster.driver.traffic.frames[DEVICE] - frames <= 25
 
 
 def test_crash_of_a_leaf_is_still_confirmed_within_seconds():

@@ -103,12 +103,3 @@ def test_charged_link_keeps_its_reserve():
     link = MeteredLink(agent_store())
     link.allowance.charge([0] * LINK_ALARM_BURST)
     assert link.cross(FULL)
-
-
-@pytest.mark.parametrize("repair", [Allowance.try_resend, Allowance.try_gap_report])
-def test_repairs_pause_only_without_spare_tokens(repair):
-    allowance, times = Allowance(INTERVAL), range(10 * SECOND, 30 * SECOND, SECOND // 4)
-    assert all(repair(allowance, now) for now in times)
-    allowance.charge([0] * LINK_ALARM_BURST)
-    seconds = [now / SECOND for now in times if repair(allowance, now)]
-    assert seconds == [10, 11, 12.5, 14.75, 18.25, 22.25, 26.25]
