@@ -68,7 +68,7 @@ class Joining:
             self.log.warning("configuration left behind", reason=message)
         return " ".join(filter(None, [message, *messages]))
 
-    def refuse_manual_join(self, keyring: Keyring | None) -> None:
+    def check_manual_join(self, keyring: Keyring | None) -> None:
         """Raise `SettingError` if a standalone machine is given seeds and an unknown key at once.
 
         It may be joining a cluster or founding one, and a wrong guess would lose configuration.
@@ -84,6 +84,8 @@ class Joining:
                 "run `priomon join --replace` or empty its state directory. To keep this one, "
                 "change the key first, and add the seeds afterwards"
             )
+        if len(agent.node.stores.config):  # its removals would delete the cluster's items
+            leave_cluster(agent, self.state, self.data_keys)
 
     def poll(self) -> None:
         """Update the data keys, and their record of whether the machine is standalone."""

@@ -60,3 +60,15 @@ def test_machine_without_a_configuration_joins_in_one_step(cluster):
     cluster["n0"].reload(seeds=[str(cluster["n1"].address)])
     cluster.wait(10)
     assert export(cluster["n0"]) == shared
+
+
+def test_removal_on_the_standalone_machine_deletes_nothing_in_the_cluster(cluster):
+    setting = {"public_url": "https://monitor.example"}
+    cluster["n1"].expect("POST", "/v1/settings", setting)
+    shared = export(cluster["n1"])
+    cluster.wait(5)
+    for change in (setting, {"public_url": None}):
+        cluster["n0"].expect("POST", "/v1/settings", change)
+    cluster["n0"].reload(seeds=[str(cluster["n1"].address)])
+    cluster.wait(10)
+    assert export(cluster["n0"]) == export(cluster["n1"]) == shared
