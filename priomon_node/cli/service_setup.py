@@ -15,7 +15,10 @@ from priomon_core import __version__
 from priomon_node.cli import systemd
 from priomon_node.cli.root_services import ROOT_SERVICES, RootService
 from priomon_node.cli.services import require_service_support
+from priomon_node.network.tokens import Tokens
 from priomon_node.platform.processes import is_root
+from priomon_node.settings.agent import AgentSettings
+from priomon_node.settings.default_paths import find_agent_paths
 
 
 def prepare_service(service: bool, root_services: Sequence[RootService], channels: object) -> None:
@@ -33,6 +36,21 @@ def prepare_service(service: bool, root_services: Sequence[RootService], channel
     require_service_support(channels)
     if systemd.has_systemd():
         _continue_in_copy_if_needed(root_services)
+
+
+def require_usable_secrets(settings: AgentSettings) -> None:
+    """Exit with an error if the service could not use its files of tokens or channels."""
+    token_files = settings.http_token_file, settings.http_command_token_file
+    folder = find_agent_paths(os.environ).state
+    # A drop-in may give the service another user, or credentials.
+    if systemd.has_systemd() and not systemd.UNIT_FILE.with_suffix(".service.d").exists():
+        for file in (*token_files, *(channel.file for channel in settings.notify)):
+            if file and not file.resolve().is_relative_to(folder.resolve()):
+                raise click.ClickException(
+                    f"the service cannot use {file}, because its user can read private files only "
+                    f"in {folder}; move it there, run `chmod 600` on it, and give its new path"
+                )
+    Tokens(*token_files)
 
 
 def remove_unused_copies() -> None:

@@ -49,7 +49,11 @@ from priomon_node.cli.saved_options import (
     options_to_save,
     save_options,
 )
-from priomon_node.cli.service_setup import prepare_service, remove_unused_copies
+from priomon_node.cli.service_setup import (
+    prepare_service,
+    remove_unused_copies,
+    require_usable_secrets,
+)
 from priomon_node.cli.services import (
     describe_scheduled_task,
     local_service,
@@ -189,6 +193,7 @@ def start_agent(
     settings = load_or_exit(settings_loader(file, flags))  # reload: files may have been copied
     ensure_key(settings)
     if service:
+        require_usable_secrets(settings)
         # The unit sets PRIOMON_SCOPE, which would override the saved option.
         flags = remember_options(file, flags) | {"scope": flags.get("scope")}
         _start_service(settings, file, flags, root_services)

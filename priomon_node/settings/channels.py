@@ -57,6 +57,7 @@ class Channel:
     receipts: str = field(default="", compare=False, repr=False)
     id: str = field(default="", compare=False, repr=False)  # only a shared channel has one
     quiet_hours: QuietHours | None = field(default=None, compare=False)
+    file: Path | None = field(default=None, compare=False, repr=False)  # that of file:PATH
 
     @classmethod
     def parse(cls, line: str) -> Channel:
@@ -183,7 +184,7 @@ def _read_channel_file(path: Path) -> list[Channel]:
         lines, _ = read_secrets(path, "channel", "such as ntfy:my-topic")
     except KeyringError as error:
         raise SettingError(str(error)) from None
-    return [Channel.parse(line) for _, line in lines]
+    return [replace(Channel.parse(line), file=path) for _, line in lines]
 
 
 def read_channels(raw: RawValue) -> tuple[Channel, ...]:

@@ -224,3 +224,15 @@ def test_doctor_names_a_source_that_a_real_agent_cannot_read(calls, tmp_path):
         agent.end()
     assert "? Docker cannot be read" in output
     assert "priomon up --service --inspect" in output
+
+
+@pytest.mark.parametrize(
+    ("option", "text"), [("--http-token-file=", "s3cret"), ("--notify=file:", "ntfy:topic")]
+)
+def test_service_is_not_replaced_by_one_that_cannot_use_its_secrets(calls, tmp_path, option, text):
+    (state := tmp_path / "var").mkdir()
+    for folder, mode, advice in ((tmp_path, 0o600, f"only in {state}"), (state, 0o644, "chmod")):
+        result = run("up", "--service", f"{option}{write_secret(folder, text, mode=mode)}")
+        assert result.exit_code and advice in result.output
+        assert not systemd.UNIT_FILE.exists() and "restart priomon.service" not in calls
+    assert run("up", "--service", f"{option}{write_secret(state, text)}").exit_code == 0
