@@ -30,13 +30,15 @@ class InputHashes:
 
     def __init__(self, base: BaseScenario) -> None:
         self._folder = base.folder
-        classes = find_classes(base.source.data)
-        self._hashes = {name: hash_class(cls) + hash_data(cls) for name, cls in classes.items()}
+        self._classes = find_classes(base.source.data)
+        self._hashes: dict[str, str] = {}
 
     def of_values(self, values: Mapping[str, Any]) -> dict[str, str]:
         """Return the hashes of a point's inputs, by name."""
         hashes = {}
         for path, text in find_strings(values):
+            if text not in self._hashes and (cls := self._classes.get(text)):
+                self._hashes[text] = hash_class(cls) + hash_data(cls)
             if text not in self._hashes and names_input(path, self._folder / text):
                 self._hashes[text] = hash_file(self._folder / text)
             if text in self._hashes:

@@ -59,7 +59,8 @@ def find_changed_file(store: Store, stored: Sequence[Point]) -> str | None:
         json.dumps([run.id for run in stored]),
     )
     # A missing file was temporary, or is on a worker's machine.
-    changed = (name for name, old in files if Path(name).is_file() and hash_file(Path(name)) != old)
+    ignored = {name for name, old in files if not old or not Path(name).is_file()}
+    changed = (name for name, old in files if name not in ignored and hash_file(Path(name)) != old)
     return next((f"{name}, which your code reads, has changed" for name in changed), None)
 
 

@@ -44,8 +44,7 @@ def explain_restart(plan: Plan, store: Store) -> str | None:
     if not same_name:
         return None
     latest = find_sweep(store, same_name[-1]["id"])
-    reason = "; ".join(_differences(latest, describe_plan(plan)))
-    return describe_restart(reason or "the data of your class has changed", store, latest.id)
+    return describe_restart("; ".join(_differences(latest, describe_plan(plan))), store, latest.id)
 
 
 def describe_plan(plan: Plan) -> Sweep:

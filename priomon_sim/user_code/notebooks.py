@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection
 from dis import get_instructions
 from functools import cached_property
@@ -11,6 +12,11 @@ from types import CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any
 
 import numpy as np
+
+
+def _peek(value: object, name: str) -> Any:
+    """Return an attribute without running the user's code. That is slow, so skip a table's rows."""
+    return None if type(value) in (dict, list) else getattr_static(value, name, None)
 
 
 class Definition:
@@ -41,17 +47,17 @@ class Definition:
                 for item in value:
                     self._add(item)
             case frozenset():
-                self.parts += sorted(map(repr, value))
+                self.parts += sorted(re.sub(r" at 0x\w+", "", repr(item)) for item in value)
             case ModuleType():
                 self.modules.add(value.__name__)
             case property(fget=function) | cached_property(func=function):
                 self._add(function)
             case type() | FunctionType():
                 self._add_definition(value)
-            case _ if getattr_static(value, "__wrapped__", None):  # such as a cached function
+            case _ if _peek(value, "__wrapped__"):  # such as a cached function
                 self._add(unwrap(value))
             case _:
-                self._add((type(value), getattr_static(value, "default", None)))  # of sim.parameter
+                self._add((type(value), _peek(value, "default")))  # of sim.parameter
                 if self._with_data and id(value) not in self._seen_data:
                     self._seen_data[id(value)] = value
                     self._data.append(value)
@@ -67,11 +73,12 @@ class Definition:
             case range():
                 self.parts.append(repr(value))
             case np.ndarray() | np.generic() if not value.dtype.hasobject:
-                self._add((value.shape, blake2b(value.tobytes()).digest()))
+                content = np.ascontiguousarray(value).view(np.uint8)  # no copy of a mapped file
+                self._add((value.shape, blake2b(content.data).digest()))
             case np.ndarray() | np.generic():
                 self._add(value.tolist())
             case _ if hasattr(type(value), "to_numpy"):  # a data frame
-                self._add(value.to_numpy())
+                self._add(np.asarray(value))
             case _ if isinstance(value, SimpleNamespace) or type(value).__module__ in self._homes:
                 self._add(getattr(value, "__dict__", None))
 

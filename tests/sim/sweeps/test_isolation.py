@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 from contextlib import closing
+from dataclasses import replace
 from functools import partial
 from importlib import import_module
 from importlib.util import find_spec
@@ -559,3 +560,14 @@ def test_workers_never_overwrite_a_file_that_is_opened_on_import(user_folder, to
 )
 def test_other_uses_of_files_keep_the_workers(source):
     assert not overwrites_on_import(source.encode())
+
+
+@pytest.mark.verify
+def test_time_limit_ends_a_hanging_run_of_a_module_that_keeps_the_workers_away(
+    user_folder, monkeypatch
+):
+    monkeypatch.setattr("priomon_sim.sweeps.run.GRACE_SECONDS", 0)
+    user_folder.write_protocol(1, "import time; open('log', 'w').close()", "time.sleep(20)")
+    base = replace(load_plan(Path("study.yaml")).base, time_limit=10**8)
+    with closing(make_pool(base, "processes", 2)) as pool, pytest.raises(RunTimeoutError):
+        pool.compute(POINT)

@@ -181,3 +181,22 @@ def test_repeated_run_shows_a_change_that_no_hash_covers(user_folder, monkeypatc
         monkeypatch.setenv("ANSWER", str(value))
         assert sweep() == [value]
     assert "another value of 'answer'" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("top", "before"),
+    [
+        ("", "P('scratch').write_text(str(self.random.random())); P('scratch').read_text()"),
+        ("", "P('value').write_text(P('value').read_text() + '1')"),
+        ("import pyarrow; NAMES = pyarrow.array(['a', None])", "len(NAMES)"),
+        ("class Kind: pass\nKINDS = {Kind(), Kind()}", "len(KINDS)"),
+        ("import numpy; T = numpy.zeros((3, 2), 'M8[s]').T, numpy.zeros((0, 2))", "len(T)"),
+    ],
+)
+def test_sweep_resumes_if_no_input_has_changed(user_folder, capsys, top, before):
+    user_folder.write("value", "1")
+    user_folder.write_protocol(1, f"from pathlib import Path as P\n{top}", before)
+    for _ in range(2):
+        user_folder.forget()
+        assert sweep(seeds=2) == [1, 1]
+    assert "2 reused" in capsys.readouterr().err
