@@ -253,4 +253,5 @@ def visiting(screenshots: Path) -> Iterator[Visitor]:
     options.accept_insecure_certs = True  # the tests use self-signed certificates
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     with webdriver.Chrome(options, Service(driver)) as chrome:
+        chrome.set_script_timeout(WAIT_SECONDS)
         yield Visitor(chrome, screenshots)

@@ -31,6 +31,21 @@ pytestmark = pytest.mark.browser
 
 MAX_CALLS_PER_MACHINE = 45  # of JavaScript functions per update; rendering a row takes hundreds
 UPDATES = 6
+# Makes the page get an update of all machines at each call of `deliverUpdate`, and never time out.
+# A late update would make it draw a lost connection, which takes as many calls as an update.
+MANUAL_UPDATES_SCRIPT = """{
+  const later = setTimeout;
+  window.setTimeout = (action, delay, ...rest) => delay >= 1000 ? 0 : later(action, delay, ...rest);
+  window.EventSource = class {
+    addEventListener(_, listener) {
+      window.deliverUpdate = async () => {
+        listener({ data: await (await fetch("v1/live?once")).text() });
+        await new Promise(requestAnimationFrame);
+      };
+    }
+    close() {}
+  };
+}"""
 READER = {"authorization": "Bearer reader"}
 
 
@@ -518,21 +533,27 @@ def test_updates_of_a_thousand_machines_need_few_function_calls(
     start("-m", "tests.support.demo_cluster", "1000", "--http", f"127.0.0.1:{port}", "--restless")
     visitor.site = f"http://127.0.0.1:{port}"
     until(lambda: is_listening("127.0.0.1", port))
+    source = {"source": MANUAL_UPDATES_SCRIPT}
+    visitor.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", source)
     visitor.open("/")
-    visitor.until("#headline", "All 1000 machines are fine")
+
+    def update():
+        visitor.driver.execute_async_script("deliverUpdate().then(arguments[0])")
+        return visitor.read("#headline")
+
+    until(lambda: visitor.evaluate("return !!window.deliverUpdate"))
+    until(lambda: update() == "All 1000 machines are fine")
     visitor.driver.execute_cdp_cmd("Profiler.enable", {})
     visitor.driver.execute_cdp_cmd("Profiler.startPreciseCoverage", {"callCount": True})
+    visitor.driver.execute_async_script(
+        f"for (let i = 0; i < {UPDATES}; i++) await deliverUpdate(); arguments[0]()"
+    )
     calls = Counter()
-
-    def count_updates():
-        """Add the function calls since the last time, and return the updates among all calls."""
-        for script in visitor.driver.execute_cdp_cmd("Profiler.takePreciseCoverage", {})["result"]:
-            for function in script["functions"]:
-                calls[function["functionName"]] += function["ranges"][0]["count"]
-        return calls["#receive"]
-
-    until(lambda: count_updates() >= UPDATES)
-    assert calls.total() / calls["#receive"] < 1000 * MAX_CALLS_PER_MACHINE
+    for script in visitor.driver.execute_cdp_cmd("Profiler.takePreciseCoverage", {})["result"]:
+        for function in script["functions"]:
+            calls[function["functionName"]] += function["ranges"][0]["count"]
+    assert calls["#receive"] == UPDATES
+    assert calls.total() / UPDATES < 1000 * MAX_CALLS_PER_MACHINE
 
     # Only the rows near the screen exist, but scrolling and going back reach all of them.
     for layout in ("tiles", "rows"):

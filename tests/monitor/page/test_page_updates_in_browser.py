@@ -225,6 +225,24 @@ def test_tab_title_and_icon_show_a_lost_connection(visitor, demo):
     assert find(visitor, "#icon").get_attribute("href") != fine_icon
 
 
+def test_page_connects_although_every_health_check_is_slow(visitor, demo):
+    run_before_page(
+        visitor,
+        """const quickFetch = fetch;
+        window.fetch = async (url, options) => {
+          if (url.includes("healthz")) await new Promise((resolve) => setTimeout(resolve, 800));
+          return quickFetch(url, options);
+        };""",
+    )
+    visitor.open("/")
+    visitor.until("#notices", "web-3 is down.")
+
+
+def test_demo_cluster_says_why_it_cannot_ask_a_machine(visitor, demo):
+    visitor.open("/#machine=web-1")
+    until(lambda: "web-1 is a demo machine" in visitor.read("main"))
+
+
 def test_page_does_not_reload_while_a_proxy_responds_with_502(visitor, demo):
     run_before_page(
         visitor,

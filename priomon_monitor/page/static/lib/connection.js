@@ -25,9 +25,10 @@ const POLL_TIMEOUT_MS = 10000;
 /**
  * Return the origin of a health check's URL. Rejects unless the agent there is healthy.
  * @param {string} url
+ * @param {number} timeout In milliseconds.
  */
-async function checkHealth(url) {
-  const signal = AbortSignal.timeout(HEALTH_TIMEOUT_MS);
+async function checkHealth(url, timeout) {
+  const signal = AbortSignal.timeout(timeout);
   const response = await fetch(url, { signal, cache: "no-store" });
   if (!response.ok) throw new Error(`HTTP ${response.status}`);
   return new URL(url).origin;
@@ -122,12 +123,12 @@ export class Connection {
   }
 
   /** Reconnect if the agent is healthy. Otherwise go to the first other agent that responds. */
-  async #recover() {
+  async #recover(timeout = HEALTH_TIMEOUT_MS) {
     this.#disconnect();
     const origins = this.#listener.fallbackOrigins();
-    const checks = origins.map((origin) => checkHealth(`${origin}/healthz`));
+    const checks = origins.map((origin) => checkHealth(`${origin}/healthz`, timeout));
     const firstHealthy = Promise.any(checks).catch(() => null);
-    if (await checkHealth(agentUrl("healthz")).catch(() => null)) {
+    if (await checkHealth(agentUrl("healthz"), timeout).catch(() => null)) {
       this.#streamFailures += 1;
       this.#schedule(() => this.#connect(), RECONNECT_MS);
       return;
@@ -140,6 +141,8 @@ export class Connection {
       location.replace(`${fallback}/${path}${location.hash}`);
       return;
     }
-    this.#schedule(() => this.#recover(), RECONNECT_MS);
+    // If no agent answers in time, the line or the agent may just be slow.
+    const next = fallback === null ? Math.min(2 * timeout, POLL_TIMEOUT_MS) : timeout;
+    this.#schedule(() => this.#recover(next), RECONNECT_MS);
   }
 }
