@@ -422,7 +422,8 @@ class Player {
     );
     setText(byId("clock"), formatSeconds(time));
     byId("timeline").style.setProperty("--position", time / recording.duration);
-    const current = this.#currentChapter();
+    const shown = this.story.chapters.indexOf(this.scene); // a crash outlasts later alarms
+    const current = shown < 0 ? this.#currentChapter() : shown;
     [...byId("chapters").children].forEach((item, i) =>
       item.classList.toggle("now", i === current),
     );

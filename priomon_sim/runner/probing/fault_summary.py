@@ -56,7 +56,7 @@ def summarise_faults(
         verdicts is None and bool(down)
     )
     agreement = None
-    if seconds is None or not is_meaningless:
+    if live and (seconds is None or not is_meaningless):
         agreement = {"since": last_at / 1e9, "seconds": seconds}
     stays_cut = is_divided and any(each.kind == "partition" and not each.end for each in faults)
     aftermath = explain_aftermath(scenario, faults, observer, agreement, stays_cut, now)

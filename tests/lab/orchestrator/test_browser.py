@@ -218,6 +218,9 @@ def test_pages_fit_a_phone_and_are_legible(user: Visitor, path: str, colours: st
         "return [innerWidth, document.documentElement.scrollWidth]"
     )
     assert (width, scrolled) == (PHONE["width"], PHONE["width"])
+    if path == "/":  # no column hides behind a scroll
+        boxes = "[...document.querySelectorAll('#result .scroll')]"
+        assert user.evaluate(f"return {boxes}.every((box) => box.scrollWidth <= box.clientWidth)")
     user.until_legible()
     background = user.driver.execute_script(
         "return getComputedStyle(document.body).backgroundColor"

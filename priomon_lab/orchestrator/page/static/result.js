@@ -12,11 +12,11 @@ function fillTable(id, { headings = [], rows = [] }) {
   byId(id).replaceChildren(create("thead", "", head), create("tbody", "", ...rows.map(createRow)));
 }
 
-export function showResult({ result }) {
+export function showResult({ result, seed }) {
   byId("result").hidden = !result;
   if (!result) return;
   const { number, overview, groups, metrics, notes, trade, effects } = result;
-  setText("summary-title", `Summary of run ${number}`);
+  setText("summary-title", `Summary of run ${number}, seed ${seed}`);
   fillTable("overview", { rows: overview });
   fillTable("by-group", groups);
   byId("by-group").hidden = !groups.rows.length;

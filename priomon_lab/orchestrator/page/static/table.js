@@ -17,7 +17,7 @@ function describeState({ nodes, metrics }, index) {
   // A peer that started after the node had stopped has never heard of it.
   const audience = dead + count("alive", "suspect");
   if (node.joins_at) return ["unknown", `joins at ${node.joins_at} s`];
-  if (node.stopped) return ["dead", `stopped, ${dead} of ${audience} know`];
+  if (node.stopped) return ["dead", audience ? `stopped, ${dead} of ${audience} know` : "stopped"];
   if (dead) return ["suspect", `declared dead by ${dead}`];
   if (count("suspect")) return ["suspect", `suspected by ${count("suspect")}`];
   if (!node.live) return ["suspect", "not reporting"];
