@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from http import HTTPStatus
 from typing import Any
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
@@ -10,16 +11,6 @@ from starlette.responses import HTMLResponse, Response
 
 from priomon_node.web.responses import accepts_html, json_error
 from priomon_sim.host.provenance import code_version
-
-ERROR_TITLES = {
-    400: "Invalid request",
-    401: "Token required",
-    403: "Forbidden",
-    404: "Not found",
-    405: "Method not allowed",
-    409: "Conflict",
-}
-
 
 TEMPLATES = Environment(
     loader=PackageLoader("priomon_lab.orchestrator", "page"),
@@ -42,6 +33,5 @@ def render_error(request: Request, status: int, reason: str) -> Response:
         return json_error(request, status, reason)
     if status == 401:
         return render_page("login", 401, problem=None)
-    return render_page(
-        "message", status, title=ERROR_TITLES.get(status, "Request failed"), reason=reason
-    )
+    title = HTTPStatus(status).phrase.capitalize()
+    return render_page("message", status, title=title, reason=reason)

@@ -139,17 +139,14 @@ class Progress:
         values = {
             field.name: getattr(self, field.name) for field in fields(self) if field.name != "since"
         }
-        point = self.points[-1] if self.points else None
         return values | {
             "running": self.running,
             "left_seconds": self.seconds_left(time.monotonic()),
-            "point": point,
+            "point": self.points[-1] if self.points else None,
         }
 
     def update_document(self) -> Json:
         """Return the state as JSON for an update event, without the layout and chart history."""
-        return {
-            name: value
-            for name, value in self.document().items()
-            if name not in ("picture", "points")
-        }
+        document = self.document()
+        del document["picture"], document["points"]
+        return document

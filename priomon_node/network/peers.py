@@ -193,7 +193,7 @@ def predates_0_14(peer: Identity) -> bool:
 def read_published_host(agent: AgentView, name: str) -> str:
     """Return the IP address that did not fit into a machine's placeholder address, or ""."""
     host = agent.node.stores.status.get(name, HOST_TOPIC).get(HOST_TOPIC, "")
-    return host if host.strip("0123456789abcdef:.") == "" else ""
+    return "" if host.strip("0123456789abcdef:.") else host  # it goes into URLs
 
 
 def find_local_address(agent: AgentView, machine: Identity | None = None) -> Address:

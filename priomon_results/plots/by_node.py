@@ -22,10 +22,7 @@ from priomon_results.plots.chart import (
 )
 from priomon_results.plots.faults import mark_faults
 from priomon_results.plots.groups import Groups, make_chart, totals_after_warmup
-from priomon_results.plots.node_groups import (
-    has_node_groups,
-    split_by_group,
-)
+from priomon_results.plots.node_groups import has_node_groups, split_by_group
 from priomon_results.schema import RunRows
 from priomon_results.stats.quantiles import median
 

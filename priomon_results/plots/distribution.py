@@ -38,9 +38,7 @@ from priomon_results.plots.groups import (
     metric_unit,
     rows_after_warmup,
 )
-from priomon_results.plots.node_groups import (
-    read_node_weights,
-)
+from priomon_results.plots.node_groups import read_node_weights
 from priomon_results.schema import Rows, RunRows
 from priomon_results.stats.quantiles import finite_or_none, kaplan_meier_weights, median, quantile
 

@@ -14,9 +14,7 @@ import numpy as np
 from priomon_core.errors import SettingError
 from priomon_results.formatting import format_seconds
 from priomon_results.measure.catalog import spreads_metrics
-from priomon_results.measure.saving import (
-    with_saving_runs,
-)
+from priomon_results.measure.saving import with_saving_runs
 from priomon_results.measure.traffic_cut import read_cut
 from priomon_results.plots.by_node import plot_lag_by_node, plot_traffic_by_node
 from priomon_results.plots.chart import MUTED, PALETTE, Axis, Chart, Panel, Shape
@@ -40,10 +38,7 @@ from priomon_results.plots.distribution import (
 )
 from priomon_results.plots.faults import plot_alive, plot_detection
 from priomon_results.plots.groups import Groups, group_by_scenario, has_cold_start, make_chart
-from priomon_results.plots.node_groups import (
-    has_node_groups,
-    split_by_group,
-)
+from priomon_results.plots.node_groups import has_node_groups, split_by_group
 from priomon_results.plots.purposes import has_purposes, plot_purposes, plot_purposes_over_time
 from priomon_results.plots.render import save_chart
 from priomon_results.plots.saving import has_saving, plot_saving

@@ -9,10 +9,11 @@ from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.wait import WebDriverWait
 
 import priomon_sim as sim
-from priomon_results.recording import unpack, write_player
+from priomon_results.recording import write_player
 from priomon_sim.experiments.run_all import record_replay
 from priomon_sim.scenario.document import load
 from tests.support.browser import PHONE, Visitor
+from tests.support.recordings import unpack
 from tests.support.waiting import WAIT_SECONDS
 
 pytestmark = pytest.mark.browser

@@ -19,8 +19,8 @@ from priomon_results.recording import (
     select_tracked_slots,
     snapshot_interval,
     to_levels,
-    unpack,
 )
+from tests.support.recordings import unpack
 
 SECOND = 1_000_000_000
 ABOUT = {"duration": 10 * SECOND, "names": ["a", "b", "c"]}

@@ -10,13 +10,13 @@ from priomon_core.metrics import Priority
 from priomon_results.overview.groups import group_metric_section
 from priomon_results.overview.tables import metric_section
 from priomon_results.plots.values import plot_values
-from priomon_results.recording import unpack
 from priomon_sim.experiments.run_all import record_replay
 from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.document import load
 from priomon_sim.sweeps.goals import available_measures
 from priomon_sim.tune.report import write_agent_file
 from priomon_sim.tune.space import _scale_silences
+from tests.support.recordings import unpack
 
 FLEET = {
     "duration": 30,

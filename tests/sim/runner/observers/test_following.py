@@ -9,9 +9,9 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.errors import PriomonError
-from priomon_results.recording import unpack
 from priomon_results.schema import TABLES
 from tests.support import bare
+from tests.support.recordings import unpack
 
 METRICS = ("cpu", "memory", "network", "storage")
 POLL_SECONDS = 0.0201

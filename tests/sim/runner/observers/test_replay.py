@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from priomon_results.recording import UNKNOWN, unpack
+from priomon_results.recording import UNKNOWN
 from priomon_results.store import Store
 from priomon_sim.experiments.run_all import record_replay
 from priomon_sim.faults.actions import (
@@ -23,6 +23,7 @@ from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.runner.observers.replay import ReplayRecorder, replay_faults
 from priomon_sim.runner.simulate import into, simulate
 from priomon_sim.scenario.document import Scenario
+from tests.support.recordings import unpack
 
 Make = Callable[..., Scenario]
 

@@ -19,11 +19,12 @@ from priomon_results.measure.intervals import ClusterSnapshot, IntervalBuffer
 from priomon_results.measure.staleness import Publications
 from priomon_results.plots.chart import Axis, Chart, Panel, Shape
 from priomon_results.plots.render import render_svg
-from priomon_results.recording import Recorder, unpack
+from priomon_results.recording import Recorder
 from priomon_results.store import Store
 from priomon_sim.experiments import run_all as experiment
 from priomon_sim.planning.notes import note_frequent_probes
 from priomon_sim.runner.simulate import LEVELS, into, simulate
+from tests.support.recordings import unpack
 
 FAULTS = """faults=[
     {kind: crash, at: 3 s, nodes: 1, back_after: 4 s},
