@@ -141,9 +141,7 @@ def _round_time(seconds: int) -> int:
 
 @lru_cache(maxsize=1024)  # most days have the same uptime, and past days never change
 def _round_down(uptime: float | None) -> float | None:
-    if uptime is None:
-        return None
-    return floor(round(uptime * UPTIME_STEPS, 6)) / UPTIME_STEPS
+    return None if uptime is None else floor(round(uptime * UPTIME_STEPS, 6)) / UPTIME_STEPS
 
 
 def _link_to_check(notice: Json, checks: Container[CheckKey]) -> Json:
