@@ -8,11 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from priomon_core.errors import SettingError
-from priomon_monitor.checks.definitions import (
-    CHECK_FIELDS,
-    CheckDefinition,
-    parse_definition,
-)
+from priomon_monitor.checks.definitions import CHECK_FIELDS, CheckDefinition, parse_definition
 from priomon_monitor.checks.redacted import restore_secrets
 from priomon_monitor.configuration.names import suggest_or
 from priomon_node.agent import Agent

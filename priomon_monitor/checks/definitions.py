@@ -40,12 +40,7 @@ from priomon_node.settings.fields import (
     to_raw_value,
 )
 from priomon_node.settings.http_options import HTTP_FIELDS, HttpOptions, reject_unused_options
-from priomon_node.settings.target import (
-    Target,
-    complete_url,
-    parse_target,
-    quote_target,
-)
+from priomon_node.settings.target import Target, complete_url, parse_target, quote_target
 from priomon_node.settings.values import (
     RawValue,
     SettingsError,

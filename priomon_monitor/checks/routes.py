@@ -16,11 +16,7 @@ from starlette.responses import Response
 from priomon_core.cluster.votes import Outcome
 from priomon_core.errors import FieldError
 from priomon_core.state.identity import truncate_utf8
-from priomon_monitor.checks.definitions import (
-    MAX_CHECKS,
-    CheckDefinition,
-    parse_definition,
-)
+from priomon_monitor.checks.definitions import MAX_CHECKS, CheckDefinition, parse_definition
 from priomon_monitor.checks.listing import list_check_rows
 from priomon_monitor.checks.prometheus import check_families
 from priomon_monitor.checks.removal import remove_subject

@@ -14,12 +14,7 @@ from typing import TYPE_CHECKING
 
 from priomon_core.cluster import acceptances, renames
 from priomon_core.errors import MemberError, SettingError
-from priomon_monitor.alerts.silences import (
-    Silence,
-    active_silences,
-    end_silence,
-    start_silence,
-)
+from priomon_monitor.alerts.silences import Silence, active_silences, end_silence, start_silence
 from priomon_monitor.configuration.service import Configuration
 from priomon_monitor.renaming.checks import CheckRenamer
 from priomon_monitor.renaming.references import NameChange, Renamed

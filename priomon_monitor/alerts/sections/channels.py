@@ -15,12 +15,7 @@ from priomon_monitor.alerts.shared_store import KEY_PREFIX, SHAREABLE_CHANNELS, 
 from priomon_monitor.configuration.section import Fields, Section
 from priomon_node.runtime.redaction import HIDDEN
 from priomon_node.settings.channels import Channel, check_channel_name
-from priomon_node.settings.fields import (
-    TEXT,
-    Field,
-    FieldTable,
-    to_raw_value,
-)
+from priomon_node.settings.fields import TEXT, Field, FieldTable, to_raw_value
 from priomon_node.settings.filters import FILTER_FIELDS, AlertFilter
 from priomon_node.settings.quiet_hours import QUIET_HOURS, parse_quiet_hours
 from priomon_node.settings.values import RawValue, parse_text
