@@ -233,7 +233,7 @@ def test_sweep_output_shows_percentages_and_reaction_times(tmp_path):
     ("arguments", "text"),
     [
         ("live-alarms.yaml", "Detection time"),
-        ("loss20.yaml --set nodes=40 --set measure.spread_origins=32", "the values of 32 nodes"),
+        ("loss20.yaml --set nodes=40 --set measure.spread_origins=32", "mean of 32 nodes"),
     ],
 )
 def test_long_summary_fits_a_small_terminal(tmp_path, monkeypatch, arguments, text):
