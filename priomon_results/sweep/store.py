@@ -169,22 +169,20 @@ def _add_units(store: Store, units: Mapping[str, str]) -> None:
     """Store the unit of each measure."""
     store.connection.executemany(
         "INSERT INTO measure (name, unit) VALUES (?, ?)"
-        " ON CONFLICT (name) DO UPDATE SET unit = excluded.unit",
+        " ON CONFLICT (name) DO UPDATE SET unit = excluded.unit WHERE unit != excluded.unit",
         units.items(),
     )
 
 
 def record_outcomes(store: Store, outcomes: Iterable[Outcome]) -> None:
     """Store the results of some points in one transaction. Raises `StoreError`."""
-    with store.transaction():
+    with store.transaction() as connection:
         for point, status, wall_seconds, summary, error, curves, *_ in outcomes:
-            result = {
-                "status": status,
-                "wall_seconds": wall_seconds,
-                "summary": summary.decode(),
-                "error": error,
-            }
-            store.db.table("point").update(point, result)
+            connection.execute(
+                "UPDATE point SET (status, wall_seconds, summary, error) = (?, ?, ?, ?)"
+                " WHERE id = ?",
+                (status, wall_seconds, summary.decode(), error, point),
+            )
             if status == "complete":
                 _store_measures(store, point, json.loads(summary))
                 _store_curves(store, point, curves)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence, Set
+from functools import cache
 from itertools import chain
 
 from priomon_core.config import DETECTORS, DETECTORS_WITH_TICKS, FILTERS, LONG_PERIOD_NS
@@ -90,12 +91,12 @@ def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Itera
             yield f"topology.hop_latency {ALL_REPLACED}"
 
 
+_default_network = cache(Network)
+
+
 def _changed_defaults(scenario: Scenario) -> list[str]:
-    return [
-        key
-        for key in scenario.network.given
-        if getattr(scenario.network, key) != getattr(Network(), key)
-    ]
+    own = scenario.network
+    return [key for key in own.given if getattr(own, key) != getattr(_default_network(), key)]
 
 
 def _regions_cover_all(network: NetworkPlan, key: str) -> bool:
