@@ -290,6 +290,7 @@ def _continue_unfiltered(
 
 
 def _measure(simulation: ReplicaSimulation, prober: probes.ReplicaProber, end: int) -> Measured:
+    prober.observer.is_brief = True
     simulation.run_to(end)
     prober.probe_if_stopped()
     summary = probes.summarise_run(simulation, prober.observer)
