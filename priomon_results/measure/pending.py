@@ -30,5 +30,6 @@ def has_nothing_to_detect(summary: Summary, stage: str = "first") -> bool:
     detection = summary.get("detection") or {}
     if not detection.get("crashes"):
         return bool(detection)
+    stage = stage if "never" in detection else "first"  # before 0.9.0, only that was counted
     never = detection.get("never", {}).get(stage, detection.get("unnoticed"))
     return never == 0 and detection["seconds"].get(stage, ()) is None

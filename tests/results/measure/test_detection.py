@@ -13,6 +13,7 @@ from priomon_results.measure.detection import (
     FalsePositive,
 )
 from priomon_results.measure.headline_texts import explain_detection
+from priomon_results.measure.pending import has_nothing_to_detect
 
 SECOND = 1_000_000_000
 SUSPICION_LIFETIME = 10 * SECOND
@@ -101,6 +102,8 @@ def test_crash_has_no_time_to_all_if_some_peers_first_hear_of_the_restart() -> N
     summary = {"detection": tracker.summary(SECOND)}
     assert summary["detection"]["never"]["t100"] == 0  # no peer has failed to learn anything
     assert explain_detection(summary) == "back before 99% of the nodes noticed a crash"
+    del summary["detection"]["never"]  # as before 0.9.0, when a missing time meant "never"
+    assert not has_nothing_to_detect(summary, "t99")
 
 
 def test_restarted_node_is_tracked_as_a_new_instance() -> None:
