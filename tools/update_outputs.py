@@ -85,7 +85,7 @@ def _enter_example_folder(page: Path) -> Iterator[None]:
         contextlib.chdir(folder),
         patch("sys.path", [folder, *sys.path]),  # as with `python -m`
         patch(  # drawing would take most of the time
-            "priomon_results.plots.render._save_with_matplotlib", lambda _, path, **__: path.touch()
+            "priomon_results.plots.render._save_with_matplotlib", lambda _, path, *__: path.touch()
         ),
     ):
         Path("scenarios").symlink_to(ROOT / "scenarios")
