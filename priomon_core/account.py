@@ -79,11 +79,13 @@ QUERIES = Share("queries", 20, 1)
 class Hold(NamedTuple):
     """Keeps a new process from `peers` until a time, or from all if it `is_saving` itself.
 
-    Each process that outlasts its hold may join, and extends the next one's by `price` ns.
+    Each process that outlasts its hold may join, and extends the next one's by `price` ns. One that
+    runs for `patience` ns has outlived those before it. The crash loop seems over, so it may join.
     """
 
     until: int = -NEVER
     price: int = 0
+    patience: int = 0
     peers: frozenset[Peer] = frozenset()
     is_saving: bool = False
 
@@ -224,35 +226,41 @@ class Account:
     def is_held(self, peer: Peer, now: int) -> bool:
         """Return whether to exchange nothing with an address. The gate covers the known nodes."""
         hold = self.hold
-        if now >= hold.until or not (hold.is_saving or peer in hold.peers):
+        if not self._is_on_hold(now) or not (hold.is_saving or peer in hold.peers):
             return False
         return self._directory.key_at(peer) is None
 
     def choose_next_hold(self, now: int) -> Hold:
         """Return the `hold` for the next process, in case this one ends now."""
         replica, hold = self._replica, self.hold
-        if now < hold.until:
-            return hold
+        seconds = 1 << ((now - self._started_at) * 3 // 2 // SECOND).bit_length()  # rarely changes
+        patience = max(hold.patience, seconds * SECOND)
+        if self._is_on_hold(now):
+            return hold._replace(patience=patience)
         paces = [*map(replica.pace, replica.levels)]
         if self.level:
             paces.append(min(replica.base_pace(replica.key) << self.level, MAX_PACE_NS))
         if paces:
             peers = frozenset(map(self._directory.peer_of, replica.levels)) - {None}
-            hold = Hold(hold.until, JOIN_INTERVALS * max(paces), peers, self.level > 0)
+            hold = Hold(hold.until, JOIN_INTERVALS * max(paces), 0, peers, self.level > 0)
         elif not (hold.price and self._is_joining(now)):  # else it may not have heard of them yet
             return Hold()
         until = max(hold.until, self._started_at - JOIN_BURST * hold.price) + hold.price
-        return hold._replace(until=until)
+        return hold._replace(until=until, patience=patience if until > now else 0)
+
+    def _is_on_hold(self, now: int) -> bool:
+        return now < min(self.hold.until, self._started_at + self.hold.patience)
 
     def _is_joining(self, now: int) -> bool:
-        return 0 <= now - max(self._started_at, self.hold.until) < JOINING_NS
+        wait = min(max(self.hold.until - self._started_at, 0), self.hold.patience)
+        return 0 <= now - self._started_at - wait < JOINING_NS
 
     # The gate
 
     def ration(self, outbox: Outbox, now: int) -> None:
         """Remove the messages from `outbox` that a saving node cannot pay for."""
         replica = self._replica
-        if is_on_hold := now < self.hold.until:
+        if is_on_hold := self._is_on_hold(now):
             outbox[:] = [each for each in outbox if not self.is_held(each[0], now)]
         if (is_on_hold or self.level or replica.levels) and not self._is_joining(now):
             outbox[:] = [each for each in outbox if self._admit(*each, now)]
@@ -275,7 +283,7 @@ class Account:
         replica, own = self._replica, self._replica.key
         if own in replica.levels or (self.level and not self._is_carrier(own)):
             return own
-        is_held = now < self.hold.until and self._directory.peer_of(key) in self.hold.peers
+        is_held = self._is_on_hold(now) and self._directory.peer_of(key) in self.hold.peers
         if key in replica.levels or is_held:
             return key
         return self._detection.budgets.find_saving_relay(key) if self._detection else None
@@ -349,7 +357,7 @@ class Account:
         if is_relayed and is_request and target in detection.direct and not is_in_doubt:
             return self._take(payer, share, cost, cost, now)  # the probe can do without this helper
         state = detection.membership.state(target)
-        if state == State.SUSPECT or (peer in detection.reach.doubts and now >= self.hold.until):
+        if state == State.SUSPECT or (peer in detection.reach.doubts and not self._is_on_hold(now)):
             return True  # it must hear of that, or a new firewall must become known
         _, helped_at = detection.indirect.get(target, (0, -NEVER))
         heard_at = max(detection.direct.get(target, -NEVER), helped_at)

@@ -59,11 +59,8 @@ def _parse(content: Any) -> Saved:
     if not (hold := content.get("hold")):
         return Saved(months)
     peers = frozenset(Address(str(host), int(port)) for host, port in hold["peers"])
-    return Saved(
-        months,
-        Hold(int(hold["wait_ns"]), int(hold["price_ns"]), peers, bool(hold["saving"])),
-        int(hold["from"]),
-    )
+    wait, price, patience = map(int, hold["ns"])
+    return Saved(months, Hold(wait, price, patience, peers, bool(hold["saving"])), int(hold["at"]))
 
 
 FILE = Stored("data.json", _parse, (unchanged,))
@@ -153,8 +150,12 @@ class DataUsage:
         )
         content, now = current | {"left": earlier}, self._agent.now_ns()
         if (hold := self._agent.node.account.choose_next_hold(now)) != Hold():
-            wait = {"from": int(self._clock()), "wait_ns": hold.until - now, "price_ns": hold.price}
-            content["hold"] = wait | {"peers": sorted(hold.peers), "saving": hold.is_saving}
+            content["hold"] = {
+                "at": int(self._clock()),
+                "ns": [hold.until - now, hold.price, hold.patience],
+                "peers": sorted(hold.peers),
+                "saving": hold.is_saving,
+            }
         return content
 
     def _select_month(self, now: float) -> None:

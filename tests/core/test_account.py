@@ -117,9 +117,9 @@ def test_node_that_has_stopped_crashing_joins_again():
     fleet = WatchedFleet(LONE_SERVER, faults=keep_crashing("shop-0", 400))
     (shop,) = fleet.members("shop")
     overspend(fleet, [shop], 0.55)
-    fleet.run(400)
+    fleet.run(300)
     assert fleet.parent(shop) is None
-    assert fleet.seconds_until(lambda: fleet.parent(shop) is not None, 700) < 700
+    assert fleet.seconds_until(lambda: fleet.parent(shop) is not None, 30) < 30
 
 
 @pytest.mark.verify

@@ -84,7 +84,7 @@ def test_agent_that_keeps_crashing_joins_only_as_often_as_the_budget_allows(vict
             site.wait(10)
             joins += site[victim].agent.replica.roster_size == 2
         assert joins <= 3
-        site.until(lambda: site[victim].agent.replica.roster_size == 2, 900)
+        site.until(lambda: site[victim].agent.replica.roster_size == 2, 40)
 
 
 def test_requests_of_other_agents_count_but_those_of_a_browser_do_not(site):
