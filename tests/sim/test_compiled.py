@@ -47,7 +47,7 @@ RUNS = {
         "queries.rate=0.1",
         f"faults=[{', '.join(LATE_FAULTS)}]",
     ),
-    "demon": (),  # over TCP
+    "demon": ("network.duplicate=0%",),  # over TCP
 }
 
 

@@ -71,7 +71,8 @@ def test_summary_equals_a_recount_after_the_warmup(tmp_path, monkeypatch, period
     recount = reference.Reference()
 
     def watch(env, cluster):
-        times = [(step + random.random()) * period / 10 for step in range(10 * len(rows))]
+        # Rows begin at random moments, so some are short, and the recount must see each.
+        times = [(step + random.random()) * period / 40 for step in range(40 * len(rows))]
         for at in sorted([*times, warmup - 1e-6, settings["duration"] - 1e-6]):
             yield env.timeout(at - env.now)
             recount.look(env.now, cluster)
