@@ -128,6 +128,7 @@ def test_workers_of_a_sweep_get_the_recording_that_it_has_parsed(tmp_path, monke
 @pytest.mark.verify
 def test_memory_stays_below_the_size_of_the_numbers(tmp_path, monkeypatch):
     monkeypatch.setattr(spill, "MEMORY_BYTES", 8)
+    monkeypatch.setattr(spill, "MAX_PAGES", 2)
     monkeypatch.setattr(trace_store, "BUFFER_ROWS", 2000)
     monkeypatch.setattr(csv_table, "BLOCK_CHARS", 10_000)
     path = write_tidy(tmp_path / "t.csv", 20, 2000)
