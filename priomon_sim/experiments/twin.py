@@ -114,7 +114,8 @@ class Twin(RunObserver):
         """Fork the run, and let the copy go on without its filters."""
         assert self._end and isinstance(simulation, ReplicaSimulation)
         assert isinstance(prober, probes.ReplicaProber)
-        self.start_fork(partial(_continue_unfiltered, simulation, prober, self._end))
+        display = self._display(self._scenario)  # also merges the pages that a fork splits
+        self.start_fork(partial(_continue_unfiltered, simulation, prober, self._end, display))
 
     def wait(self) -> None:
         """Wait for the other process, if there is one."""
@@ -278,14 +279,19 @@ def _simulate_whole(
 
 
 def _continue_unfiltered(
-    simulation: ReplicaSimulation, prober: probes.ReplicaProber, end: int
+    simulation: ReplicaSimulation,
+    prober: probes.ReplicaProber,
+    end: int,
+    display: AbstractContextManager[Callable[[int], None]],
 ) -> Measured:
     prober.detach()
     for index, node in enumerate(simulation.driver.nodes):
         metrics = simulation.plan.fleet.metrics_of(index)
         node.set_metrics([replace(each, filter="none", filter_parameters=()) for each in metrics])
     settled = 2 * simulation.now  # what was published earlier has arrived by then
-    summary, totals = _measure(simulation, prober, end)
+    with display as progress:
+        prober.listeners.append(progress)
+        summary, totals = _measure(simulation, prober, end)
     return Measured(summary, {at: each for at, each in totals.items() if at >= settled})
 
 
