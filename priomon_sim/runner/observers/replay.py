@@ -117,8 +117,9 @@ class ReplayRecorder(RunObserver):
         self._peers = peers
 
     def start(self, simulation: Simulation, prober: Prober) -> None:
-        if isinstance(simulation, ReplicaSimulation):
+        if isinstance(simulation, ReplicaSimulation) and isinstance(prober, probes.ReplicaProber):
             self._feed = _Feed(simulation, self._peers)
+            prober.on_detach.append(self._feed.stop)
 
     def finish(self, simulation: Simulation, prober: Prober, summary: Summary) -> None:
         if isinstance(prober, probes.ReplicaProber):
@@ -148,7 +149,13 @@ class _Feed:
             driver.on_reading[node] = recorder.values.record_reading
         driver.on_restart = self._record_versions
         interval = snapshot_interval(scenario.duration, scenario.nodes, len(plan.metrics))
+        self._is_stopped = False
         driver.clock.process(self._take_snapshots(interval))
+
+    def stop(self) -> None:
+        """Record no more deliveries and snapshots."""
+        self._simulation.driver.delivery_logs.remove(self._log)
+        self._is_stopped = True
 
     def _record_arrivals(self, rows: NDArray[np.int64]) -> None:
         self.recorder.record_arrivals(rows)
@@ -173,7 +180,7 @@ class _Feed:
         driver = self._simulation.driver
         calm_interval = self._simulation.scenario.duration // MAX_CALM_SNAPSHOTS
         due = 0
-        while True:
+        while not self._is_stopped:
             if driver.now >= due or self._is_eventful(driver.now + interval):
                 self._record_versions()
                 snapshot = probes.take_snapshot(self._simulation)

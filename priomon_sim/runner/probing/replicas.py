@@ -108,6 +108,7 @@ class ReplicaProber(Prober):
         self._start = StartWatch(simulation)
         self._simulation = simulation
         self._probed_at: int | None = None
+        self.on_detach: list[Callable[[], None]] = []
         strategy: type = type(driver.members[0].protocol)
         self._hooks = MeasureHooks(driver, strategy, plan.gossip)
         driver.measures.start(lambda: driver.now, scenario.measure.custom_after)
@@ -182,6 +183,8 @@ class ReplicaProber(Prober):
         """Store and show nothing from now on. This is for a fork of the run."""
         self.tables = self.observer.writer = Tables()
         self.listeners.clear()
+        for callback in self.on_detach:
+            callback()
 
     def close(self) -> None:
         """Write the probes that wait for their batch to fill."""
