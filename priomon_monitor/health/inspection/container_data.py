@@ -61,6 +61,7 @@ class Container(NamedTuple):
     is_stopped_by_user: bool = False  # False if the engine does not show it
     has_used_retries: bool = False  # all that the policy on-failure allows
     has_unfinished_run: bool = False  # the engine has not seen its last run end
+    finished: float = 0.0  # Unix time at which its last run ended
     restarts: Restarts | None = None
     pid: int = 0  # of its main process, or 0 if it is not running
 
@@ -112,6 +113,7 @@ def add_details(
         error=str(status.get("Error") or ""),
         always_restarts=always_restarts,
         has_unfinished_run=_has_unfinished_run(details, always_restarts),
+        finished=datetime.fromisoformat(status.get("FinishedAt") or last_restart).timestamp(),
         has_used_retries=0 < retries <= details["RestartCount"],
         restarts=track_restarts(previous, details["RestartCount"], started, created),
         pid=status.get("Pid", 0),

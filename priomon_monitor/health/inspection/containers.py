@@ -53,6 +53,9 @@ ENGINE_TIMEOUT_SECONDS = 30.0
 ENGINE_MEMORY_SECONDS = 24 * 3600.0
 # Docker takes a run that is shorter than this for a failed start, whatever its exit status.
 MIN_SUCCESSFUL_RUN_SECONDS = 10.0
+# A Swarm worker cannot tell whether an ended replica runs elsewhere. It reports a crash for this
+# long, and otherwise leaves the replica out.
+WORKER_CRASH_SECONDS = 600.0
 
 LIST_ALL = "/containers/json?all=1"
 LIST_UNHEALTHY = "/containers/json?filters=" + quote('{"health":["unhealthy"]}')
@@ -137,7 +140,8 @@ class _EngineReader:
             saved = saved_restarts.get(name)
             restarts = Restarts(*saved) if saved else None
             try:
-                services.append(self._check_service(name, containers, restarts))
+                if service := self._check_service(name, containers, restarts):
+                    services.append(service)
             except NotFoundError:
                 continue  # the container has just been removed
             except Exception as error:
@@ -175,7 +179,7 @@ class _EngineReader:
 
     def _check_service(
         self, name: str, containers: Sequence[Container], previous: Restarts | None
-    ) -> Service:
+    ) -> Service | None:
         now = self._host.unix_time()
         current = self._add_details(containers[0], previous)
         count = current.labels.get(orchestrators.KUBERNETES_RESTARTS)
@@ -184,8 +188,14 @@ class _EngineReader:
                 restarts=track_restarts(previous, int(count), current.created, 0)
             )
         elif orchestrators.SWARM_SERVICE in current.labels:
-            if current.state == "exited" and (fate := self._describe_replacement(current)):
-                return Service(name, current, Verdict(State.OK, fate))
+            has_moved = current.state == "exited" and self._has_moved(current)
+            if has_moved:
+                return Service(name, current, Verdict(State.OK, "has moved to another machine"))
+            if has_moved is None and (
+                judge_container(current, now).state is State.OK
+                or now - current.finished > WORKER_CRASH_SECONDS
+            ):
+                return None
             if now - current.created < MAX_LOOP_UPTIME_SECONDS:
                 earlier = []
                 for task in containers[1:]:
@@ -238,24 +248,21 @@ class _EngineReader:
             return bool(lookup(event, "Actor", "Attributes", "exitCode") == "0")
         return False
 
-    def _describe_replacement(self, task: Container) -> str:
-        """Return why the last task of a Swarm replica on this machine no longer counts, or ""."""
+    def _has_moved(self, task: Container) -> bool | None:
+        """Return whether another machine runs a task's Swarm replica, or None if unknown."""
         slot = orchestrators.swarm_slot(task)
         if slot is None:
-            return ""  # a global service never moves
+            return False  # a global service never moves
         service = task.labels[orchestrators.SWARM_SERVICE]
         filters = _encode_filters({"service": [service], "desired-state": ["running"]})
-        try:
-            tasks = self._get(f"/tasks?{filters}")
-        except ReadError:  # only a manager lists tasks; a replacement here would be the last one
-            return "has ended, and Swarm runs no replacement on this machine"
-        has_moved = any(
-            lookup(other, "Slot") == slot
-            and lookup(other, "Status", "State") == "running"
-            and lookup(other, "Status", "ContainerStatus", "ContainerID") != task.id
-            for other in tasks
-        )
-        return "has moved to another machine" if has_moved else ""
+        with suppress(ReadError):  # only a manager lists tasks
+            return any(
+                lookup(other, "Slot") == slot
+                and lookup(other, "Status", "State") == "running"
+                and lookup(other, "Status", "ContainerStatus", "ContainerID") != task.id
+                for other in self._get(f"/tasks?{filters}")
+            )
+        return None
 
     def _get(self, target: str) -> Any:
         if self._host.monotonic_time() > self._deadline:

@@ -310,9 +310,13 @@ def test_crashed_swarm_task_is_failing_unless_it_was_replaced_elsewhere(host, sl
     assert host.inspect()["shop.1"][0] == expected
 
 
-def test_swarm_worker_leaves_an_ended_task_to_the_machine_that_replaces_it(host):
-    serve_all(host, task(host, DAY))
-    assert host.inspect()["shop.1"][0] == "ok"
+@pytest.mark.parametrize(
+    ("code", "ago", "expected"), [(1, 60, ["failing"]), (1, 3600, []), (0, 60, []), (143, 60, [])]
+)
+def test_swarm_worker_lists_an_ended_task_only_just_after_a_crash(host, code, ago, expected):
+    finished = datetime.fromtimestamp(host.now - ago, UTC).isoformat()
+    serve_all(host, task(host, DAY, code=code, FinishedAt=finished))
+    assert [state for state, _ in host.inspect().values()] == expected
 
 
 def test_kubernetes_container_is_one_item_with_the_restart_count_of_its_pod(host):
