@@ -49,6 +49,21 @@ def test_new_option_overrides_its_saved_value_and_keeps_other_saved_options(conf
     assert load_up_settings(None, NO_FLAGS)[0].tags == ()
 
 
+@pytest.mark.parametrize(
+    ("options", "host"),
+    [
+        ({"bind": "[::]:7946"}, "::"),
+        ({"bind": "[fd00::1]:7946"}, "::"),
+        ({"bind": "10.0.0.1:7946"}, "0.0.0.0"),
+        ({"bind": "[::]:7946", "http": "0.0.0.0:7947"}, "0.0.0.0"),
+    ],
+)
+def test_http_follows_the_family_of_gossip_unless_it_is_set(config, options, host):
+    assert load_up_settings(None, NO_FLAGS | options)[0].http == (host, 7947)
+    up.remember_options(None, NO_FLAGS | options)
+    assert load_up_settings(None, NO_FLAGS)[0].http == (host, 7947)
+
+
 def test_flag_also_set_in_the_settings_file_applies_to_this_run_with_a_warning(config, capsys):
     config.mkdir()
     (config / "agent.yaml").write_text("name: from-file\n")
