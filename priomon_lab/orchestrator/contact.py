@@ -76,6 +76,10 @@ class Contact:
             or (is_link_up and is_declared_dead(node, witnesses))
         )
 
+    def find_exited(self) -> set[int]:
+        """Return the `lost` nodes whose agents have ended, and are not just paused or cut off."""
+        return {node for node in self.lost if self._has_exited(node, is_link_up=True)}
+
     def _has_exited(self, node: int, is_link_up: bool) -> bool:
         error = self._errors.get(node)
         if not isinstance(error, UnreachableError):
