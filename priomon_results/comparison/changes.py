@@ -9,6 +9,7 @@ from itertools import chain
 from typing import Any, Literal, NamedTuple
 
 from priomon_core.formatting import format_names
+from priomon_core.units import SECONDS_BY_UNIT
 from priomon_results.comparison.live_runs import FOR_LIVE_RUN
 from priomon_results.formatting import format_moment
 from priomon_results.schema import Run, RunHeader
@@ -42,23 +43,33 @@ class SettingChange(NamedTuple):
         return f"{self.path} from {before} to {after}"
 
 
-def _name_fault(fault: Mapping[str, Any]) -> str:
-    moment = str(fault.get("at", ""))
-    number, _, unit = moment.partition(" ")
-    if per_second := {"ms": 1e3, "us": 1e6, "ns": 1e9}.get(unit):  # as a user's actions have
-        moment = format_moment(float(number) / per_second)
-    return f"{fault['kind']} at {moment}" if moment else str(fault["kind"])
+def _read_seconds(duration: object) -> float:
+    number, _, unit = str(duration).partition(" ")
+    return float(number) * float(SECONDS_BY_UNIT[unit or "s"])
+
+
+def _name_fault(kind: str, *delays: object) -> str:
+    return f"{kind} at {format_moment(sum(map(_read_seconds, delays)))}"
 
 
 def _describe_fault_changes(before: Sequence[Any], after: Sequence[Any]) -> str:
     """Name the faults that were added or removed, or else those that were edited."""
-    old, new = ({_name_fault(each): each for each in faults} for faults in (before, after))
+    old, new = (
+        {_name_fault(each["kind"], each.get("at", 0)): each for each in faults}
+        for faults in (before, after)
+    )
+    # After a user's action, a live run's scenario has these as faults of their own.
+    returns = {
+        _name_fault("restart", each["at"], each["back_after"])
+        for each in (*before, *after)
+        if each.get("back_after") not in (None, "none")
+    }
     parts = {
-        "added": [name for name in new if name not in old],
-        "removed": [name for name in old if name not in new],
+        "added": [name for name in new if name not in old and name not in returns],
+        "removed": [name for name in old if name not in new and name not in returns],
     }
     if not any(parts.values()):
-        parts = {"edited": [name for name in new if new[name] != old[name]]}
+        parts = {"edited": [name for name in new if name in old and new[name] != old[name]]}
     phrases = [f"{verb} {format_names(names)}" for verb, names in parts.items() if names]
     return "; ".join(phrases) or f"{len(after)} instead of {len(before)}"
 

@@ -196,6 +196,15 @@ def test_changed_faults_are_named():
         assert str(SettingChange("faults", [crash], after)) == f"faults ({text})"
 
 
+def test_planned_return_is_no_added_restart():
+    crash, spike = {"kind": "crash", "at": "1 min"}, {"kind": "spike", "at": "6 s"}
+    planned = [crash | {"back_after": "1500 ms"}]
+    acted = [spike, crash | {"back_after": "none"}, {"kind": "restart", "at": "61500 ms"}]
+    assert str(SettingChange("faults", planned, acted)) == "faults (added spike at 6 s)"
+    assert str(SettingChange("faults", acted, planned)) == "faults (removed spike at 6 s)"
+    assert str(SettingChange("faults", planned, acted[1:])) == "faults (edited crash at 60 s)"
+
+
 def test_inconclusive_live_run_is_no_baseline(vary, tmp_path):
     late = {"late_share": 0.5, "longest_delay_seconds": 1, "late_after_seconds": 0.02}
     summaries = [{TRAFFIC: 100}, {TRAFFIC: 900, "timers": late}, {TRAFFIC: 200}]
