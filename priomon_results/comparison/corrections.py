@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from priomon_results.measure.entry import Summary
+from priomon_results.measure.names import DETECTION_TIME
 
 
 class Correction(NamedTuple):
@@ -47,6 +48,15 @@ def _has_downtime(summary: Summary) -> bool:
 def _has_early_fault(summary: Summary) -> bool:
     has_fault = summary.get("faults") or summary.get("spike_groups")
     return bool(has_fault) and summary.get("settled") is False and not summary.get("start_up")
+
+
+def _has_early_restart(summary: Summary) -> bool:
+    """Return whether a node may have come back while its peers were still noticing its crash."""
+    return bool(summary.get("churn") and summary.get("detection")) or any(
+        group["lasted_seconds"]["min"] < 2 * (group["detection"].get("seconds") or 0)
+        for group in summary.get("fault_groups", ())
+        if group["kind"] == "crash" and group.get("lasted_seconds") and group.get("detection")
+    )
 
 
 VARYING_WAIT = Correction(
@@ -99,6 +109,19 @@ CORRECTIONS = (
         "probes could be in step with the rounds, which biased the age, the lags of single nodes "
         "and the error against the samples",
         lambda summary: summary.get("age_seconds"),
+    ),
+    Correction(
+        "0.14.0",
+        "the detection time and `seconds_to_all` left out the peers that first heard of a restart, "
+        "so they are not comparable",
+        _has_early_restart,
+        [DETECTION_TIME, "all hold it dead"],
+    ),
+    Correction(
+        "0.14.0",
+        "a trace's idle shares and counters could be replayed unconverted, and its machines be "
+        "merged or given to other nodes",
+        lambda summary: summary.get("replayed_machines"),
     ),
 )
 

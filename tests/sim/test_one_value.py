@@ -242,6 +242,18 @@ def test_comparison_with_an_older_run_names_the_corrections_that_affect_it():
             assert (row.effect == "not comparable") == bool(count and is_corrected)
 
 
+@pytest.mark.parametrize(("back_after", "is_corrected"), [(6, True), (25, False), ("none", False)])
+def test_detection_time_of_an_older_run_is_not_compared_after_an_early_restart(
+    back_after, is_corrected
+):
+    crash = {"kind": "crash", "at": 5, "nodes": 1, "back_after": back_after}
+    new = run(nodes=10, duration=35, faults=[crash], detection={"detector": "swim"})._rows.run
+    trade = weigh_change([replace(new, code_version="0.13.0")], [new])
+    assert any("seconds_to_all" in note for note in trade.notes) == is_corrected
+    effects = {row.headline.label: row.effect for row in trade.rows}
+    assert effects["detection time"] == ("not comparable" if is_corrected else "same")
+
+
 def test_corrections_name_measures_of_the_catalog():
     for name in {name for correction in CORRECTIONS for name in correction.incomparable}:
         assert find_built_in(name) or find_built_in(f"cpu: {name}"), name
