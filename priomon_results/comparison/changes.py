@@ -9,7 +9,7 @@ from itertools import chain
 from typing import Any, Literal, NamedTuple
 
 from priomon_core.formatting import format_names
-from priomon_core.units import SECONDS_BY_UNIT
+from priomon_core.units import read_seconds
 from priomon_results.comparison.live_runs import FOR_LIVE_RUN
 from priomon_results.formatting import format_moment
 from priomon_results.schema import Run, RunHeader
@@ -43,13 +43,9 @@ class SettingChange(NamedTuple):
         return f"{self.path} from {before} to {after}"
 
 
-def _read_seconds(duration: object) -> float:
-    number, _, unit = str(duration).partition(" ")
-    return float(number) * float(SECONDS_BY_UNIT[unit or "s"])
-
-
 def _name_fault(kind: str, *delays: object) -> str:
-    return f"{kind} at {format_moment(sum(map(_read_seconds, delays)))}"
+    seconds = sum(read_seconds(str(delay)) or 0 for delay in delays)
+    return f"{kind} at {format_moment(float(seconds))}"
 
 
 def _describe_fault_changes(before: Sequence[Any], after: Sequence[Any]) -> str:
