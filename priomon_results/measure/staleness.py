@@ -113,14 +113,8 @@ class Distributions:
 
     def compact(self) -> None:
         """Free the memory of empty bins; see `Histogram.compact`."""
-        for histogram in (
-            self.lag,
-            self.age,
-            *self.lag_by_priority.values(),
-            *self.error_in_bounds,
-            *self.settled_error,
-            *self.error_in_units,
-        ):
+        errors = self.error_in_bounds + self.settled_error + self.error_in_units
+        for histogram in (self.lag, self.age, *self.lag_by_priority.values(), *errors):
             histogram.compact()
 
     def include_maxima(self, maxima: Floats) -> None:

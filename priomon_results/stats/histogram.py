@@ -149,10 +149,7 @@ class Histogram:
     def quantiles(self, *shares: float) -> list[float]:
         """Return several quantiles in one pass."""
         filled, counts = self._filled()
-        results: list[float] = quantiles(
-            np.fmin(_UPPER_EDGES[filled], self.maximum), shares, counts
-        ).tolist()
-        return results
+        return [*quantiles(np.fmin(_UPPER_EDGES[filled], self.maximum), shares, counts).tolist()]
 
     def bins(self) -> Iterator[tuple[float, float, int]]:
         """Yield the lower edge, upper edge and count of each non-empty bin. Zeros are in (0, 0)."""

@@ -114,8 +114,7 @@ class Twin(RunObserver):
         """Fork the run, and let the copy go on without its filters."""
         assert self._end and isinstance(simulation, ReplicaSimulation)
         assert isinstance(prober, probes.ReplicaProber)
-        display = self._display(self._scenario)  # also merges the pages that a fork splits
-        self.start_fork(partial(_continue_unfiltered, simulation, prober, self._end, display))
+        self.start_fork(partial(self._continue_unfiltered, simulation, prober, self._end))
 
     def wait(self) -> None:
         """Wait for the other process, if there is one."""
@@ -155,6 +154,19 @@ class Twin(RunObserver):
     def _simulate(self) -> Measured:
         with self._display(self._scenario) as progress, _silence(self._scenario):
             return _simulate_whole(self._scenario, self._series, progress)
+
+    def _continue_unfiltered(
+        self, simulation: ReplicaSimulation, prober: probes.ReplicaProber, end: int
+    ) -> Measured:
+        prober.detach()
+        for index, node in enumerate(simulation.driver.nodes):
+            metrics = simulation.plan.fleet.metrics_of(index)
+            node.set_metrics([replace(m, filter="none", filter_parameters=()) for m in metrics])
+        settled = 2 * simulation.now  # what was published earlier has arrived by then
+        with self._display(self._scenario) as progress:  # it also restores the huge pages
+            prober.listeners.append(progress)
+            summary, totals = _measure(simulation, prober, end)
+        return Measured(summary, {at: each for at, each in totals.items() if at >= settled})
 
 
 @contextmanager
@@ -276,23 +288,6 @@ def _simulate_whole(
         prober = probes.ReplicaProber(simulation, Tables())
         prober.listeners += [watch_for_garbage(), progress] if scenario.classes else [progress]
         return _measure(simulation, prober, scenario.duration)
-
-
-def _continue_unfiltered(
-    simulation: ReplicaSimulation,
-    prober: probes.ReplicaProber,
-    end: int,
-    display: AbstractContextManager[Callable[[int], None]],
-) -> Measured:
-    prober.detach()
-    for index, node in enumerate(simulation.driver.nodes):
-        metrics = simulation.plan.fleet.metrics_of(index)
-        node.set_metrics([replace(each, filter="none", filter_parameters=()) for each in metrics])
-    settled = 2 * simulation.now  # what was published earlier has arrived by then
-    with display as progress:
-        prober.listeners.append(progress)
-        summary, totals = _measure(simulation, prober, end)
-    return Measured(summary, {at: each for at, each in totals.items() if at >= settled})
 
 
 def _measure(simulation: ReplicaSimulation, prober: probes.ReplicaProber, end: int) -> Measured:
