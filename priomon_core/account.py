@@ -51,6 +51,7 @@ from priomon_core.state.update_log import has_critical_update
 TOKEN_BYTES = 100  # a small datagram
 JOINING_NS = 60 * SECOND  # a new process is not rationed for this long after its `Hold`
 JOIN_INTERVALS, JOIN_BURST = 6, 2  # the send intervals that pay for a join, and the joins on credit
+MAX_JOIN_LEVEL = 4  # this level's intervals pay for any join
 MIN_STEP_NS = 60 * SECOND  # between two rises of the announced level
 EXCHANGE_NS = SECOND  # datagrams that follow each other within this time form an exchange
 PROBE_UNITS = 12  # a probe lasts at most this many suspicion units, unless its line is slow
@@ -237,10 +238,8 @@ class Account:
         patience = max(hold.patience, seconds * SECOND)
         if self._is_on_hold(now):
             return hold._replace(patience=patience)
-        paces = [*map(replica.pace, replica.levels)]
-        if self.level:
-            paces.append(min(replica.base_pace(replica.key) << self.level, MAX_PACE_NS))
-        if paces:
+        levels = replica.levels | ({replica.key: self.level} if self.level else {})
+        if paces := [replica.base_pace(key) << min(n, MAX_JOIN_LEVEL) for key, n in levels.items()]:
             peers = frozenset(map(self._directory.peer_of, replica.levels)) - {None}
             hold = Hold(hold.until, JOIN_INTERVALS * max(paces), 0, peers, self.level > 0)
         elif not (hold.price and self._is_joining(now)):  # else it may not have heard of them yet

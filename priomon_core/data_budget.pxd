@@ -2,7 +2,6 @@
 
 cdef class TokenBucket:
     cdef long long _capacity, _full_at
-    cpdef bint has_token(self, long long interval, long long now) except -1
     cpdef bint take(self, long long interval, long long now) except -1
 
 cdef class RateLimit:

@@ -33,7 +33,6 @@ RESERVE_SHARE = 1 / 31  # one day of the budget may be spent in advance; see acc
 MAX_LEVEL = 7
 _LEVEL_STEP, _LEVELS = 1024, MAX_LEVEL + 1
 LINK_ALARM_BURST = 100  # token bucket size for urgent pushes over one tree link
-MAX_REPEATED = 8  # departures in reply to one digest on a metered link
 REFILL_INTERVALS = 16  # send intervals in which a token bucket gains one token
 CALLS_PER_INTERVAL = 3  # by a node that is cut off; they cost about as much as its usual traffic
 
@@ -93,13 +92,9 @@ class TokenBucket:
         refill_time = REFILL_INTERVALS * min(interval, MONTH)
         return self._capacity - ceil(max(self._full_at - now, 0) / refill_time)
 
-    def has_token(self, interval: int, now: int) -> bool:
-        """Return whether a token is available."""
-        return self._full_at <= now + (self._capacity - 1) * REFILL_INTERVALS * min(interval, MONTH)
-
     def take(self, interval: int, now: int) -> bool:
         """Take a token, and return whether there was one."""
-        if not self.has_token(interval, now):
+        if self.count(interval, now) < 1:
             return False
         self._full_at = max(self._full_at, now) + REFILL_INTERVALS * min(interval, MONTH)
         return True

@@ -21,7 +21,7 @@ from collections.abc import Callable, Container, Iterable
 from random import Random
 
 from priomon_core.config import NEVER, SECOND
-from priomon_core.data_budget import MAX_REPEATED, call_interval
+from priomon_core.data_budget import call_interval
 from priomon_core.failure.liveness import Membership
 from priomon_core.failure.reach import Reach
 from priomon_core.relays import Directory, Relays
@@ -38,7 +38,7 @@ from priomon_core.state.messages import (
 MAX_SILENCE_NS = 24 * 3600 * SECOND  # caps the waits for a node with a tiny data budget
 IDLE_PERIODS = 5  # even with a large budget, a node in an idle tree may send only this often
 MAX_CALLS = 8  # at once, when the node's line has returned
-REFUTATION_PERIODS = 3  # by then, a running node without a budget has refuted a verdict
+MAX_REPEATED = 8  # departures in reply to one digest on a metered link
 RECONNECT_INTERVALS = 4  # send intervals between other pings to a departed node
 
 
@@ -88,17 +88,11 @@ class BudgetRules:
     def may_reconnect(self, key: int, is_contested: bool, now: int) -> bool:
         """Return whether to send a ping that is due to a departed node.
 
-        A gateway on the way calls that node itself.
         A leaf calls an unmetered node that a peer considers alive, because it may be the root.
         """
         if is_contested and self._is_leaf() and not self._replica.has_budget(key):
             return self.may_call(now)
-        interval = self._membership.settings.reconnect // RECONNECT_INTERVALS
-        route = self._reach.list_route(self._directory.peer_of(key))
-        route_pace = min(map(self._replica.pace, route), default=0)
-        if route_pace > interval and not is_contested:
-            return self._random.random() * route_pace < interval
-        return self.may_ping(key, interval)
+        return self.may_ping(key, self._membership.settings.reconnect // RECONNECT_INTERVALS)
 
     def _is_leaf(self) -> bool:
         return self._replica.is_spared(self._replica.key)
@@ -182,21 +176,6 @@ class BudgetRules:
         if question.key == own or not self._is_leaf():
             return False
         return self._has_waited(question, max(self._replica.pace(own) // 2, self._period), now)
-
-    def keeps_hearing(self, verdict: Claim, now: int) -> bool:
-        """Return whether this node is a leaf, and keeps getting a verdict that it distrusts.
-
-        A leaf hears late of each refutation, so its distrust outlasts the reason. Meanwhile, its
-        parent's pulses and rosters do not fit its view, and it pays for searches and repairs.
-        """
-        own = self._replica.key
-        if verdict.key in (own, verdict.accuser) or not self._is_leaf():
-            return False
-        membership = self._membership
-        if membership.is_credible(verdict, now) or membership.state(verdict.accuser) != State.ALIVE:
-            return False
-        wait = max(self._replica.pace(own) // 2, REFUTATION_PERIODS * self._period)
-        return not self._replica.has_budget(verdict.key) and self._has_waited(verdict, wait, now)
 
     def _has_waited(self, question: Claim, wait: int, now: int) -> bool:
         """Keep an open question. Once it has been kept for `wait`, drop it and return True."""

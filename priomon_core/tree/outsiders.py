@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Container
 
 from priomon_core.config import TICK_NS
-from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer
+from priomon_core.tree.intervals import LinkIntervals
 
 MAX_OUTSIDERS = 1024  # further ones get their alarms with the round
 OWED_NS = 15 * TICK_NS  # a repair takes up to four datagrams, so loss can foil several in a row
@@ -24,8 +24,8 @@ class Outsiders:
         owed: Until when to repair with each outsider that may lack an alarm.
     """
 
-    def __init__(self, replica: Replica) -> None:
-        self._replica = replica
+    def __init__(self, intervals: LinkIntervals) -> None:
+        self._intervals = intervals
         self.keys: dict[Peer, int] = {}
         self.owed: dict[Peer, int] = {}
 
@@ -54,7 +54,7 @@ class Outsiders:
         """Return the outsiders to repair with in this tick."""
         for peer, until in list(self.owed.items()):
             key = self.keys[peer]
-            if key in departed or self._replica.has_budget(key):  # a budget may be learned late
+            if key in departed or self._intervals.is_costly(key):  # the cost may be learned late
                 self.remove(peer)
             elif now >= until:
                 self.settle(peer)

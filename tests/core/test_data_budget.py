@@ -52,10 +52,10 @@ def test_token_bucket_allows_a_burst_and_refills_slowly() -> None:
     alarms, now = TokenBucket(3), 10**6 * SECOND
     assert [alarms.take(INTERVAL, now) for _ in range(5)] == [True, True, True, False, False]
     assert not alarms.take(INTERVAL, now + REFILL_INTERVALS * INTERVAL - 1)
-    assert alarms.has_token(INTERVAL, now + REFILL_INTERVALS * INTERVAL) and alarms.take(
+    assert alarms.count(INTERVAL, now + REFILL_INTERVALS * INTERVAL) and alarms.take(
         INTERVAL, now + REFILL_INTERVALS * INTERVAL
     )
-    assert not alarms.has_token(INTERVAL, now + REFILL_INTERVALS * INTERVAL)
+    assert not alarms.count(INTERVAL, now + REFILL_INTERVALS * INTERVAL)
 
 
 def test_rate_limiter_waits_longer_after_each_attempt() -> None:

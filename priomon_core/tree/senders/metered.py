@@ -60,8 +60,6 @@ class MeteredSender(Sender):
             return False
         ack_timeout = min(self._neighbours.period, MAX_ACK_TIMEOUT_NS)
         is_unacked = link.acked < link.must_ack and now - link.sent_at >= ack_timeout
-        if self._neighbours.intervals.is_leaf and link.key in self._neighbours.unreachable:
-            is_unacked = is_unacked and _awaits_alarm_ack(link)  # the leaf calls that peer anyway
         is_silent = 2 * min(silence, now - link.probed_at) > 3 * link.interval
         has_work = not link.is_open() or link.needs_sync() or is_unacked or is_silent
         if not has_work or not link.backoff.try_now(self._max_pause(link, is_unacked), now):
