@@ -51,7 +51,8 @@ from priomon_core.state.update_log import has_critical_update
 TOKEN_BYTES = 100  # a small datagram
 JOINING_NS = 60 * SECOND  # a new process is not rationed for this long after its `Hold`
 JOIN_INTERVALS, JOIN_BURST = 6, 2  # the send intervals that pay for a join, and the joins on credit
-MAX_JOIN_LEVEL = 4  # this level's intervals pay for any join
+MIN_HOLD_LEVEL = 2  # a hold delays alarms, so it is the last resort
+MAX_HOLD_LEVEL = 4  # this level's intervals pay for any join
 MIN_STEP_NS = 60 * SECOND  # between two rises of the announced level
 EXCHANGE_NS = SECOND  # datagrams that follow each other within this time form an exchange
 PROBE_UNITS = 12  # a probe lasts at most this many suspicion units, unless its line is slow
@@ -238,10 +239,12 @@ class Account:
         patience = max(hold.patience, seconds * SECOND)
         if self._is_on_hold(now):
             return hold._replace(patience=patience)
-        levels = replica.levels | ({replica.key: self.level} if self.level else {})
-        if paces := [replica.base_pace(key) << min(n, MAX_JOIN_LEVEL) for key, n in levels.items()]:
-            peers = frozenset(map(self._directory.peer_of, replica.levels)) - {None}
-            hold = Hold(hold.until, JOIN_INTERVALS * max(paces), 0, peers, self.level > 0)
+        levels = replica.levels | {replica.key: self.level}
+        levels = {key: min(n, MAX_HOLD_LEVEL) for key, n in levels.items() if n >= MIN_HOLD_LEVEL}
+        if levels:
+            price = JOIN_INTERVALS * max(replica.base_pace(key) << n for key, n in levels.items())
+            peers = frozenset(map(self._directory.peer_of, levels)) - {None}
+            hold = Hold(hold.until, price, 0, peers, replica.key in levels)
         elif not (hold.price and self._is_joining(now)):  # else it may not have heard of them yet
             return Hold()
         until = max(hold.until, self._started_at - JOIN_BURST * hold.price) + hold.price
@@ -347,6 +350,8 @@ class Account:
         if not (is_request or call.kind == Ask.PING):
             return True  # an answer, or help with the probe of a node that has paid for it
         target = call.target if is_request else key
+        if self._is_on_hold(now) and target not in self._neighbours():
+            detection.detector.heard(target, now)  # it cannot afford to learn the way to that node
         payer = self._find_payer(key, now) or self._find_payer(target, now)
         if payer is None:
             return True

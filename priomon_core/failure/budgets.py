@@ -134,8 +134,9 @@ class BudgetRules:
         replica = self._replica
         if claim.state != State.SUSPECT or claim.key == replica.key:
             return False
-        is_saving = replica.key in replica.levels
-        if not (self._is_leaf() or is_saving or self.find_saving_relay(claim.key)):
+        relay = self.find_saving_relay(claim.key)  # an accuser on this side may not know the way
+        is_beyond = relay and relay in (claim.accuser, self.find_saving_relay(claim.accuser))
+        if not (self._is_leaf() or is_beyond):
             return False
         return self._membership.state(claim.key) == State.ALIVE
 

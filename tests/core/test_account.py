@@ -116,7 +116,7 @@ def test_crash_loop_stays_within_the_reserve(groups, victim):
 def test_node_that_has_stopped_crashing_joins_again():
     fleet = WatchedFleet(LONE_SERVER, faults=keep_crashing("shop-0", 400))
     (shop,) = fleet.members("shop")
-    overspend(fleet, [shop], 0.55)
+    overspend(fleet, [shop], 0.8)
     fleet.run(300)
     assert fleet.parent(shop) is None
     assert fleet.seconds_until(lambda: fleet.parent(shop) is not None, 30) < 30

@@ -75,7 +75,7 @@ def test_agent_that_keeps_crashing_joins_only_as_often_as_the_budget_allows(vict
         site.start("n0")
         site.start("boat", data="20MB/month")
         site.wait(40)
-        overspend(site, 0.11)
+        overspend(site, 0.16)
         site.wait(30)
         joins = 0
         for _ in range(10):
