@@ -41,7 +41,9 @@ class Agent:
             base_pace=lambda _: send_interval(budget, nodes, nodes) if budget else 0,
         )
         account = Account(self.replica, None, Mock(), list, 0)
-        self.node = SimpleNamespace(account=account, replica=self.replica, stores=Mock())
+        self.node = SimpleNamespace(
+            account=account, replica=self.replica, stores=Mock(), detection=None
+        )
 
 
 class Scenario:
