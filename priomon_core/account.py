@@ -310,6 +310,8 @@ class Account:
             return True
         is_own, share = payer == self._replica.key, _choose_share(message)
         is_paid = is_answer and (not is_own or self._is_carrier(payer))  # by the node that asked
+        if isinstance(message, Summary) and message.asks:
+            is_paid = False  # or two nodes could keep answering each other
         if not (is_paid or self._is_free(message, key, payer, now)):
             is_continued = is_answer and now - self._sent_at.get(key, -NEVER) < EXCHANGE_NS
             needed = 1 - share.capacity if is_continued else 1  # half an exchange is useless
@@ -382,6 +384,8 @@ class Account:
         if payer == replica.key:
             interval = max(interval, replica.base_pace(payer) << self.level)
         elif share is not ALERTS:
+            if self._is_on_hold(now):
+                return False
             tokens = 0  # so that a restart earns a peer nothing
             if share not in (PINGS, RELAYS):
                 gain /= replica.roster_size

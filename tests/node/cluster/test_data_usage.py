@@ -40,7 +40,7 @@ class Agent:
             values=SimpleNamespace(identity=None),
             base_pace=lambda _: send_interval(budget, nodes, nodes) if budget else 0,
         )
-        account = Account(self.replica, None, Mock(), list, 0)
+        account = Account(self.replica, None, SimpleNamespace(peer_of={}.get), list, 0)
         self.node = SimpleNamespace(
             account=account, replica=self.replica, stores=Mock(), detection=None
         )
