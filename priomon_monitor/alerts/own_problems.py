@@ -81,7 +81,8 @@ class OwnProblems:
             return Unknown("only a later release knows this problem")
         text = self._status.get(machine, TOPIC).get(name)
         version = self._status.version(machine, TOPIC, name)
-        # Without an entry or a tombstone, there is no version to compare.
+        if not version and machine != self._status.own_name():  # not even a tombstone
+            return Unknown("the machine's report has not arrived")
         evidence = Evidence(series=1, version=version) if version else Evidence()
         if text is None:
             return Clear(Reason.RECOVERED, self._watches[name].recovery, evidence)
