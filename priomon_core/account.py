@@ -38,6 +38,7 @@ from priomon_core.state.messages import (
     Ask,
     Call,
     Claim,
+    Digest,
     Message,
     Push,
     Query,
@@ -47,10 +48,12 @@ from priomon_core.state.messages import (
 from priomon_core.state.peers import Directory, Outbox, Peer
 from priomon_core.state.replica import Replica
 from priomon_core.state.update_log import has_critical_update
+from priomon_core.tree.greetings import is_greeting
 
 TOKEN_BYTES = 100  # a small datagram
 JOINING_NS = 60 * SECOND  # a new process is not rationed for this long after its `Hold`
 JOIN_INTERVALS, JOIN_BURST = 6, 2  # the send intervals that pay for a join, and the joins on credit
+DELIBERATE_BURST = 6  # the credit after a goodbye, as when a user tries out settings
 MIN_HOLD_LEVEL = 2  # a hold delays alarms, so it is the last resort
 MAX_HOLD_LEVEL = 4  # this level's intervals pay for any join
 MIN_STEP_NS = 60 * SECOND  # between two rises of the announced level
@@ -147,6 +150,7 @@ class Account:
         self._sent_at: dict[int, int] = {}
         self._probed_at: dict[int, int] = {}
         self._asked: tuple[Peer, int] = None, -NEVER  # the last message, unless it was a ping
+        self._was_greeted = False  # by that message
 
     # The balance
 
@@ -166,6 +170,8 @@ class Account:
         if level and self.saving_since is None:
             self.saving_since = now
         self.level = level
+        if self.hold.is_saving and level < MIN_HOLD_LEVEL:  # it has a new budget or a new month
+            self.hold = self.hold._replace(is_saving=False)
         if self._detection is not None:
             self._announce(self.choose_announced_level(), self._detection, now)
 
@@ -211,6 +217,7 @@ class Account:
         """Count a message to this node. A saving node pays for the replies that it asks for."""
         replica = self._replica
         self._asked = source, -NEVER if isinstance(message, Call) else now
+        self._was_greeted = isinstance(message, Digest) and is_greeting(message, replica)
         if not replica.has_budget(replica.key):
             return
         share = self._count(message)
@@ -239,15 +246,18 @@ class Account:
         patience = max(hold.patience, seconds * SECOND)
         if self._is_on_hold(now):
             return hold._replace(patience=patience)
-        levels = replica.levels | {replica.key: self.level}
+        only_alerts = self.level and self.list_older_peers() and self._is_carrier(replica.key)
+        levels = replica.levels | {replica.key: 0 if only_alerts else self.level}
         levels = {key: min(n, MAX_HOLD_LEVEL) for key, n in levels.items() if n >= MIN_HOLD_LEVEL}
         if levels:
             price = JOIN_INTERVALS * max(replica.base_pace(key) << n for key, n in levels.items())
             peers = frozenset(map(self._directory.peer_of, levels)) - {None}
             hold = Hold(hold.until, price, 0, peers, replica.key in levels)
-        elif not (hold.price and self._is_joining(now)):  # else it may not have heard of them yet
+        elif only_alerts or not (hold.price and self._is_joining(now)):  # else it may hear of them
             return Hold()
-        until = max(hold.until, self._started_at - JOIN_BURST * hold.price) + hold.price
+        has_left = self._detection is not None and self._detection.membership.has_left
+        burst = DELIBERATE_BURST if has_left else JOIN_BURST
+        until = max(hold.until, self._started_at - burst * hold.price) + hold.price
         return hold._replace(until=until, patience=patience if until > now else 0)
 
     def _is_on_hold(self, now: int) -> bool:
@@ -310,6 +320,7 @@ class Account:
             return True
         is_own, share = payer == self._replica.key, _choose_share(message)
         is_paid = is_answer and (not is_own or self._is_carrier(payer))  # by the node that asked
+        is_paid |= is_answer and self._was_greeted  # a newcomer would ask again in every round
         if isinstance(message, Summary) and message.asks:
             is_paid = False  # or two nodes could keep answering each other
         if not (is_paid or self._is_free(message, key, payer, now)):

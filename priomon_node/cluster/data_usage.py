@@ -1,7 +1,8 @@
 """Tracks an agent's use of its monthly data budget, and of CPU, memory and bandwidth.
 
 The budget covers all datagrams sent and received in a calendar month, including headers, and the
-HTTP requests between agents. The count survives restarts. priomon_core/account.py keeps the limit.
+HTTP requests between agents. The count survives restarts, and starts anew when a machine gets a
+budget. priomon_core/account.py keeps the limit.
 
 When the clock jumps to another month, either the old time or the new time may be wrong. The byte
 count of the old month is therefore kept, and resumes if the clock returns to that month. After a
@@ -46,6 +47,7 @@ class Saved(NamedTuple):
     """The content of data.json. The `hold` counts from the Unix time `saved_at`."""
 
     months: list[Month]
+    had_budget: bool = True
     hold: Hold = Hold()
     saved_at: float = 0.0
 
@@ -56,11 +58,13 @@ def _parse(content: Any) -> Saved:
         month = Month(str(entry["month"]), float(entry["since"]), int(entry["spent_bytes"]))
         _month_bounds(month.month)  # raises ValueError if the name is invalid
         months.append(month)
+    saved = Saved(months, bool(content.get("metered", True)))
     if not (hold := content.get("hold")):
-        return Saved(months)
+        return saved
     peers = frozenset(Address(str(host), int(port)) for host, port in hold["peers"])
     wait, price, patience = map(int, hold["ns"])
-    return Saved(months, Hold(wait, price, patience, peers, bool(hold["saving"])), int(hold["at"]))
+    kept = Hold(wait, price, patience, peers, bool(hold["saving"]))
+    return saved._replace(hold=kept, saved_at=int(hold["at"]))
 
 
 FILE = Stored("data.json", _parse, (unchanged,))
@@ -87,6 +91,7 @@ class DataUsage:
         # The current month, followed by any months that a clock jump interrupted. Add
         # `agent.interface_bytes` to a month's `spent_bytes` to get its total.
         self._months = [Month(_month_name(clock()), clock(), 0)]
+        self._had_budget = bool(budget)  # at the last update
         self._has_warned = False
         self._described: object = None  # see `_describe`
         self.saving: str | None = None
@@ -126,7 +131,7 @@ class DataUsage:
     def restore(self, saved: Saved | None) -> None:
         """Restore the monthly byte counts and the hold that the previous run saved."""
         if saved is not None:
-            self._months = saved.months
+            self._months, self._had_budget = saved.months, saved.had_budget
             passed = round(max(self._clock() - saved.saved_at, 0) * SECOND)
             if saved.hold != Hold():
                 until = self._agent.now_ns() + saved.hold.until - passed
@@ -148,7 +153,8 @@ class DataUsage:
             month._replace(spent_bytes=month.spent_bytes + self._agent.interface_bytes)._asdict()
             for month in self._months
         )
-        content, now = current | {"left": earlier}, self._agent.now_ns()
+        content = current | {"left": earlier, "metered": self._had_budget}
+        now = self._agent.now_ns()
         if (hold := self._agent.node.account.choose_next_hold(now)) != Hold():
             content["hold"] = {
                 "at": int(self._clock()),
@@ -174,7 +180,7 @@ class DataUsage:
         else:
             used = min(self.spent_bytes / self.budget, 1) if self.budget else 0
             start, end = _month_bounds(name)
-            new = Month(name, now - used * (end - start), current.spent_bytes)
+            new = Month(name, now - used * (end - start) / (1 - RESERVE_SHARE), current.spent_bytes)
         has_clock_jumped = last_update is None or not 0 < now - last_update < CLOCK_JUMP_SECONDS
         if not has_clock_jumped:
             self._months = [new]
@@ -186,12 +192,15 @@ class DataUsage:
         """Start a new month if it is due, and settle the account. Call this once a second."""
         now = self._clock()
         self._select_month(now)
-        if not (self.budget or self.saving):
+        if self.budget and not self._had_budget:
+            self._months = [Month(_month_name(now), now, -self._agent.interface_bytes)]
+        self._had_budget = bool(self.budget)
+        account = self._agent.node.account
+        if not (self.budget or self.saving or account.hold.is_saving):
             return
         current = self._months[0]
         start, end = _month_bounds(current.month)
         share = self.budget * (now - current.since) / (end - start)
-        account = self._agent.node.account
         account.settle(self.spent_bytes, share, self.budget, self._agent.now_ns())
         self._describe()
         required = self.required_budget

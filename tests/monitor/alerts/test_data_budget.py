@@ -2,6 +2,7 @@
 
 import pytest
 
+from priomon_core.account import REPAIR
 from priomon_node.client.peers import REQUEST_BYTES
 from tests.monitor.heartbeats.test_service import HeartbeatSite
 from tests.support.app_client import send_request
@@ -85,6 +86,70 @@ def test_agent_that_keeps_crashing_joins_only_as_often_as_the_budget_allows(vict
             joins += site[victim].agent.replica.roster_size == 2
         assert joins <= 3
         site.until(lambda: site[victim].agent.replica.roster_size == 2, 40)
+
+
+@pytest.mark.parametrize("edited", ["n0", "boat"])
+def test_agent_that_its_user_restarts_five_times_joins_each_time(edited):
+    with HeartbeatSite() as site:
+        site.start("n0")
+        site.start("boat", data="20MB/month")
+        site.wait(40)
+        overspend(site, 0.16)
+        for _ in range(5):
+            site.wait(70)
+            site.stop(edited)
+            site.start(edited)
+            site.until(lambda: site["n0"].agent.node.strategy._core_list_neighbours(), 10)
+
+
+def test_saving_machine_answers_a_greeting_even_without_tokens():
+    with HeartbeatSite() as site:
+        site.start("n0")
+        site.start("boat", data="20MB/month")
+        site.wait(40)
+        overspend(site, 0.16)
+        site.wait(70)
+        boat = site["boat"].agent
+        boat.node.account._take(boat.replica.key, REPAIR, 100, -100, boat.now_ns())
+        site.crash("n0")
+        site.start("n0")
+        site.until(lambda: site["n0"].agent.replica.roster_size == 2, 5)
+
+
+def test_machine_that_only_alerts_beside_an_older_agent_is_never_held_back():
+    with HeartbeatSite() as site:
+        site.start("n0", "boat", data="100MB/month")
+        site["n0"].claim_release("0.13.0")
+        overspend(site, 0.95)
+        for _ in range(6):
+            site.wait(15)
+            site.crash("boat")
+            site.start("boat")
+            site.until(lambda: site["boat"].agent.replica.roster_size == 2, 5)
+
+
+def test_servers_that_have_lost_the_report_in_a_power_cut_do_not_resolve_the_alert(site):
+    overspend(site, 0.9)
+    site.wait(120)
+    site.crash("n0", "n1")
+    site.wait(60)
+    site.start("n0", "n1")
+    site.wait(100)
+    assert site.titles == [FIRING]
+
+
+@pytest.mark.parametrize("data", ["1GB/month", "off"])
+def test_larger_budget_ends_the_wait_after_a_crash_loop(site, data):
+    overspend(site, 0.95)
+    for _ in range(6):
+        site.wait(10)
+        site.crash("boat")
+        site.start("boat")
+    site.wait(5)
+    assert site["boat"].agent.replica.roster_size == 1
+    site.stop("boat")
+    site.start("boat", data=data)
+    site.until(lambda: site["boat"].agent.replica.roster_size == 3, 8)
 
 
 def test_requests_of_other_agents_count_but_those_of_a_browser_do_not(site):

@@ -104,6 +104,24 @@ def test_clock_going_back_neither_resets_data_usage_nor_starts_saving(tmp_path: 
     assert Scenario(tmp_path, DAY).live(60, MB).spending.saving
 
 
+def test_boot_in_1970_late_in_the_month_starts_no_saving(tmp_path: Path) -> None:
+    assert not Scenario(tmp_path, JUNE).live(28 * DAY, 8 * MB).spending.saving
+    assert not Scenario(tmp_path, DAY).live().spending.saving
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_bytes_from_before_the_budget_was_set_are_no_debt(tmp_path: Path, restarts: bool) -> None:
+    scenario = Scenario(tmp_path, JUNE, budget=0).live(DAY, 30 * MB)
+    if restarts:
+        scenario = Scenario(tmp_path, JUNE + DAY).live()
+    scenario.spending.set_budget(10 * MB)
+    scenario.spending.update()
+    assert (scenario.spending.spent_bytes, scenario.spending.saving) == (0, None)
+    scenario.agent.interface_bytes += 170_000
+    scenario.spending.update()
+    assert scenario.spending.saving
+
+
 @pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("wrong", [[200], [30], [-200], [-20_000, -200], [200, -200]])
 def test_monthly_data_usage_is_restored_after_a_wrong_clock_is_corrected(

@@ -114,7 +114,8 @@ class Host:
     def claim_release(self, version):
         """Tell the peers that this agent runs another release."""
         metrics = self.agent.metrics
-        about = format_description(metrics, release=THIS_RELEASE._replace(version=version))
+        release = THIS_RELEASE._replace(version=version)
+        about = format_description(metrics, budget=self.agent.identity.budget, release=release)
         self.call(self.agent.set_description, metrics, about)
 
     # Calls
