@@ -201,6 +201,7 @@ def test_reader_says_why_a_value_is_missing():
 def test_new_headline_needs_only_its_entry(monkeypatch):
     entry = CatalogEntry("events", "effort", "", "Events.", headline=HeadlineRule(11, "in all"))
     monkeypatch.setattr(catalog, "COMMON_ENTRIES", (*catalog.COMMON_ENTRIES, entry))
+    monkeypatch.setattr(catalog, "_create_entries", catalog._create_entries.__wrapped__)  # no cache
     result = run(**SMALL)
     new = result._rows.run
     assert ("Effort", "in all") in [row[::2] for row in overview_rows(new)]

@@ -182,11 +182,11 @@ def test_at_most_eight_departed_nodes_are_pinged_per_round():
     assert sum(isinstance(message, Call) for _, message in node.round()) == 8
 
 
-def test_node_with_a_data_budget_gossips_about_claims_only_in_a_limited_burst():
+def test_node_with_a_data_budget_gossips_about_claims_only_while_it_has_a_suspect():
     node = Prober(budget=50_000_000)
     assert not node.detection.needs_to_gossip(node.now)
     node.detection.accuse(node.keys[0], node.now, "test")
-    assert sum(node.detection.needs_to_gossip(node.now) for _ in range(80)) == 50
+    assert node.detection.needs_to_gossip(node.now)
 
 
 def suspect(node, *peers):

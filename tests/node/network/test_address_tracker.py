@@ -28,7 +28,8 @@ class Machine:
         self.loop, self.reports = loop, reports
         self.identity = SimpleNamespace(name="me", address=OWN)
         self.peers = SimpleNamespace(list=list(reports))
-        self.node = SimpleNamespace(detection=None)
+        account = SimpleNamespace(is_held=lambda peer, now: False)
+        self.node = SimpleNamespace(detection=None, account=account)
         self.nat_probes = SimpleNamespace(hinted=False, is_complete=True, answers=[])
         self.probed, self.logged, self.local = [], [], OWN
         self.tracker = AddressTracker(

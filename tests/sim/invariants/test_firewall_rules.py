@@ -25,8 +25,10 @@ def check_chain(**settings):
 
 
 def test_death_behind_a_firewall_is_reported(monkeypatch):
+    # With this start, the nodes probe peers that they have never reached.
+    assert check_chain(start="known").finding is None
     monkeypatch.setattr(Reach, "note_indirect", lambda *_: None)
-    assert check_chain().finding.checker == "BlockedIsNotDead"
+    assert check_chain(start="known").finding.checker == "BlockedIsNotDead"
 
 
 def test_crash_that_splits_the_cluster_excuses_the_verdicts():

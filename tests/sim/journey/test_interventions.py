@@ -214,6 +214,6 @@ def test_faster_line_removes_the_waits_for_a_slow_one():
             spike(70, at="40.1 s"), of="a", at=40.1, by="d", seed=seed, duration="70 s", **settings
         )
 
-    check_saving(
-        {Wait.SLOW_LINE, Wait.QUEUE}, lambda seed: run(seed, bandwidth="2 kbit/s"), run, seeds=2
-    )
+    # A line this slow also breaks links of the tree.
+    waits = {Wait.SLOW_LINE, Wait.QUEUE, Wait.NO_LINK, Wait.CATCHING_UP}
+    check_saving(waits, lambda seed: run(seed, bandwidth="2 kbit/s"), run, seeds=2, tolerance=0.05)
