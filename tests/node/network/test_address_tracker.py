@@ -30,6 +30,7 @@ class Machine:
         self.peers = SimpleNamespace(list=list(reports))
         account = SimpleNamespace(is_held=lambda peer, now: False)
         self.node = SimpleNamespace(detection=None, account=account)
+        self.replica = SimpleNamespace(levels={})
         self.nat_probes = SimpleNamespace(hinted=False, is_complete=True, answers=[])
         self.probed, self.logged, self.local = [], [], OWN
         self.tracker = AddressTracker(
