@@ -12,6 +12,7 @@ from priomon_core.data_budget import MONTH
 from priomon_core.events import Died, Suspected
 from priomon_core.tree.links import IDLE_PULSE_PERIODS
 from tests.combinations.cases import Case
+from tests.combinations.fleets import FleetCase, FleetStory
 from tests.combinations.story import Story, name_nodes
 from tests.support.long_periods import AlarmCluster
 
@@ -265,3 +266,9 @@ def test_alarm_that_a_silent_parent_has_missed_reaches_it_when_it_answers_again(
     case = Case("degrade", "device", "star", 60, False, True, True, False, False, 20)
     outcomes = {outcome.promise: outcome for outcome in Story(case, 42).run()}
     assert not outcomes["return"].is_broken
+
+
+@pytest.mark.parametrize("seed", [8102, 8107])
+def test_metered_leaf_learns_of_a_death_that_its_parent_has_stopped_spreading(seed):
+    case = FleetCase("site", "site", "stall", "tight", "ample", 1, 0, True)
+    assert [str(outcome) for outcome in FleetStory(case, seed).run() if outcome.is_broken] == []
