@@ -292,3 +292,5 @@ def note_idle_faults(
             yield Idle(setting, "has no effect, because it sets no condition")
         elif fault.kind == "leave" and fault.removed and scenario.detection.detector == "none":
             yield Idle(f"{setting}.removed", "has no effect without failure detection")
+        elif isinstance(fault, Churn) and fault.leave and scenario.level == "array":
+            yield str(Idle(f"{setting}.leave", "has no effect, because arrays send no goodbye"))
