@@ -16,6 +16,7 @@ Above level 0, the node is *saving*:
 
 The gate never makes a running node look dead. It passes every answer to a ping, and it passes a
 probe whole or cancels it. It also passes alarms, which tree/allowance.py limits, and jobs' pings.
+Since it may keep the tree split, alarms also take a direct way; see couriers.py.
 
 Peers of a release before 0.14.0 would take a slower pace for a failure. Beside them, a node
 announces nothing. A leaf then rations only itself, and any other node does not save.
@@ -28,6 +29,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from priomon_core.config import NEVER, SECOND
+from priomon_core.couriers import Courier
 from priomon_core.data_budget import MAX_LEVEL, PACKET_OVERHEAD_BYTES, RESERVE_SHARE, level_of
 from priomon_core.failure.detection import FailureDetection
 from priomon_core.purposes import Purpose
@@ -38,6 +40,7 @@ from priomon_core.state.messages import (
     Ask,
     Call,
     Claim,
+    Delta,
     Digest,
     Message,
     Push,
@@ -54,7 +57,7 @@ TOKEN_BYTES = 100  # a small datagram
 JOINING_NS = 60 * SECOND  # a new process is not rationed for this long after its `Hold`
 JOIN_INTERVALS, JOIN_BURST = 6, 2  # the send intervals that pay for a join, and the joins on credit
 DELIBERATE_BURST = 6  # the credit after a goodbye, as when a user tries out settings
-MIN_HOLD_LEVEL = 2  # a hold delays alarms, so it is the last resort
+MIN_HOLD_LEVEL = 2  # a hold is the last resort
 MAX_HOLD_LEVEL = 4  # this level's intervals pay for any join
 MIN_STEP_NS = 60 * SECOND  # between two rises of the announced level
 EXCHANGE_NS = SECOND  # datagrams that follow each other within this time form an exchange
@@ -86,6 +89,7 @@ class Hold(NamedTuple):
 
     Each process that outlasts its hold may join, and extends the next one's by `price` ns. One that
     runs for `patience` ns has outlived those before it. The crash loop seems over, so it may join.
+    An alarm ends the hold too: a courier's, or a change of the indexes of the metrics in `alarms`.
     """
 
     until: int = -NEVER
@@ -93,6 +97,8 @@ class Hold(NamedTuple):
     patience: int = 0
     peers: frozenset[Peer] = frozenset()
     is_saving: bool = False
+    alarms: tuple[int, ...] = ()
+    is_gateway: bool = False
 
 
 def _choose_share(message: Message) -> Share:
@@ -113,7 +119,8 @@ class Account:
     """One node's own account, and its gate for itself and for saving peers. Times are in ns.
 
     `neighbours()` returns the keys of the node's neighbours in the tree. Without `detection`, the
-    node cannot announce a level, and saves as it does beside older peers.
+    node cannot announce a level, and saves as it does beside older peers. `alarms()` returns
+    `Publisher.read_alarms`.
 
     Attributes:
         hold: What the previous process has left; see `choose_next_hold`. The driver sets it.
@@ -131,6 +138,8 @@ class Account:
         directory: Directory,
         neighbours: Callable[[], Sequence[int]],
         now: int,
+        alarms: Callable[[], dict[int, bool]] = dict,
+        courier: Courier | None = None,
     ) -> None:
         self.hold = Hold()
         self.level = 0
@@ -142,7 +151,11 @@ class Account:
         self._replica = replica
         self._directory = directory
         self._neighbours = neighbours
+        self._alarms = alarms
+        self._withheld: dict[Peer, Message] = {}  # the last message to each held address
+        self._courier = courier
         self._started_at = now
+        self._woken_at = NEVER  # when an alarm ended the hold
         self._announced_at = -NEVER
         self._repeat_until = -NEVER
         self._buckets: dict[tuple[int, Share], tuple[float, int]] = {}  # by the node that pays
@@ -216,6 +229,8 @@ class Account:
     def note_received(self, message: Message, source: Peer, now: int) -> None:
         """Count a message to this node. A saving node pays for the replies that it asks for."""
         replica = self._replica
+        if self._courier is not None:
+            self._courier.unanswered.pop(source, None)
         self._asked = source, -NEVER if isinstance(message, Call) else now
         self._was_greeted = isinstance(message, Digest) and is_greeting(message, replica)
         if not replica.has_budget(replica.key):
@@ -239,6 +254,17 @@ class Account:
             return False
         return self._directory.key_at(peer) is None
 
+    def ignores(self, message: Message, source: Peer, now: int) -> bool:
+        """Return whether to drop a received message. Only a courier sends a delta unasked."""
+        if isinstance(message, Delta) and self.is_held(source, now):
+            self._woken_at = now
+        return self.is_held(source, now)
+
+    def _list_alarms(self) -> tuple[int, ...]:
+        """Return the metrics in alarm. Those without a value yet count as in the last process."""
+        states = dict.fromkeys(self.hold.alarms, True) | self._alarms()
+        return tuple(sorted(index for index, is_alarm in states.items() if is_alarm))
+
     def choose_next_hold(self, now: int) -> Hold:
         """Return the `hold` for the next process, in case this one ends now."""
         replica, hold = self._replica, self.hold
@@ -252,30 +278,41 @@ class Account:
         if levels:
             price = JOIN_INTERVALS * max(replica.base_pace(key) << n for key, n in levels.items())
             peers = frozenset(map(self._directory.peer_of, levels)) - {None}
-            hold = Hold(hold.until, price, 0, peers, replica.key in levels)
+            is_saving = replica.key in levels
+            is_gateway = is_saving and self._courier is not None and self._courier.is_gateway
+            hold = Hold(hold.until, price, 0, peers, is_saving, (), is_gateway)
         elif only_alerts or not (hold.price and self._is_joining(now)):  # else it may hear of them
             return Hold()
         has_left = self._detection is not None and self._detection.membership.has_left
         burst = DELIBERATE_BURST if has_left else JOIN_BURST
         until = max(hold.until, self._started_at - burst * hold.price) + hold.price
-        return hold._replace(until=until, patience=patience if until > now else 0)
+        patience = patience if until > now else 0
+        return hold._replace(until=until, patience=patience, alarms=self._list_alarms())
 
     def _is_on_hold(self, now: int) -> bool:
-        return now < min(self.hold.until, self._started_at + self.hold.patience)
+        return now < min(self.hold.until, self._started_at + self.hold.patience, self._woken_at)
 
     def _is_joining(self, now: int) -> bool:
         wait = min(max(self.hold.until - self._started_at, 0), self.hold.patience)
-        return 0 <= now - self._started_at - wait < JOINING_NS
+        return 0 <= now - min(self._started_at + wait, self._woken_at) < JOINING_NS
 
     # The gate
 
     def ration(self, outbox: Outbox, now: int) -> None:
         """Remove the messages from `outbox` that a saving node cannot pay for."""
         replica = self._replica
+        if self._is_on_hold(now) and self._list_alarms() != self.hold.alarms:
+            self._woken_at = now
         if is_on_hold := self._is_on_hold(now):
+            self._withheld |= {peer: each for peer, each in outbox if self.is_held(peer, now)}
             outbox[:] = [each for each in outbox if not self.is_held(each[0], now)]
+        elif now >= self._woken_at:  # the next attempt to join may be a round away
+            outbox += self._withheld.items()
+            self._withheld.clear()
         if (is_on_hold or self.level or replica.levels) and not self._is_joining(now):
             outbox[:] = [each for each in outbox if self._admit(*each, now)]
+        if self._courier is not None and not is_on_hold:
+            outbox += self._courier.collect(self.level > 0, self.hold.is_gateway, now)
         if not replica.has_budget(replica.key):
             return
         if self._detection is not None and (
@@ -309,10 +346,6 @@ class Account:
         """Return whether to send a message."""
         detection, key = self._detection, self._directory.key_at(peer) or 0
         is_answer = self._asked[0] == peer and now - self._asked[1] < EXCHANGE_NS
-        if detection is not None and not is_answer and detection.budgets.is_asleep(key):
-            if now - detection.direct.get(key, -NEVER) < self._replica.pace(self._replica.key):
-                detection.detector.heard(key, now)  # its next call is not overdue
-            return False
         if isinstance(message, Call) and detection is not None:
             return self._admit_call(message, key, detection, now)
         payer = self._find_payer(key, now)

@@ -10,8 +10,7 @@ it receives nothing until it sends something itself. So these rules apply:
   of the cluster to judge, so it sends its own verdicts only as questions (liveness.py).
 - A metered leaf probes a node itself if its polls keep bringing a question in place of a verdict.
 - A metered leaf pays for every probe of it, so a probe asks few helpers.
-- Nodes leave the suspects beyond a saving gateway to the other side. Behind NAT, they are dormant
-  while their relay saves.
+- Nodes leave the suspects beyond a saving gateway to the other side.
 - After an outage, it is the metered node that restores the contact. Others ping it only rarely.
 """
 
@@ -63,7 +62,6 @@ class BudgetRules:
         self._relays = relays
         self._reach = reach
         self._directory = directory
-        self._sleep = self._sleep_until = 0  # see `note_round`
         self._random = random
         self._period = period
         self._held: dict[int, tuple[Claim, int]] = {}  # see `hold_question`
@@ -107,21 +105,6 @@ class BudgetRules:
             relays = self._reach.list_route(self._directory.peer_of(key))
         return next((relay for relay in relays if relay in self._replica.levels), None)
 
-    def is_asleep(self, key: int) -> bool:
-        """Return whether this node is a saving relay, and a node's NAT mapping has expired."""
-        return (
-            self._replica.key in self._replica.levels
-            and self.find_saving_relay(key) == self._replica.key
-        )
-
-    def note_round(self, now: int) -> None:
-        """Note how rarely the nodes behind NAT call a saving relay. They hear late of a change."""
-        replica = self._replica
-        relays = self._relays.list_metered_relays() if replica.levels else []
-        sleep = max([replica.pace(key) for key in relays if key in replica.levels], default=0)
-        if sleep >= self._sleep or now >= self._sleep_until:
-            self._sleep, self._sleep_until = sleep, now + 2 * sleep
-
     # Accusations
 
     def can_judge(self, key: int) -> bool:
@@ -142,13 +125,10 @@ class BudgetRules:
 
     def time_to_reach(self, key: int) -> int:
         """Return how long a running node may be unable to receive, or 0 if it is not dormant."""
-        replica, home = self._replica, self._directory.home
-        is_housemate = key != replica.key and home(key) == home(replica.key)
-        sleep = 0 if is_housemate else self._sleep
-        interval = max(replica.pace(key), sleep)
+        interval = self._replica.pace(key)
         if not interval or not self._relays.is_behind_nat(key):
             return 0
-        if sleep or key in replica.levels:
+        if key in self._replica.levels:
             interval *= 2  # its retries are rationed, and the news of a new level may get lost
         return min(max(interval, IDLE_PERIODS * self._period) * 5 // 4, MAX_SILENCE_NS)
 

@@ -63,7 +63,8 @@ def _parse(content: Any) -> Saved:
         return saved
     peers = frozenset(Address(str(host), int(port)) for host, port in hold["peers"])
     wait, price, patience = map(int, hold["ns"])
-    kept = Hold(wait, price, patience, peers, bool(hold["saving"]))
+    alarms, is_gateway = tuple(hold.get("alarms", ())), bool(hold.get("gateway"))
+    kept = Hold(wait, price, patience, peers, bool(hold["saving"]), alarms, is_gateway)
     return saved._replace(hold=kept, saved_at=int(hold["at"]))
 
 
@@ -161,6 +162,8 @@ class DataUsage:
                 "ns": [hold.until - now, hold.price, hold.patience],
                 "peers": sorted(hold.peers),
                 "saving": hold.is_saving,
+                "alarms": hold.alarms,
+                "gateway": hold.is_gateway,
             }
         return content
 

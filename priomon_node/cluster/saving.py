@@ -36,5 +36,7 @@ def describe_saving(node: GossipNode, budget: int) -> str:
             f"{format_duration(usual * 2**level)} instead of {format_duration(usual)}."
         )
         if replica.key in node.detection.relays.list_metered_relays():
-            sentences.append("Machines behind NAT get alarms and notice crashes about as late.")
+            sentences.append(
+                "It can exceed the budget to keep alarms flowing to machines behind NAT."
+            )
     return " ".join(sentences)

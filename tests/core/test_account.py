@@ -7,6 +7,8 @@ from priomon_core.shared.registry import ALERT_STORES, PING_STORE
 from tests.support.watched_fleet import WatchedFleet, group, shops, site
 
 DAY_BYTES = 20_000_000 // 31
+MEMORY = 1  # the metric's index
+KEEPALIVE_RATE = 0.7  # of one node behind NAT, relative to the budget
 
 
 def overspend(fleet, nodes, days):
@@ -84,11 +86,12 @@ SITE = {
     "far": group(3, reaches=["shop", "far"]),
 }
 BEHIND_NAT = {"shop": group(1, "20 MB"), "far": group(5, nat="each")}
+ONE_BEHIND_NAT = {"shop": group(1, "20 MB"), "far": group(1, nat="each")}
 LONE_SERVER = {"office": group(1), "shop": group(1, "20 MB")}
 
 
-def keep_crashing(node, seconds):
-    times = range(200, seconds, 15)
+def keep_crashing(node, seconds, every=15):
+    times = range(200, seconds, every)
     return [{"kind": "crash", "at": at, "nodes": node, "back_after": 5} for at in times]
 
 
@@ -98,7 +101,7 @@ def keep_crashing(node, seconds):
     [
         (SITE, "office-0"),
         (SITE, "far-0"),
-        (BEHIND_NAT, "far-0"),
+        (ONE_BEHIND_NAT, "far-0"),
         (LONE_SERVER, "office-0"),
         (LONE_SERVER, "shop-0"),
     ],
@@ -128,8 +131,8 @@ def test_relay_for_nat_starts_and_stops_saving_without_a_false_death():
     shop = fleet.members("shop")
     overspend(fleet, shop, 0.9)
     fleet.run(900)
-    assert fleet.measure_spending(shop, 1500) < 1
-    overspend(fleet, shop, -0.9)  # the nodes behind NAT hear of that only when they next call
+    assert fleet.measure_spending(shop, 1500) < 5 * KEEPALIVE_RATE + 0.5
+    overspend(fleet, shop, -1.1)
     fleet.run(1500)
     assert fleet.take_deaths() == set()
 
@@ -156,3 +159,48 @@ def test_gateway_that_saves_from_the_start_joins_its_sites(seed):
     fleet.run(1200)
     assert fleet.driver.nodes[fleet.members("gateway")[0]].account.balance > 0
     assert fleet.take_deaths() == set()
+
+
+def time_alarm(fleet, origin, value, observers):
+    """Move a node's memory across its threshold, and return the seconds until others know."""
+    driver, slot = fleet.driver, fleet.driver.slots[origin]
+    driver.workload.spikes_of(origin).set_value(MEMORY, value, driver.now)
+    driver.nodes[origin].sample(driver.workload.sample(origin, driver.now), driver.now)
+    driver.flush(origin)
+    version = driver.versions[slot, slot]
+    slots = [driver.slots[node] for node in observers]
+    return fleet.seconds_until(lambda: min(driver.versions[slots, slot]) >= version, 30)
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize(
+    ("groups", "victim", "origin"),
+    [
+        (BEHIND_NAT, "far-0", "shop-0"),
+        (BEHIND_NAT, "far-0", "far-1"),
+        (SITE, "far-0", "office-1"),
+        (SITE, "far-0", "shop-0"),
+        (SITE, "far-0", "far-0"),
+        (SITE, "shop-0", "office-1"),
+        (SITE, "shop-0", "shop-0"),
+        (LONE_SERVER, "shop-0", "shop-0"),
+        (LONE_SERVER, "office-0", "shop-0"),
+    ],
+)
+def test_saving_beside_a_crash_loop_delays_no_alarm(groups, victim, origin):
+    fleet = WatchedFleet(
+        groups,
+        61,
+        faults=keep_crashing(victim, 2400, 120),
+        metrics={"memory": {"alarm": 80}},
+        workload={"kind": "synthetic", "memory": {"model": "constant", "value": 50}},
+    )
+    overspend(fleet, fleet.members("shop"), 0.93)
+    observers = set(fleet.awake())
+    if groups is BEHIND_NAT:  # nothing reaches a process there that has not sent yet
+        observers -= set(fleet.members(victim))
+    for number in range(6):
+        fleet.run(730 + 240 * number - fleet.driver.now / SECOND)  # 45 s after a restart
+        value = 50 if number % 2 else 95
+        assert time_alarm(fleet, *fleet.members(origin), value, observers) <= 3
+    assert fleet.take_deaths() <= set(fleet.members(victim))

@@ -165,3 +165,29 @@ def test_requests_of_other_agents_count_but_those_of_a_browser_do_not(site):
 
     assert measure(site["n0"].agent.identity.address.host) == REQUEST_BYTES
     assert measure("192.0.2.77") < 0
+
+
+@pytest.mark.parametrize(("victim", "origin"), [("n0", "n0"), ("n0", "boat"), ("boat", "boat")])
+def test_new_alarm_ends_the_hold_of_a_crashing_agent(victim, origin, tmp_path):
+    (file := tmp_path / "queue").write_text("5")
+    metrics = {"queue": {"unit": "jobs", "bound": 5, "alarm": 100, "file": str(file)}}
+    settings = {"n0": {}, "boat": {"data": "20MB/month"}}
+    settings[origin]["metrics"] = metrics
+
+    def restart_until_held():
+        for _ in range(8):
+            site.crash(victim)
+            site.start(victim)
+            site.wait(10)
+        assert site[victim].agent.replica.roster_size == 1
+
+    with HeartbeatSite() as site:
+        for name in settings:
+            site.start(name, **settings[name])
+        site.wait(40)
+        overspend(site, 0.16)
+        site.wait(30)
+        restart_until_held()
+        file.write_text("500")
+        site.until(lambda: site[victim].agent.replica.roster_size == 2, 12)
+        restart_until_held()  # the same alarm does not end each hold

@@ -1,0 +1,126 @@
+"""Sends alarms past the tree while a node saves data, because the gate slows the tree's repair.
+
+An alarm's origin sends its record to the saving gateways. So do its neighbours, since a new process
+may not know those yet. A saving node sends it on to the peers that it has heard last, which no
+firewall hides. From there, the tree takes over. Each record costs a token of an `Allowance`. The
+origin adds a ping, and repeats both a few times if the peer does not answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from priomon_core.config import SECOND, GossipSettings
+from priomon_core.failure.detection import FailureDetection
+from priomon_core.repair import Scuttlebutt
+from priomon_core.state.messages import Ask, Call, Digest
+from priomon_core.state.peers import Directory, Outbox, Peer
+from priomon_core.state.table import zero_row
+from priomon_core.tree.allowance import Allowance
+
+LEAF_COPIES, GATEWAY_COPIES = 2, 8  # a gateway must reach all of its sides
+REPEATS_NS = (2 * SECOND, 7 * SECOND, 15 * SECOND)  # after the first attempt
+FRESH_NS = 2 * SECOND  # a node that is joining hears its peers within this time
+
+
+class Courier:
+    """One node's direct alarms. `neighbours()` lists its tree neighbours. Times are in ns.
+
+    Attributes:
+        is_gateway: Whether this node is a gateway, or has been one while it saves.
+        unanswered: For each peer, its key and the times at which to repeat this node's alarm.
+    """
+
+    def __init__(
+        self,
+        detection: FailureDetection,
+        directory: Directory,
+        neighbours: Callable[[], Sequence[int]],
+        settings: GossipSettings,
+    ) -> None:
+        self.is_gateway = False
+        self.unanswered: dict[Peer, tuple[int, list[int]]] = {}
+        self._detection = detection
+        self._replica = detection.replica
+        self._directory = directory
+        self._neighbours = neighbours
+        self._repair = Scuttlebutt(self._replica, settings)
+        self._allowance = Allowance(0)
+        self._gateways: dict[Peer, int] = {}
+        self._crossings: dict[int, int] = {}  # the version of each origin's last alarm
+        self._fresh: dict[int, tuple[int, int, set[Peer]]] = {}  # the one before, time, recipients
+        self._news: object = None
+
+    def collect(self, is_saving: bool, was_gateway: bool, now: int) -> Outbox:
+        """Return the messages that are due. `was_gateway` is about the previous process."""
+        replica, outbox = self._replica, self._repair.outbox
+        outbox.clear()
+        news = replica.useful, replica.versions[replica.own], replica.levels, replica.gateways
+        if news != self._news:
+            self._news = news
+            self._update_gateways(is_saving, was_gateway)
+            self._find_alarms(was_gateway, now)
+        for origin, (base, at, recipients) in list(self._fresh.items()):
+            if now - at > FRESH_NS:
+                del self._fresh[origin]
+                continue
+            for peer, key in self._choose_peers(origin, is_saving).items():
+                if key != origin and peer not in recipients and len(recipients) < GATEWAY_COPIES:
+                    recipients.add(peer)
+                    self._send(origin, base, peer, key, now)
+                    if origin == replica.key:
+                        self.unanswered[peer] = key, [now + wait for wait in REPEATS_NS]
+        for peer, (key, times) in list(self.unanswered.items()):
+            if now >= times[0]:
+                self._send(replica.key, 0, peer, key, now)
+                del times[0]
+                if not times:
+                    del self.unanswered[peer]
+        return outbox
+
+    def _update_gateways(self, is_saving: bool, was_gateway: bool) -> None:
+        """Remember the gateways while they save. A split tree or a crash makes their role lapse."""
+        replica, departed = self._replica, self._detection.membership.departed
+        self.is_gateway &= is_saving
+        self.is_gateway |= was_gateway or replica.key in replica.gateways
+        for peer, key in list(self._gateways.items()):
+            is_running = self._directory.key_at(peer) == key and key not in departed
+            if is_running and key not in replica.levels:
+                del self._gateways[peer]
+        for key in (replica.gateways & replica.levels.keys()) - {replica.key}:
+            if (peer := self._directory.peer_of(key)) is not None:
+                self._gateways[peer] = key
+
+    def _find_alarms(self, was_gateway: bool, now: int) -> None:
+        replica, values, before = self._replica, self._replica.values, self._crossings
+        slots = range(len(values.keys)) if self.is_gateway or self._gateways else [replica.own]
+        versions = ((slot, replica.versions[slot]) for slot in slots)
+        self._crossings = {values.keys[s]: values.last_crossing(s, v) for s, v in versions if v}
+        has_watched = was_gateway or len(before) > 1  # otherwise the others' alarms are old
+        for origin, version in self._crossings.items():
+            if version > before.get(origin, 0) and (has_watched or origin == replica.key):
+                self._fresh[origin] = before.get(origin, 0), now, set()
+
+    def _choose_peers(self, origin: int, is_saving: bool) -> dict[Peer, int]:
+        """Return the addresses and keys of the nodes that get an origin's alarm from this one."""
+        replica = self._replica
+        peers = self._gateways if origin == replica.key or origin in self._neighbours() else {}
+        if not (is_saving and (self.is_gateway or origin == replica.key)):
+            return peers
+        heard = self._detection.direct
+        keys = [key for key in heard if replica.known(key) is not None]
+        keys = sorted((key for key in keys if not replica.is_spared(key)), key=heard.__getitem__)
+        count = GATEWAY_COPIES if self.is_gateway else LEAF_COPIES
+        return peers | {self._directory.peer_of(key): key for key in keys[-count:]}
+
+    def _send(self, origin: int, base: int, peer: Peer, key: int, now: int) -> None:
+        """Send an origin's whole record, as if the peer had said that it lacks it."""
+        replica, allowance = self._replica, self._allowance
+        if peer is None or (slot := replica.known(origin)) is None:
+            return
+        allowance.interval = max(replica.base_pace(replica.key), replica.base_pace(key), SECOND)
+        if allowance.take_for([(slot, base, replica.versions[slot])], replica.values, now):
+            key = self._directory.key_at(peer) or key
+            self._repair.receive(Digest(key, slot, 1, zero_row(1), None, 0), peer, now)
+            if origin == replica.key:
+                self._repair.outbox.append((peer, Call(replica.key, Ask.PING)))
