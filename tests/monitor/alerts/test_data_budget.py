@@ -175,10 +175,10 @@ def test_new_alarm_ends_the_hold_of_a_crashing_agent(victim, origin, tmp_path):
     settings[origin]["metrics"] = metrics
 
     def restart_until_held():
-        for _ in range(8):
+        for seconds in (10, 10, 10, 10, 50, 15):  # a long life makes the next hold long
             site.crash(victim)
             site.start(victim)
-            site.wait(10)
+            site.wait(seconds)
         assert site[victim].agent.replica.roster_size == 1
 
     with HeartbeatSite() as site:
