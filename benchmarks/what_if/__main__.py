@@ -2,7 +2,7 @@
 
 The step `record` exports a cluster of twelve agents into FOLDER, and `predict` writes all
 predictions there. Only then can `bound` and `size` measure the changed clusters. Without STEPS, all
-four run. This needs root and /dev/net/tun; results/live.md describes the method.
+four run. A prediction is the mean of five seeds. This needs root and /dev/net/tun.
 """
 
 import json
