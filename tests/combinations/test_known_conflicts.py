@@ -272,3 +272,9 @@ def test_alarm_that_a_silent_parent_has_missed_reaches_it_when_it_answers_again(
 def test_metered_leaf_learns_of_a_death_that_its_parent_has_stopped_spreading(seed):
     case = FleetCase("site", "site", "stall", "tight", "ample", 1, 0, True)
     assert [str(outcome) for outcome in FleetStory(case, seed).run() if outcome.is_broken] == []
+
+
+@pytest.mark.parametrize("seed", [8101, 8102])
+def test_saving_node_finds_the_second_hub_and_survives_the_first(seed):
+    case = Case("partition", "device", "hubs", 60, True, True, False, False, False)
+    assert [str(outcome) for outcome in Story(case, seed).run() if outcome.is_broken] == []
