@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import networkx as nx
 
+from priomon_core.data_budget import RESERVE_SHARE
 from priomon_core.events import Died
 from tests.combinations.story import ALARM_SECONDS, PATIENCE, Outcome, name_nodes
 from tests.support.long_periods import HIGH, LOW, AlarmCluster
@@ -19,7 +20,7 @@ SERVERS, DEVICES = range(20), range(20, 30)
 NODES = [*SERVERS, *DEVICES]
 CPU = 0  # the metric's index
 CROSSINGS_PER_SECOND = 12
-MAX_DEVICE_BYTES = 50_000  # for the whole storm: a sixth of a day's budget
+MAX_DEVICE_BYTES = 10**7 * RESERVE_SHARE  # the reserve of a budget of 10 MB
 POLL_SECONDS = 300  # longer than a device's send interval
 
 
