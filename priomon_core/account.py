@@ -88,13 +88,13 @@ class Hold(NamedTuple):
     """Keeps a new process from `peers` until a time, or from all if it `is_saving` itself.
 
     Each process that outlasts its hold may join, and extends the next one's by `price` ns. One that
-    runs for `patience` ns has outlived those before it. The crash loop seems over, so it may join.
+    runs for `timeout` ns has outlived those before it. The crash loop seems over, so it may join.
     An alarm ends the hold too: a courier's, or a change of the indexes of the metrics in `alarms`.
     """
 
     until: int = -NEVER
     price: int = 0
-    patience: int = 0
+    timeout: int = 0
     peers: frozenset[Peer] = frozenset()
     is_saving: bool = False
     alarms: tuple[int, ...] = ()
@@ -269,9 +269,9 @@ class Account:
         """Return the `hold` for the next process, in case this one ends now."""
         replica, hold = self._replica, self.hold
         seconds = 1 << ((now - self._started_at) * 3 // 2 // SECOND).bit_length()  # rarely changes
-        patience = max(hold.patience, seconds * SECOND)
+        timeout = max(hold.timeout, seconds * SECOND)
         if self._is_on_hold(now):
-            return hold._replace(patience=patience)
+            return hold._replace(timeout=timeout)
         only_alerts = self.level and self.list_older_peers() and self._is_carrier(replica.key)
         levels = replica.levels | {replica.key: 0 if only_alerts else self.level}
         levels = {key: min(n, MAX_HOLD_LEVEL) for key, n in levels.items() if n >= MIN_HOLD_LEVEL}
@@ -286,14 +286,14 @@ class Account:
         has_left = self._detection is not None and self._detection.membership.has_left
         burst = DELIBERATE_BURST if has_left else JOIN_BURST
         until = max(hold.until, self._started_at - burst * hold.price) + hold.price
-        patience = patience if until > now else 0
-        return hold._replace(until=until, patience=patience, alarms=self._list_alarms())
+        timeout = timeout if until > now else 0
+        return hold._replace(until=until, timeout=timeout, alarms=self._list_alarms())
 
     def _is_on_hold(self, now: int) -> bool:
-        return now < min(self.hold.until, self._started_at + self.hold.patience, self._woken_at)
+        return now < min(self.hold.until, self._started_at + self.hold.timeout, self._woken_at)
 
     def _is_joining(self, now: int) -> bool:
-        wait = min(max(self.hold.until - self._started_at, 0), self.hold.patience)
+        wait = min(max(self.hold.until - self._started_at, 0), self.hold.timeout)
         return 0 <= now - min(self._started_at + wait, self._woken_at) < JOINING_NS
 
     # The gate

@@ -62,9 +62,9 @@ def _parse(content: Any) -> Saved:
     if not (hold := content.get("hold")):
         return saved
     peers = frozenset(Address(str(host), int(port)) for host, port in hold["peers"])
-    wait, price, patience = map(int, hold["ns"])
+    wait, price, timeout = map(int, hold["ns"])
     alarms, is_gateway = tuple(hold.get("alarms", ())), bool(hold.get("gateway"))
-    kept = Hold(wait, price, patience, peers, bool(hold["saving"]), alarms, is_gateway)
+    kept = Hold(wait, price, timeout, peers, bool(hold["saving"]), alarms, is_gateway)
     return saved._replace(hold=kept, saved_at=int(hold["at"]))
 
 
@@ -159,7 +159,7 @@ class DataUsage:
         if (hold := self._agent.node.account.choose_next_hold(now)) != Hold():
             content["hold"] = {
                 "at": int(self._clock()),
-                "ns": [hold.until - now, hold.price, hold.patience],
+                "ns": [hold.until - now, hold.price, hold.timeout],
                 "peers": sorted(hold.peers),
                 "saving": hold.is_saving,
                 "alarms": hold.alarms,
