@@ -401,7 +401,7 @@ class Account:
         payer = self._find_payer(key, now) or self._find_payer(target, now)
         if payer is None:
             return True
-        if is_request and detection.reach.is_untested(self._directory.peer_of(key)):
+        if is_request and detection.reach.is_on_trial(self._directory.peer_of(key)):
             return True  # a withheld test would count as a firewall
         is_in_doubt = detection.reach.is_in_doubt(peer := self._directory.peer_of(target))
         is_relayed = payer not in (target, self._replica.key)

@@ -13,6 +13,7 @@ from priomon_core.events import Died, Suspected
 from priomon_core.tree.links import IDLE_PULSE_PERIODS
 from tests.combinations.cases import Case
 from tests.combinations.fleets import FleetCase, FleetStory
+from tests.combinations.storms import Storm, StormCase
 from tests.combinations.story import Story, name_nodes
 from tests.support.long_periods import AlarmCluster
 
@@ -278,3 +279,21 @@ def test_metered_leaf_learns_of_a_death_that_its_parent_has_stopped_spreading(se
 def test_saving_node_finds_the_second_hub_and_survives_the_first(seed):
     case = Case("partition", "device", "hubs", 60, True, True, False, False, False)
     assert [str(outcome) for outcome in Story(case, seed).run() if outcome.is_broken] == []
+
+
+@pytest.mark.verify
+def test_device_that_keeps_sending_alarms_leaves_its_dead_parent():
+    case = StormCase("crash", "all", 10, True, False, True)
+    assert [str(outcome) for outcome in Storm(case, 52).run() if outcome.is_broken] == []
+
+
+@pytest.mark.verify
+def test_saving_node_takes_no_stalling_hub_for_a_firewall():
+    case = Case("starve", "server", "star", 60, True, True, False, True, False)
+    assert [str(outcome) for outcome in Story(case, 52).run() if outcome.is_broken] == []
+
+
+@pytest.mark.verify
+def test_unanswered_repairs_do_not_postpone_the_probe_of_a_silent_device():
+    case = Case("leave", "server", "star", 1, True, True, False, False, True, 20)
+    assert [str(outcome) for outcome in Story(case, 53).run() if outcome.is_broken] == []

@@ -59,18 +59,19 @@ class MeteredSender(Sender):
         if link.key in self._strategy.departed or silence > LINK_TIMEOUT_PERIODS * link.interval:
             return False
         ack_timeout = min(self._neighbours.period, MAX_ACK_TIMEOUT_NS)
-        is_unacked = link.acked < link.must_ack and now - link.sent_at >= ack_timeout
+        is_unacked = link.acked < link.must_ack and now - link.asked_at >= ack_timeout
         is_silent = 2 * min(silence, now - link.probed_at) > 3 * link.interval
-        has_work = not link.is_open() or link.needs_sync() or is_unacked or is_silent
-        if not has_work or not link.backoff.try_now(self._max_pause(link, is_unacked), now):
-            return True
-        is_unanswered = is_unacked and link.received_at <= link.sent_at
-        if link.needs_sync():
-            self._neighbours.repair.compare(link.peer, forced=True)
-        if not link.is_open():
-            self.begin(link, now)
-        elif is_unacked:
-            self.retransmit(link, link.acked, link.sent, now)
+        is_unanswered = False
+        has_work = not link.is_open() or link.needs_sync() or is_unacked
+        if has_work and link.backoff.try_now(self._max_pause(link, is_unacked), now):
+            is_unanswered = is_unacked and link.received_at <= link.asked_at
+            if link.needs_sync():
+                self._neighbours.repair.compare(link.peer, forced=True)
+            if not link.is_open():
+                self.begin(link, now)
+            elif is_unacked:
+                link.asked_at = now
+                self.retransmit(link, link.acked, link.sent, now)
         # A leaf behind NAT receives nothing between its polls, so only a missing poll counts.
         if is_silent or (is_unanswered and self._neighbours.intervals.is_tight):
             self._strategy.silent.append(link.key)
@@ -139,6 +140,8 @@ class MeteredSender(Sender):
             link.allowance.urgent_push = last.number
         # A push with only new origins needs no ack, because its loss can wait for the next push.
         if neighbours.intervals.is_leaf or (is_urgent and not _only_introduces(last)):
+            if link.acked >= link.must_ack:  # further alarms must not postpone the timeout
+                link.asked_at = now
             link.must_ack = last.number
             last.asks = True
 
