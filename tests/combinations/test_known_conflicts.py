@@ -251,6 +251,9 @@ def test_node_behind_nat_learns_of_a_death_that_it_has_missed_in_a_partition():
         (Case("restart", "server", "hub", 60, False, True, False, False, False), 22702),
         (Case("leave", "server", "hub", 60, False, True, False, False, False, 20), 20500),
         (Case("leave", "server", "star", 60, True, True, False, False, False, 3), 24602),
+        # The neighbours have only a question, and reach the dead node through a relay.
+        (Case("mute", "device", "chain", 1, False, False, True, False, False), 52),
+        (Case("mute", "device", "chain", 1, False, False, True, False, False, 3), 71),
         # A question must reach a running node that the asker does not talk to.
         (Case("deaf", "device", "chain", 60, False, True, False, True, False, 20), 51),
         (Case("partition", "server", "ring", 60, True, False, True, True, False, 20), 42),
