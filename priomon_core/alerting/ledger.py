@@ -47,6 +47,11 @@ def _stamp(entry: Entry, now: int) -> Stamp:
     return Stamp(entry.counter, entry.writer, now - entry.age * SECOND)
 
 
+def receipt_key(incident: str, channel: str) -> str:
+    """Return the key of a channel's receipt for an incident."""
+    return f"{RECEIPT}{incident}\t{channel}"
+
+
 def _incident_of(key: str) -> str:
     """Return the incident in the key of an episode or a receipt, or "" for any other key."""
     if key.startswith(RECEIPT):
@@ -134,7 +139,7 @@ class Ledger:
     def _receipts(self, incident: str) -> dict[str, tuple[Receipt, Stamp]]:
         """Return an incident's receipts, by channel or, for an old record, by scope."""
         now, receipts = self._now, {}
-        for entry in self.store.find(f"{RECEIPT}{incident}\t", now):
+        for entry in self.store.find(receipt_key(incident, ""), now):
             if receipt := Receipt.from_text(entry.text):
                 receipts[entry.key.rpartition("\t")[2]] = receipt, _stamp(entry, now)
         for key in sorted(self._old_keys.get(incident, ())):
@@ -231,7 +236,7 @@ class Ledger:
         for incident, receipt in receipts.items():
             # Even an open receipt expires, so that a removed channel leaves nothing behind.
             life = MAX_LIFE_SECONDS if receipt.is_firing else MAX_INCIDENT_DOWNTIME_SECONDS
-            changes.append(Change(f"{RECEIPT}{incident}\t{channel}", receipt.to_text(), life))
+            changes.append(Change(receipt_key(incident, channel), receipt.to_text(), life))
         self.store.write(changes, now)
         self.refresh(now)
 

@@ -13,6 +13,7 @@ from priomon_core.alerting.outages import Outages
 from priomon_core.alerting.receipts import Kind, Receipt
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
+from priomon_core.shared.replication import Replicator
 from tests.support import notifying_cluster
 from tests.support.core_cluster import seeds
 from tests.support.notifying_cluster import settled
@@ -275,3 +276,16 @@ def test_cut_off_from_before_the_isolation_does_not_speak_for_it(monkeypatch) ->
     assert own.outbox._is_second_cut_off(item, now)
     own.outbox._freshness.isolated_since = now
     assert not own.outbox._is_second_cut_off(item, now)
+
+
+@pytest.mark.parametrize("count", [1, 70])  # more than one datagram can ask for
+def test_node_that_has_missed_the_receipts_asks_for_them(monkeypatch, count) -> None:
+    inbox = settled(5, loss=0)
+    monkeypatch.setattr(Replicator, "_compare_if_due", lambda *_: None)
+    incidents = {f"disk{number:03}_is_nearly_full n1": True for number in range(count)}
+    inbox.rules = lambda name: incidents
+    inbox.run(20)
+    assert len(inbox.changes) == count
+    inbox.cluster.members["n3"].node.stores.incidents.clear()
+    inbox.run(60)
+    assert len(inbox.changes) == count

@@ -204,3 +204,12 @@ def test_node_answers_comparisons_again_after_a_tick():
     assert not all(node.receive(ranges=question) for _ in range(1000))
     node.stores.replicator.tick(node.now)
     assert node.receive(ranges=question)
+
+
+def test_question_is_answered_by_a_peer_that_has_the_key_and_stored_by_none():
+    asker, peer = Node(), Node()
+    asker.stores.replicator.ask(asker.stores.config, ["rule a"], asker.now)
+    question = {"entries": asker.sent()[0][1].entries, "push": True, "urgent": True}
+    assert peer.receive(**question) == [] and not peer.stores.config
+    peer.receive(entries=entry())
+    assert [sync.entries for _, sync in peer.receive(**question)] == [entry()]
