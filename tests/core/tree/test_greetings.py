@@ -125,10 +125,25 @@ def test_newcomers_whose_replies_were_late_or_lost_are_introduced_to_each_other(
     assert all(seed.log[0][2].row[slot - seed.log[0][2].start] for slot in slots)
 
 
-def test_node_that_knows_only_its_seed_keeps_greeting_and_asks_it_for_no_repair():
+def test_node_that_knows_only_its_seed_greets_for_some_rounds_before_it_asks_for_a_link():
     node = LoneTree(1)
-    assert len(node.times_of(0, "comparison", 5)) == len(node.times_of(0, "offer", 5)) == 5
-    assert not node.last(0, "offer").forced
+    assert node.times_of(0, "offer", 4) == [3, 4]
+
+
+def test_two_nodes_that_greet_each_other_ask_for_a_link_in_the_next_round():
+    node = LoneTree(1)
+    list_introduced(node, 0)
+    assert node.times_of(0, "offer", 1)
+
+
+def test_probe_in_a_crowd_gets_an_ack_but_no_second_answer():
+    seed = start_crowd()
+    row = zero_row(len(seed.replica.versions))
+    greeting = Digest(seed.keys[2], 0, len(row), row, None, DIGEST_HEADER_BYTES + 6)
+    greeting.probe = True
+    seed.log.clear()
+    seed.receive(2, greeting)
+    assert not any(isinstance(each, Delta) and each.introductions for _, _, each in seed.log)
 
 
 def test_newcomer_is_introduced_to_those_at_a_similar_distance():

@@ -46,11 +46,8 @@ def test_site_that_joins_at_once_opens_few_links_across_its_line(seed):
     assert fmean(node.replica.roster_size for node in driver.nodes) > 57
 
 
-FALSE_DEATH = pytest.mark.xfail(strict=True, reason="an open fault: one seed in twelve has a death")
-
-
 @pytest.mark.verify
-@pytest.mark.parametrize("seed", [pytest.param(1, marks=FALSE_DEATH), 2, 3, 4])
+@pytest.mark.parametrize("seed", [1, 2, 3, 4])
 def test_mass_join_on_slow_lines_kills_nobody(seed):
     result = run(
         seed,
@@ -62,7 +59,7 @@ def test_mass_join_on_slow_lines_kills_nobody(seed):
     )
     assert result.summary["detection"]["accused"]["death"] == 0
     assert result.summary["convergence_seconds"] <= 8.5
-    assert headline(result, "join time") <= 20
+    assert headline(result, "join time") <= 13
 
 
 @pytest.mark.verify
