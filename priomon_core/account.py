@@ -2,8 +2,8 @@
 
 A metered node has a *balance*: its budget prorated to now, plus a reserve of one day, minus all
 bytes that it has sent and received. The reserve is borrowed from the month. While half of it is
-left, nothing here has any effect. Each time the balance halves, the node's *level* rises by one.
-Above level 0, the node is *saving*:
+left, nothing here has any effect. Each time the balance above a last `MARGIN` halves, the node's
+*level* rises by one. Above level 0, the node is *saving*:
 
 - It announces the level, which doubles its send interval each time. The level is part of its
   incarnation, so it spreads like a refutation, and each suspicion names the interval to wait for.
@@ -16,7 +16,8 @@ Above level 0, the node is *saving*:
 
 The gate never makes a running node look dead. It passes every answer to a ping, and it passes a
 probe whole or cancels it. It also passes alarms, which tree/allowance.py limits, and jobs' pings.
-Since it may keep the tree split, alarms also take a direct way; see couriers.py.
+Nothing but a relay's probe goes to a node behind NAT that waits for its next keepalive (relays.py).
+Since the gate may keep the tree split, alarms also take a direct way; see couriers.py.
 
 Peers of a release before 0.14.0 would take a slower pace for a failure. Beside them, a node
 announces nothing. A leaf then rations only itself, and any other node does not save.
@@ -53,17 +54,20 @@ from priomon_core.state.replica import Replica
 from priomon_core.state.update_log import has_critical_update
 from priomon_core.tree.greetings import is_greeting
 
+SAVING_BELOW, RECOVERED_ABOVE = 1 / 2, 3 / 4  # of the reserve
+MARGIN = 1 / 8  # of the reserve, for alarms and joins at the highest level
 TOKEN_BYTES = 100  # a small datagram
 JOINING_NS = 60 * SECOND  # a new process is not rationed for this long after its `Hold`
 JOIN_INTERVALS, JOIN_BURST = 6, 2  # the send intervals that pay for a join, and the joins on credit
 DELIBERATE_BURST = 6  # the credit after a goodbye, as when a user tries out settings
 MIN_HOLD_LEVEL = 2  # a hold is the last resort
-MAX_HOLD_LEVEL = 4  # this level's intervals pay for any join
+MAX_HOLD_LEVEL = 5  # this level's intervals pay for any join, besides a relay's keepalives
 MIN_STEP_NS = 60 * SECOND  # between two rises of the announced level
 EXCHANGE_NS = SECOND  # datagrams that follow each other within this time form an exchange
 PROBE_UNITS = 12  # a probe lasts at most this many suspicion units, unless its line is slow
 MAX_PACE_NS = 6 * 3600 * SECOND  # peers wait at most a day for a node behind NAT
 REPEAT_INTERVALS = 4  # for this long after a node has stopped saving, its messages say so
+MAX_WAITING = 16  # messages of the shared state for each client that cannot receive
 MAX_CLAIMED_BYTES = 1000  # a larger message may have no room for another claim
 
 
@@ -153,6 +157,7 @@ class Account:
         self._neighbours = neighbours
         self._alarms = alarms
         self._withheld: dict[Peer, Message] = {}  # the last message to each held address
+        self._waiting: dict[int, list[Message]] = {}  # for a client's next keepalive
         self._courier = courier
         self._started_at = now
         self._woken_at = NEVER  # when an alarm ended the hold
@@ -162,7 +167,7 @@ class Account:
         self._pushed_at: dict[int, int] = {}  # the last free push to each neighbour
         self._sent_at: dict[int, int] = {}
         self._probed_at: dict[int, int] = {}
-        self._asked: tuple[Peer, int] = None, -NEVER  # the last message, unless it was a ping
+        self._asked: tuple[Peer, int] = None, -NEVER  # the last message, unless it was routine
         self._was_greeted = False  # by that message
 
     # The balance
@@ -172,9 +177,10 @@ class Account:
         reserve = budget * RESERVE_SHARE
         balance = self.balance = reserve + share * (1 - RESERVE_SHARE) - spent
         level = self.level if budget else 0
-        while budget and level < MAX_LEVEL and balance < reserve / 2 ** (level + 1):
+        spare = (balance - reserve * MARGIN) / max(reserve, 1)
+        while budget and level < MAX_LEVEL and spare < (SAVING_BELOW - MARGIN) / 2**level:
             level += 1
-        while level and balance > 1.5 * reserve / 2**level:
+        while level and spare > (RECOVERED_ABOVE - MARGIN) / 2 ** (level - 1):
             level -= 1
         if not level if self.level else balance > self.opening_balance:
             self.opening_balance = balance
@@ -231,7 +237,8 @@ class Account:
         replica = self._replica
         if self._courier is not None:
             self._courier.unanswered.pop(source, None)
-        self._asked = source, -NEVER if isinstance(message, Call) else now
+        is_routine = isinstance(message, Call) and replica.known(message.sender) is not None
+        self._asked = source, -NEVER if is_routine else now  # a gateway must get to know a stranger
         self._was_greeted = isinstance(message, Digest) and is_greeting(message, replica)
         if not replica.has_budget(replica.key):
             return
@@ -308,7 +315,11 @@ class Account:
             outbox[:] = [each for each in outbox if not self.is_held(each[0], now)]
         elif now >= self._woken_at:  # the next attempt to join may be a round away
             outbox += self._withheld.items()
+            if self._detection is not None:  # a stranger's ping makes each side introduce itself
+                outbox += [(peer, Call(replica.key, Ask.PING)) for peer in self._withheld]
             self._withheld.clear()
+        if self._waiting and (key := self._directory.key_at(self._asked[0])):
+            outbox += [(self._asked[0], message) for message in self._waiting.pop(key, [])]
         if (is_on_hold or self.level or replica.levels) and not self._is_joining(now):
             outbox[:] = [each for each in outbox if self._admit(*each, now)]
         if self._courier is not None and not is_on_hold:
@@ -346,6 +357,12 @@ class Account:
         """Return whether to send a message."""
         detection, key = self._detection, self._directory.key_at(peer) or 0
         is_answer = self._asked[0] == peer and now - self._asked[1] < EXCHANGE_NS
+        is_ping = isinstance(message, Call) and message.kind == Ask.PING
+        if detection is not None and detection.budgets.is_asleep(key):
+            if self.level and isinstance(message, Sync) and message.urgent:  # it is never repeated
+                self._waiting[key] = [*self._waiting.get(key, []), message][-MAX_WAITING:]
+            if not (self.level and is_ping):
+                return False
         if isinstance(message, Call) and detection is not None:
             return self._admit_call(message, key, detection, now)
         payer = self._find_payer(key, now)
@@ -413,6 +430,10 @@ class Account:
             return True  # it must hear of that, or a new firewall must become known
         _, helped_at = detection.indirect.get(target, (0, -NEVER))
         heard_at = max(detection.direct.get(target, -NEVER), helped_at)
+        is_punctual = now - heard_at < detection.budgets.sleep * 5 // 4  # with its keepalives
+        if is_punctual and detection.budgets.is_asleep(target):
+            detection.detector.heard(target, now)
+            return False
         began_at = self._probed_at.get(target, -NEVER)
         if began_at > max(heard_at, now - PROBE_UNITS * detection.membership.period):
             return True
@@ -447,6 +468,7 @@ class Account:
         """Drop what is kept about former nodes, so that restarts of peers cost no memory."""
         known = self._replica.known
         self._buckets = {k: v for k, v in self._buckets.items() if known(k[0]) is not None}
+        self._waiting = {k: v for k, v in self._waiting.items() if known(k) is not None}
         for times in (self._pushed_at, self._sent_at, self._probed_at):
             for key in [key for key in times if key and known(key) is None]:
                 del times[key]

@@ -54,6 +54,7 @@ class Courier:
     def collect(self, is_saving: bool, was_gateway: bool, now: int) -> Outbox:
         """Return the messages that are due. `was_gateway` is about the previous process."""
         replica, outbox = self._replica, self._repair.outbox
+        budgets = self._detection.budgets
         outbox.clear()
         news = replica.useful, replica.versions[replica.own], replica.levels, replica.gateways
         if news != self._news:
@@ -61,11 +62,12 @@ class Courier:
             self._update_gateways(is_saving, was_gateway)
             self._find_alarms(was_gateway, now)
         for origin, (base, at, recipients) in list(self._fresh.items()):
-            if now - at > FRESH_NS:
+            if now - at > FRESH_NS + 2 * budgets.sleep:
                 del self._fresh[origin]
                 continue
             for peer, key in self._choose_peers(origin, is_saving).items():
-                if key != origin and peer not in recipients and len(recipients) < GATEWAY_COPIES:
+                is_due = key != origin and peer not in recipients and not budgets.is_asleep(key)
+                if is_due and len(recipients) < GATEWAY_COPIES:
                     recipients.add(peer)
                     self._send(origin, base, peer, key, now)
                     if origin == replica.key:

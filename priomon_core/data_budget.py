@@ -28,7 +28,9 @@ MAX_INTERVAL_NS = 100 * MONTH  # so that multiples of an interval fit in 64 bits
 METERED_LINKS = 3
 EMPTY_PUSH_BYTES = 30
 UPDATE_BYTES = 12  # a typical update of one node
+KEEPALIVE_BYTES = 16
 ROUTINE_SHARE = 0.6
+KEEPALIVE_SHARE = 0.5  # of the budget of a saving relay, whose routine traffic is at least halved
 RESERVE_SHARE = 1 / 31  # one day of the budget may be spent in advance; see account.py
 MAX_LEVEL = 7
 _LEVEL_STEP, _LEVELS = 1024, MAX_LEVEL + 1
@@ -49,6 +51,12 @@ def send_interval(budget: int, nodes: int, metered: int) -> int:
 def call_interval(budget: int) -> int:
     """Return the time in ns between the pings of a node that is cut off."""
     return send_interval(budget, 1, 0) // CALLS_PER_INTERVAL  # with one idle link
+
+
+def keepalive_interval(budget: int, clients: int) -> int:
+    """Return how often, in ns, a saving relay can afford to hear from each client behind NAT."""
+    cost = clients * (PACKET_OVERHEAD_BYTES + KEEPALIVE_BYTES) / KEEPALIVE_SHARE
+    return min(round(MONTH * cost / budget), MAX_INTERVAL_NS)
 
 
 def budget_for(pace: int, nodes: int, metered: int) -> int:

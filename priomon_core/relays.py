@@ -7,7 +7,8 @@ choose the same relays, nothing has to be announced, and when a relay dies the n
 place.
 
 A node behind NAT pings its relays often enough to keep the mappings open. A node with a data budget
-cannot afford that, and is reachable only after it has sent something.
+cannot afford that, and is reachable only after it has sent something. The same holds for the
+clients of a relay that saves data: at 14 MB a month for each, it may be unable to pay for them.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from __future__ import annotations
 from bisect import bisect_right
 
 from priomon_core.config import NEVER, SECOND
+from priomon_core.data_budget import keepalive_interval
 from priomon_core.state.peers import Directory as Directory
 from priomon_core.state.peers import Peer
 from priomon_core.state.replica import Replica
@@ -98,13 +100,22 @@ class Relays:
             return []
         due = []
         for relay in self.relays_of(own):
-            sent_at = previous.get(relay, -KEEPALIVE_INTERVAL_NS)
-            if now - sent_at >= KEEPALIVE_INTERVAL_NS:
+            interval = max(KEEPALIVE_INTERVAL_NS, self.choose_sleep(relay))
+            sent_at = previous.get(relay, -interval)
+            if now - sent_at >= interval:
                 due.append(relay)
                 sent_at = now
             self._keepalive_sent[relay] = sent_at
-            self.deadline = min(self.deadline, sent_at + KEEPALIVE_INTERVAL_NS)
+            self.deadline = min(self.deadline, sent_at + interval)
         return due
+
+    def choose_sleep(self, relay: int) -> int:
+        """Return the time between a client's keepalives to a saving relay, or 0 for any other."""
+        replica = self._replica
+        if relay not in replica.levels or (slot := replica.known(relay)) is None:
+            return 0
+        clients = replica.roster_size - replica.metered  # or one of them would be the relay
+        return max(KEEPALIVE_INTERVAL_NS, keepalive_interval(replica.values.budget[slot], clients))
 
     def relays_of(self, key: int) -> list[int]:
         """Return the keys of a node's relays."""

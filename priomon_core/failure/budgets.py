@@ -10,7 +10,8 @@ it receives nothing until it sends something itself. So these rules apply:
   of the cluster to judge, so it sends its own verdicts only as questions (liveness.py).
 - A metered leaf probes a node itself if its polls keep bringing a question in place of a verdict.
 - A metered leaf pays for every probe of it, so a probe asks few helpers.
-- Nodes leave the suspects beyond a saving gateway to the other side.
+- Nodes leave the suspects beyond a saving gateway to the other side. Behind NAT, they are dormant
+  between their keepalives while their relay saves.
 - After an outage, it is the metered node that restores the contact. Others ping it only rarely.
 """
 
@@ -38,6 +39,7 @@ MAX_SILENCE_NS = 24 * 3600 * SECOND  # caps the waits for a node with a tiny dat
 IDLE_PERIODS = 5  # even with a large budget, a node in an idle tree may send only this often
 MAX_CALLS = 8  # at once, when the node's line has returned
 MAX_REPEATED = 8  # departures in reply to one digest on a metered link
+MISSED_KEEPALIVES = 3  # the chances of a suspect behind a saving relay to hear of the suspicion
 RECONNECT_INTERVALS = 4  # send intervals between other pings to a departed node
 
 
@@ -45,6 +47,9 @@ class BudgetRules:
     """Decides which pings and accusations the data budgets allow. All times are in ns.
 
     `peers()` returns the keys of the nodes that this one may gossip with.
+
+    Attributes:
+        sleep: The time between the keepalives to a saving relay, or 0 if no relay saves.
     """
 
     def __init__(
@@ -57,6 +62,7 @@ class BudgetRules:
         period: int,
         peers: Callable[[], Iterable[int | None]] = list,
     ) -> None:
+        self.sleep = self._sleep_until = 0
         self._membership = membership
         self._replica = membership.replica
         self._relays = relays
@@ -105,6 +111,20 @@ class BudgetRules:
             relays = self._reach.list_route(self._directory.peer_of(key))
         return next((relay for relay in relays if relay in self._replica.levels), None)
 
+    def note_round(self, now: int) -> None:
+        """Update `sleep`. It falls only after a while, because the clients hear late of that."""
+        relays = self._relays.list_metered_relays() if self._replica.levels else []
+        sleep = max(map(self._relays.choose_sleep, relays), default=0)
+        if sleep >= self.sleep or now >= self._sleep_until:
+            self.sleep, self._sleep_until = sleep, now + 2 * MISSED_KEEPALIVES * sleep
+
+    def is_asleep(self, key: int) -> bool:
+        """Return whether a node behind NAT may be out of reach until its next keepalive."""
+        return self._relays.needs_relay(key) and self._choose_sleep(key) > 0
+
+    def _choose_sleep(self, key: int) -> int:
+        return min(map(self._relays.choose_sleep, self._relays.relays_of(key)), default=0)
+
     # Accusations
 
     def can_judge(self, key: int) -> bool:
@@ -125,10 +145,14 @@ class BudgetRules:
 
     def time_to_reach(self, key: int) -> int:
         """Return how long a running node may be unable to receive, or 0 if it is not dormant."""
-        interval = self._replica.pace(key)
+        replica, home = self._replica, self._directory.home
+        interval = replica.pace(key)
+        is_housemate = key != replica.key and home(key) == home(replica.key)
+        if not (interval or is_housemate) and (self.sleep or replica.levels):
+            interval = MISSED_KEEPALIVES * max(self.sleep, self._choose_sleep(key))
         if not interval or not self._relays.is_behind_nat(key):
             return 0
-        if key in self._replica.levels:
+        if key in replica.levels:
             interval *= 2  # its retries are rationed, and the news of a new level may get lost
         return min(max(interval, IDLE_PERIODS * self._period) * 5 // 4, MAX_SILENCE_NS)
 
@@ -230,7 +254,8 @@ class BudgetRules:
     def may_call(self, now: int) -> bool:
         """Return whether this node may test its line with another ping, and if so, count that."""
         replica = self._replica
-        if now - self._called_at < call_interval(replica.values.budget[replica.own]):
+        level = replica.levels.get(replica.key, 0)  # at a high one, a suspicion lasts for hours
+        if now - self._called_at < call_interval(replica.values.budget[replica.own]) << level // 2:
             return False
         self._called_at = now
         return True

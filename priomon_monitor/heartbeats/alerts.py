@@ -101,7 +101,10 @@ class HeartbeatAlerts:
             if status.due_in_seconds is None:
                 return Unknown("the job's pings have not arrived")
             return Clear(Reason.RECOVERED, Statement(heartbeat.name, "is no longer late"))
-        if self._service.may_lack_pings() and incident.key not in view.active:
+        if (
+            self._service.may_lack_pings(-status.late_in_seconds)
+            and incident.key not in view.active
+        ):
             return Unknown("another machine may have a newer ping")
         if not view.has_majority and not self._service.was_pinged_on_this_side(heartbeat):
             return Unknown("the job reports to a machine that this one cannot reach")

@@ -255,8 +255,11 @@ class HeartbeatService:
         run = pings.failed_run
         return describe_failure(heartbeat, pings, self.outputs.get(run.output_id) if run else None)
 
-    def may_lack_pings(self) -> bool:
+    def may_lack_pings(self, late_seconds: float) -> bool:
         """Return whether newer pings may be on a booting machine, or withheld to save data."""
+        detection = self._agent.detection  # they wait at a saving relay for a keepalive or two
+        if detection is not None and late_seconds * SECOND < 2 * detection.budgets.sleep:
+            return True
         if self._agent.identity.budget and self._agent.node.account.may_lack_entries:
             return True
         return self._freshness.awaits_member(self._agent.now_ns())

@@ -25,7 +25,7 @@ class JobStatus(NamedTuple):
     due_in_seconds: float | None = None  # negative if overdue; None if unknown or paused
     lateness: str = ""  # why the job is late, such as "last ran 26 h ago"
     failure: str = ""  # how the latest run failed, such as "failed with exit code 3"
-    late_in_seconds: float = inf  # how long until a job without a problem is late
+    late_in_seconds: float = inf  # negative for a job that is late
     due_at: float = 0.0  # in Unix seconds, for a job that is late
 
 
@@ -57,15 +57,16 @@ def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus
         activity = "has never reported"
     late_seconds = max(-due_in, running or 0) - heartbeat.grace_seconds
     lateness = activity if late_seconds > 0 else ""
+    times = -late_seconds, due_at
 
     if pings.has_failed and pings.end_age is not None:
         failure = "failed" if pings.outcome == FAILURE else f"failed with exit code {pings.outcome}"
         reason = f"the last run {failure}"
         first = first_failure(pings.runs)
         since = max(pings.end_age, 0 if first is None else first.age)
-        return JobStatus("down", reason, since, due_in, lateness, failure, due_at=due_at)
+        return JobStatus("down", reason, since, due_in, lateness, failure, *times)
     if lateness:
-        return JobStatus("down", f"late, {lateness}", late_seconds, due_in, lateness, due_at=due_at)
+        return JobStatus("down", f"late, {lateness}", late_seconds, due_in, lateness, "", *times)
     if running is not None:
         activity = f"started {_ago(running)}"
     elif pings.end_age is None:

@@ -6,6 +6,7 @@ from priomon_core.config import SECOND
 from priomon_core.data_budget import RESERVE_SHARE
 from priomon_core.formatting import format_duration, format_names
 from priomon_core.node import GossipNode
+from priomon_core.relays import NAT_TIMEOUT_NS
 
 CRASH_INTERVALS = 3  # a crash is noticed within about this many send intervals
 MIN_TROUBLES = 5  # restarts and refutations, from which on a peer counts as the cause
@@ -35,8 +36,7 @@ def describe_saving(node: GossipNode, budget: int) -> str:
             f"It saves data, so its values are older, and its crash is noticed within about "
             f"{format_duration(usual * 2**level)} instead of {format_duration(usual)}."
         )
-        if replica.key in node.detection.relays.list_metered_relays():
-            sentences.append(
-                "It can exceed the budget to keep alarms flowing to machines behind NAT."
-            )
+        if (sleep := node.detection.budgets.sleep) > NAT_TIMEOUT_NS:
+            delay = format_duration(sleep / SECOND)
+            sentences.append(f"Alarms reach the machines behind NAT up to {delay} later.")
     return " ".join(sentences)

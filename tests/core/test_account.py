@@ -1,14 +1,19 @@
 """A node that overspends its data budget saves, and nobody takes it for dead."""
 
+from unittest.mock import Mock
+
 import pytest
 
+from priomon_core.account import REPAIR
 from priomon_core.config import SECOND
+from priomon_core.events import Suspected
 from priomon_core.shared.registry import ALERT_STORES, PING_STORE
+from priomon_core.state.messages import Call, Delta
 from tests.support.watched_fleet import WatchedFleet, group, shops, site
 
 DAY_BYTES = 20_000_000 // 31
 MEMORY = 1  # the metric's index
-KEEPALIVE_RATE = 0.7  # of one node behind NAT, relative to the budget
+KEEPALIVE_SECONDS = 117  # in which half of the budget pays for five keepalives
 
 
 def overspend(fleet, nodes, days):
@@ -33,11 +38,11 @@ def test_leaf_slows_down_only_while_it_saves(nat):
     fleet = WatchedFleet(shops("20 MB", nat=nat))
     leaves = fleet.members("leaf")
     (usual, *_) = list_paces(fleet, leaves[0])
-    overspend(fleet, leaves, 0.8)
+    overspend(fleet, leaves, 0.72)
     fleet.run(600)
     assert list_paces(fleet, leaves[0]) == 3 * [pytest.approx(4 * usual, abs=2)]
     assert fleet.measure_spending(leaves, 600) < 0.5
-    overspend(fleet, leaves, -0.8)
+    overspend(fleet, leaves, -0.72)
     fleet.run(200)
     assert list_paces(fleet, leaves[0]) == 3 * [usual]
     assert fleet.take_deaths() == set()
@@ -88,6 +93,10 @@ SITE = {
 BEHIND_NAT = {"shop": group(1, "20 MB"), "far": group(5, nat="each")}
 ONE_BEHIND_NAT = {"shop": group(1, "20 MB"), "far": group(1, nat="each")}
 LONE_SERVER = {"office": group(1), "shop": group(1, "20 MB")}
+MEMORY_ALARM = {
+    "metrics": {"memory": {"alarm": 80}},
+    "workload": {"kind": "synthetic", "memory": {"model": "constant", "value": 50}},
+}
 
 
 def keep_crashing(node, seconds, every=15):
@@ -101,7 +110,7 @@ def keep_crashing(node, seconds, every=15):
     [
         (SITE, "office-0"),
         (SITE, "far-0"),
-        (ONE_BEHIND_NAT, "far-0"),
+        (BEHIND_NAT, "far-0"),
         (LONE_SERVER, "office-0"),
         (LONE_SERVER, "shop-0"),
     ],
@@ -131,20 +140,21 @@ def test_relay_for_nat_starts_and_stops_saving_without_a_false_death():
     shop = fleet.members("shop")
     overspend(fleet, shop, 0.9)
     fleet.run(900)
-    assert fleet.measure_spending(shop, 1500) < 5 * KEEPALIVE_RATE + 0.5
+    assert fleet.measure_spending(shop, 1500) < 1
     overspend(fleet, shop, -1.1)
     fleet.run(1500)
     assert fleet.take_deaths() == set()
 
 
 @pytest.mark.parametrize("number", [0, 1])
-def test_saving_relay_notices_a_crash_behind_nat_within_five_intervals(number):
+def test_saving_relay_notices_a_crash_behind_nat(number):
     fleet = WatchedFleet(BEHIND_NAT)
     (shop,), victim = fleet.members("shop"), fleet.members("far")[number]
     overspend(fleet, [shop], 0.55)
     fleet.run(600)
     fleet.driver.stop(victim)
-    limit = 5 * fleet.driver.nodes[shop].replica.pace(fleet.key(shop)) // SECOND
+    pace = fleet.driver.nodes[shop].replica.pace(fleet.key(shop)) / SECOND
+    limit = round(1.5 * pace + 3.75 * KEEPALIVE_SECONDS + pace)  # silence, suspicion, and a poll
     assert fleet.time_verdict(victim, limit) < limit
     assert fleet.take_deaths() == {victim}
 
@@ -161,7 +171,7 @@ def test_gateway_that_saves_from_the_start_joins_its_sites(seed):
     assert fleet.take_deaths() == set()
 
 
-def time_alarm(fleet, origin, value, observers):
+def time_alarm(fleet, origin, value, observers, most=30):
     """Move a node's memory across its threshold, and return the seconds until others know."""
     driver, slot = fleet.driver, fleet.driver.slots[origin]
     driver.workload.spikes_of(origin).set_value(MEMORY, value, driver.now)
@@ -169,14 +179,13 @@ def time_alarm(fleet, origin, value, observers):
     driver.flush(origin)
     version = driver.versions[slot, slot]
     slots = [driver.slots[node] for node in observers]
-    return fleet.seconds_until(lambda: min(driver.versions[slots, slot]) >= version, 30)
+    return fleet.seconds_until(lambda: min(driver.versions[slots, slot]) >= version, most)
 
 
 @pytest.mark.verify
 @pytest.mark.parametrize(
     ("groups", "victim", "origin"),
     [
-        (BEHIND_NAT, "far-0", "shop-0"),
         (BEHIND_NAT, "far-0", "far-1"),
         (SITE, "far-0", "office-1"),
         (SITE, "far-0", "shop-0"),
@@ -188,19 +197,55 @@ def time_alarm(fleet, origin, value, observers):
     ],
 )
 def test_saving_beside_a_crash_loop_delays_no_alarm(groups, victim, origin):
-    fleet = WatchedFleet(
-        groups,
-        61,
-        faults=keep_crashing(victim, 2400, 120),
-        metrics={"memory": {"alarm": 80}},
-        workload={"kind": "synthetic", "memory": {"model": "constant", "value": 50}},
-    )
+    fleet = WatchedFleet(groups, 61, faults=keep_crashing(victim, 2400, 120), **MEMORY_ALARM)
     overspend(fleet, fleet.members("shop"), 0.93)
-    observers = set(fleet.awake())
-    if groups is BEHIND_NAT:  # nothing reaches a process there that has not sent yet
-        observers -= set(fleet.members(victim))
+    observers = fleet.members("shop") if groups is BEHIND_NAT else fleet.awake()
     for number in range(6):
         fleet.run(730 + 240 * number - fleet.driver.now / SECOND)  # 45 s after a restart
         value = 50 if number % 2 else 95
         assert time_alarm(fleet, *fleet.members(origin), value, observers) <= 3
     assert fleet.take_deaths() <= set(fleet.members(victim))
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("origin", ["shop-0", "far-0"])
+@pytest.mark.parametrize(
+    ("groups", "limit"), [(ONE_BEHIND_NAT, 3), (BEHIND_NAT, KEEPALIVE_SECONDS)]
+)
+def test_alarms_and_pings_pass_a_saving_relay_with_the_next_keepalive(groups, limit, origin):
+    fleet = WatchedFleet(groups, **MEMORY_ALARM)
+    driver, (origin,) = fleet.driver, fleet.members(origin)
+    overspend(fleet, fleet.members("shop"), 0.9)
+    fleet.run(300)
+    stores = [node.stores.pings for node in driver.nodes]
+    for number, value in enumerate([95, 50, 95]):
+        fleet.run(130)
+        assert time_alarm(fleet, origin, value, fleet.awake(), limit + 1) <= limit
+        stores[origin].put({f"end {number}": "ok"}, driver.now, None)
+        driver.flush(origin)
+        fleet.run(limit)
+        assert all(store.get(f"end {number}", driver.now) for store in stores)
+
+
+def test_gateway_that_an_alarm_wakes_calls_both_sides():
+    fleet = WatchedFleet(SITE, faults=keep_crashing("shop-0", 800, 120), **MEMORY_ALARM)
+    (shop,) = fleet.members("shop")
+    overspend(fleet, [shop], 0.93)
+    fleet.run(640)
+    gateway = fleet.driver.nodes[shop]
+    gateway.account.ignores(Mock(Delta), *fleet.members("far-1"), fleet.driver.now)
+    gateway.ration(fleet.driver.now)
+    called = {peer for peer, message in gateway.outbox if isinstance(message, Call)}
+    assert called == set(fleet.awake()) - {shop}  # an offer alone may lead to no introduction
+
+
+def test_saving_gateway_gets_to_know_a_newcomer_without_tokens():
+    fleet = WatchedFleet(SITE)
+    (shop,), driver = fleet.members("shop"), fleet.driver
+    overspend(fleet, [shop], 0.9)
+    fleet.run(300)
+    driver.nodes[shop].account._take(fleet.key(shop), REPAIR, 100, -100, driver.now)
+    fleet.restart(fleet.members("far-0"))
+    driver.take_membership_events()
+    fleet.run(100)
+    assert not any(isinstance(event, Suspected) for *_, event in driver.take_membership_events())

@@ -3,6 +3,7 @@
 import pytest
 
 from priomon_core.account import REPAIR
+from priomon_core.config import SECOND
 from priomon_node.client.peers import REQUEST_BYTES
 from tests.monitor.heartbeats.test_service import HeartbeatSite
 from tests.support.app_client import send_request
@@ -70,6 +71,17 @@ def test_saving_makes_no_punctual_job_late(site, node):
     assert site.titles == [FIRING]
 
 
+def test_job_is_not_late_while_its_ping_may_wait_at_a_saving_relay():
+    with HeartbeatSite() as site:
+        site.start("n0")
+        site["n0"].agent.detection.budgets.sleep = 100 * SECOND
+        site.add(every="10s", grace="5s")
+        site.ping()
+        site.wait(200)
+        assert site.titles == []
+        site.until(lambda: site.titles, 100)
+
+
 @pytest.mark.parametrize("victim", ["n0", "boat"])
 def test_agent_that_keeps_crashing_joins_only_as_often_as_the_budget_allows(victim):
     with HeartbeatSite() as site:
@@ -94,7 +106,7 @@ def test_agent_that_its_user_restarts_five_times_joins_each_time(edited):
         site.start("n0")
         site.start("boat", data="20MB/month")
         site.wait(40)
-        overspend(site, 0.16)
+        overspend(site, 0.14)
         for _ in range(5):
             site.wait(70)
             site.stop(edited)

@@ -163,7 +163,7 @@ def test_damaged_file_only_resets_the_data_usage_counter(tmp_path: Path, text: s
 
 @pytest.mark.parametrize(
     ("days", "spent", "level"),
-    [(0, 0.15, 0), (0, 0.17, 1), (10, 3.38, 0), (10, 3.48, 2), (10, 3.6, 7), (29.99, 9.99, 5)],
+    [(0, 0.15, 0), (0, 0.17, 1), (10, 3.38, 0), (10, 3.46, 2), (10, 3.6, 7), (29.99, 9.99, 7)],
 )
 def test_agent_saves_once_half_of_the_reserve_is_gone(
     tmp_path: Path, days: float, spent: float, level: int
