@@ -3,6 +3,7 @@
     IDLE     -> WAITING   there is something to send
     WAITING  -> CLAIMED   it is this node's turn, and no other node has the lease
     CLAIMED  -> WAITING   another node has claimed it too, and its entry has won
+    CLAIMED  -> CLAIMED   its entry has lost, but that node may send before it learns of that
     CLAIMED  -> SENDING   after `SETTLE_TIME_NS`, by which time both would know the winner
     any      -> IDLE      the attempt has ended, or there is nothing to send
 
@@ -53,14 +54,16 @@ class SendLease:
         """Claim the lease after waiting for `delay`, and return whether the node may send."""
         if self.yield_to_holder(now):
             return False
-        is_own = self._node.stores.leases.get(self._key, now) is not None
+        leases = self._node.stores.leases
+        is_own = leases.get(self._key, now) is not None
         if self.state is LeaseState.IDLE:
             self._enter(LeaseState.WAITING, now)
-        if self.state is LeaseState.CLAIMED and is_own:
+        if self.state is LeaseState.CLAIMED and is_own and self._key not in leases.contested:
             if now - self._since >= SETTLE_TIME_NS:
                 self.renew(now)  # for the nodes that have missed the claim
                 self._enter(LeaseState.SENDING, now)
         elif is_own or now - self._since >= delay:
+            leases.contested.discard(self._key)
             self.renew(now)
             self._enter(LeaseState.CLAIMED, now)
         return self.state is LeaseState.SENDING

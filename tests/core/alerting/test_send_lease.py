@@ -1,0 +1,17 @@
+"""A node sends once its claim on the lease has settled."""
+
+import pytest
+
+from priomon_core.alerting.send_lease import SendLease
+from priomon_core.config import SECOND
+from tests.support.core_cluster import CoreCluster
+
+
+@pytest.mark.parametrize(("has_rival", "may_send"), [(False, [True]), (True, [False, True])])
+def test_winner_waits_for_the_receipt_of_a_rival_that_may_be_sending(has_rival, may_send) -> None:
+    node = CoreCluster(1).members["n0"].node
+    lease, leases = SendLease(node, "people"), node.stores.leases
+    assert not lease.acquire(0, 0)
+    (claim,) = leases.dump(0)
+    assert not leases.merge(claim._replace(writer=claim.writer - has_rival), 0)
+    assert [lease.acquire(0, (n + 1) * SECOND) for n in range(len(may_send))] == may_send
