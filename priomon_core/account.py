@@ -375,6 +375,8 @@ class Account:
             is_paid = False  # or two nodes could keep answering each other
         if not (is_paid or self._is_free(message, key, payer, now)):
             is_continued = is_answer and now - self._sent_at.get(key, -NEVER) < EXCHANGE_NS
+            if share is ALERTS and isinstance(message, Sync):  # its receipts prevent duplicates
+                is_continued |= any(item.entry.writer == payer for item in message.entries)
             needed = 1 - share.capacity if is_continued else 1  # half an exchange is useless
             if not self._take(payer, share, _size_on_wire(message) / TOKEN_BYTES, needed, now):
                 return False

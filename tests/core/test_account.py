@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from priomon_core.account import REPAIR
+from priomon_core.account import ALERTS, REPAIR
 from priomon_core.config import SECOND
 from priomon_core.events import Suspected
 from priomon_core.shared.registry import ALERT_STORES, PING_STORE
@@ -46,6 +46,20 @@ def test_leaf_slows_down_only_while_it_saves(nat):
     fleet.run(200)
     assert list_paces(fleet, leaves[0]) == 3 * [usual]
     assert fleet.take_deaths() == set()
+
+
+@pytest.mark.verify
+def test_saving_leaf_shares_its_receipt_after_comparisons_have_used_up_its_tokens():
+    fleet = WatchedFleet(shops("20 MB"))
+    leaf, server = fleet.members("leaf")[0], fleet.members("office")[0]
+    overspend(fleet, [leaf], 0.72)
+    fleet.run(200)
+    node = fleet.driver.nodes[leaf]
+    while node.account._take(node.replica.key, ALERTS, 1, 0, fleet.driver.now):
+        pass
+    node.stores.incidents.put({"sent:down a\tmail": "1 critical 0"}, fleet.driver.now, None)
+    node.ration(fleet.driver.now)
+    assert server in [peer for peer, _ in node.outbox]
 
 
 def test_crash_of_a_saving_leaf_is_noticed_within_three_intervals():
