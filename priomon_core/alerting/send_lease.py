@@ -22,6 +22,7 @@ from priomon_core.node import GossipNode
 
 LEASE_TIME_NS = 4 * SECOND
 SETTLE_TIME_NS = SECOND // 2
+LEAF_SETTLE_TIME_NS = 3 * SECOND // 2  # a metered leaf's claim waits behind copies on a slow line
 
 
 class LeaseState(Enum):
@@ -59,7 +60,8 @@ class SendLease:
         if self.state is LeaseState.IDLE:
             self._enter(LeaseState.WAITING, now)
         if self.state is LeaseState.CLAIMED and is_own and self._key not in leases.contested:
-            if now - self._since >= SETTLE_TIME_NS:
+            is_leaf = self._node.replica.is_spared(self._node.replica.key)
+            if now - self._since >= (LEAF_SETTLE_TIME_NS if is_leaf else SETTLE_TIME_NS):
                 self.renew(now)  # for the nodes that have missed the claim
                 self._enter(LeaseState.SENDING, now)
         elif is_own or now - self._since >= delay:
