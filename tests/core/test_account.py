@@ -9,6 +9,7 @@ from priomon_core.config import SECOND
 from priomon_core.events import Suspected
 from priomon_core.shared.registry import ALERT_STORES, PING_STORE
 from priomon_core.state.messages import Call, Delta
+from priomon_node.cluster.saving import describe_saving
 from tests.support.watched_fleet import WatchedFleet, group, shops, site
 
 DAY_BYTES = 20_000_000 // 31
@@ -155,6 +156,8 @@ def test_relay_for_nat_starts_and_stops_saving_without_a_false_death():
     overspend(fleet, shop, 0.9)
     fleet.run(900)
     assert fleet.measure_spending(shop, 1500) < 1
+    reason = describe_saving(fleet.driver.nodes[shop[0]], 20_000_000)
+    assert "Alarms reach the machines behind NAT up to 2 min later." in reason
     overspend(fleet, shop, -1.1)
     fleet.run(1500)
     assert fleet.take_deaths() == set()
