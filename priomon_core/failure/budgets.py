@@ -172,6 +172,11 @@ class BudgetRules:
             self._held[key] = question, now
         return is_due
 
+    def hold_accusation(self, claim: Claim, now: int) -> None:
+        """Keep an untrusted suspicion of a dormant child, which can hear of it from nobody else."""
+        if self.time_to_reach(claim.key) and self._is_open(claim):
+            self._held.setdefault(claim.key, (claim, now))
+
     def is_asked_again(self, question: Claim, now: int) -> bool:
         """Return whether this node is a leaf, and an earlier poll has brought the same question.
 

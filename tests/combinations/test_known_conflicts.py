@@ -300,3 +300,9 @@ def test_saving_node_takes_no_stalling_hub_for_a_firewall():
 def test_unanswered_repairs_do_not_postpone_the_probe_of_a_silent_device():
     case = Case("leave", "server", "star", 1, True, True, False, False, True, 20)
     assert [str(outcome) for outcome in Story(case, 53).run() if outcome.is_broken] == []
+
+
+@pytest.mark.verify
+def test_parent_tells_its_dormant_child_of_a_suspicion_that_only_others_trust():
+    case = Case("degrade", "server", "hubs", 1, True, True, True, False, False)
+    assert [str(outcome) for outcome in Story(case, 53).run() if outcome.is_broken] == []
