@@ -45,6 +45,7 @@ from priomon_node.settings.values import (
 
 MINUTE = 60.0
 HOUR = 3600.0
+MAX_FORECAST = 24 * HOUR
 # Rule names are part of the incident keys that nodes exchange, so they have to be short.
 MAX_NAME_LENGTH = 40  # characters
 MAX_METRIC_NAME_BYTES = 70  # for the metric in an `alarm` rule's name; a character can be 4 bytes
@@ -427,10 +428,12 @@ def _validate_resolve_at(rule: Rule) -> None:
 
 
 def describe_unreachable_threshold(rule: Rule) -> str | None:
-    """Return a warning if a rule's metric can never reach its threshold."""
+    """Return a warning if a rule's metric or forecast can never reach its threshold."""
     if rule.metric in PERCENT_METRICS and rule.above is not None and rule.above > 100:
         problem = f"{rule.metric} is never above 100%, so this rule never fires"
         return f"above: {problem}; use off to disable it"
+    if rule.within and rule.within > MAX_FORECAST:
+        return "within: a forecast looks at most 24h ahead"
     return None
 
 

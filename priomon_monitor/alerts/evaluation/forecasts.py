@@ -24,11 +24,11 @@ from priomon_core.alerting.incidents import Incident, Subject
 from priomon_core.metrics import ABSENT, STORAGE
 from priomon_monitor.alerts.evaluation.filesystems import subject_of
 from priomon_node.cluster.machines import Machine
-from priomon_node.settings.rules import HOUR, Rule, rule_for
+from priomon_node.settings.rules import HOUR, MAX_FORECAST, Rule, rule_for
 
 WINDOW_SECONDS = (0.5 * HOUR, 2 * HOUR, 6 * HOUR)
 PARTS_PER_WINDOW = 5
-MAX_EXTRAPOLATION = 4  # as a multiple of the window
+MAX_EXTRAPOLATION = MAX_FORECAST / WINDOW_SECONDS[-1]  # as a multiple of the window
 # No forecast is made below this fraction of the limit, because new machines fill up fast at first.
 MIN_SHARE_OF_LIMIT = 0.5
 

@@ -22,7 +22,7 @@ def apprise(target: str, message: Message) -> Answer:
         from apprise import Apprise, LogCapture
         from urllib3.util import connection
     except ImportError:
-        advice = "run `pip install './deploy/agent[apprise]'` in a clone of PrioMon"
+        advice = "upgrade PrioMon with './deploy/agent[apprise]' in place of ./deploy/agent"
         raise ProviderError(f"Apprise is not installed; {advice}") from None
     connection.create_connection = tcp.create_connection  # type: ignore[assignment]
     services = Apprise()
