@@ -306,3 +306,10 @@ def test_unanswered_repairs_do_not_postpone_the_probe_of_a_silent_device():
 def test_parent_tells_its_dormant_child_of_a_suspicion_that_only_others_trust():
     case = Case("degrade", "server", "hubs", 1, True, True, True, False, False)
     assert [str(outcome) for outcome in Story(case, 53).run() if outcome.is_broken] == []
+
+
+@pytest.mark.verify
+def test_metered_leaf_stops_waiting_for_a_verdict_that_its_parent_cannot_give():
+    case = Case("partition", "device", "star", 60, True, False, True, False, True, 3)
+    views = next(outcome for outcome in Story(case, 52).run() if outcome.promise == "views")
+    assert views.value < views.limit / 2
