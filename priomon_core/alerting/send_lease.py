@@ -3,8 +3,8 @@
     IDLE     -> WAITING   there is something to send
     WAITING  -> CLAIMED   it is this node's turn, and no other node has the lease
     CLAIMED  -> WAITING   another node has claimed it too, and its entry has won
-    CLAIMED  -> CLAIMED   its entry has lost, but that node may send before it learns of that
-    CLAIMED  -> SENDING   after `SETTLE_TIME_NS`, by which time both would know the winner
+    CLAIMED  -> SENDING   after `SETTLE_TIME_NS`, by which time both would know the winner, or a
+                          second later if a rival has lost, as it may send before it learns of that
     any      -> IDLE      the attempt has ended, or there is nothing to send
 
 The lease expires within seconds unless it is renewed, so the next node takes over if the sender
@@ -59,10 +59,12 @@ class SendLease:
         is_own = leases.get(self._key, now) is not None
         if self.state is LeaseState.IDLE:
             self._enter(LeaseState.WAITING, now)
-        if self.state is LeaseState.CLAIMED and is_own and self._key not in leases.contested:
+        if self.state is LeaseState.CLAIMED and is_own:
             is_leaf = self._node.replica.is_spared(self._node.replica.key)
-            if now - self._since >= (LEAF_SETTLE_TIME_NS if is_leaf else SETTLE_TIME_NS):
+            settled_at = self._since + (LEAF_SETTLE_TIME_NS if is_leaf else SETTLE_TIME_NS)
+            if now >= settled_at:
                 self.renew(now)  # for the nodes that have missed the claim
+            if now >= settled_at + (SECOND if self._key in leases.contested else 0):
                 self._enter(LeaseState.SENDING, now)
         elif is_own or now - self._since >= delay:
             leases.contested.discard(self._key)

@@ -23,3 +23,14 @@ def test_only_a_metered_leaf_lets_its_claim_settle_for_longer(group, seconds) ->
     fleet = WatchedFleet(shops("20 MB"), seconds=60)
     lease, now = SendLease(fleet.driver.nodes[fleet.members(group)[0]], "people"), fleet.driver.now
     assert [lease.acquire(0, now + n * SECOND) for n in range(3)].index(True) == seconds
+
+
+def test_rival_whose_claims_keep_arriving_late_delays_the_winner_only_once() -> None:
+    node = CoreCluster(1).members["n0"].node
+    lease, leases = SendLease(node, "people"), node.stores.leases
+    answers = []
+    for now in range(0, 3 * SECOND, SECOND):
+        answers.append(lease.acquire(0, now))
+        (claim,) = leases.dump(now)
+        assert not leases.merge(claim._replace(writer=claim.writer - 1), now)
+    assert answers == [False, False, True]
