@@ -1,5 +1,7 @@
 """What the outbox of a single node sends to a channel: news, summaries and reminders."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from priomon_core.alerting.delivery import Outbox, Reminders
@@ -8,7 +10,9 @@ from priomon_core.alerting.freshness import Freshness
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.alerting.receipts import Kind, Receipt
 from priomon_core.config import SECOND
+from priomon_core.shared.entry import Entry
 from tests.support.core_cluster import CoreCluster
+from tests.support.watched_fleet import WatchedFleet, shops
 
 A, B = "memory_full a", "memory_full b"
 MINUTELY = Reminders(60 * SECOND)
@@ -193,3 +197,33 @@ def test_silenced_backlog_costs_little_and_delays_no_news(channel, was_sent):
     channel.silenced.remove(held[500])
     (message,) = channel.run(25).values()
     assert held[500] in message
+
+
+def test_neither_keep_alives_nor_retries_ask_the_peers(channel):
+    channel.node.stores.replicator.ask = ask = Mock()
+    channel.reminders = Reminders(60 * SECOND, is_keep_alive=True)
+    channel.record(A, 1)
+    assert len(channel.run(70)) == 2
+    channel.outbox.back_off(channel.now)
+    channel.record(B, 1)
+    assert list(channel.run(20).values()) == [{B: Kind.FIRING}]
+    assert ask.call_count == 1
+
+
+def test_metered_leaf_fetches_a_silence_that_it_has_missed_before_its_turn():
+    fleet = WatchedFleet(shops("20 MB"))
+    driver, index = fleet.driver, fleet.members("leaf")[0]
+    leaf = driver.nodes[index]
+    ledger = Ledger(leaf.stores.incidents)
+    outbox = Outbox(leaf, ledger, Freshness(leaf, started=0), "mail")
+    outbox.poll(bool, None, driver.now)
+    fleet.run(20)
+    for server in fleet.members("office"):
+        driver.nodes[server].stores.config.merge(Entry("silence a", "all", 9, 1, 600), driver.now)
+    episode = Episode(1, "warning", is_due=True, problem="it is full")
+    ledger.store.merge(Entry(f"episode:{A}", episode.to_text(200), 9, 1, 600), driver.now)
+    for _ in range(30):
+        is_silenced = leaf.stores.config.get("silence a", driver.now)
+        assert not outbox.poll(lambda _, may_send=not is_silenced: may_send, None, driver.now)
+        driver.flush(index)
+        fleet.run(1)
