@@ -67,7 +67,7 @@ EXCHANGE_NS = SECOND  # datagrams that follow each other within this time form a
 PROBE_UNITS = 12  # a probe lasts at most this many suspicion units, unless its line is slow
 MAX_PACE_NS = 6 * 3600 * SECOND  # peers wait at most a day for a node behind NAT
 REPEAT_INTERVALS = 4  # for this long after a node has stopped saving, its messages say so
-MAX_WAITING = 16  # messages of the shared state for each client that cannot receive
+MAX_WAITING = 256  # urgent messages for each client that cannot receive; jobs often end together
 MAX_CLAIMED_BYTES = 1000  # a larger message may have no room for another claim
 
 

@@ -266,3 +266,29 @@ def test_saving_gateway_gets_to_know_a_newcomer_without_tokens():
     driver.take_membership_events()
     fleet.run(100)
     assert not any(isinstance(event, Suspected) for *_, event in driver.take_membership_events())
+
+
+def test_pings_of_many_jobs_wait_at_a_saving_relay():
+    fleet = WatchedFleet(BEHIND_NAT)
+    driver, (origin,) = fleet.driver, fleet.members("far-0")
+    overspend(fleet, fleet.members("shop"), 0.9)
+    fleet.run(430)
+    for number in range(60):
+        driver.nodes[origin].stores.pings.put({f"end {number}": "ok"}, driver.now, None)
+        driver.flush(origin)
+    fleet.run(KEEPALIVE_SECONDS)
+    assert [len(node.stores.pings.dump(driver.now)) for node in driver.nodes] == 6 * [60]
+
+
+def test_nobody_waits_for_keepalives_after_the_saving_relay_has_been_replaced():
+    fleet = WatchedFleet(BEHIND_NAT | {"office": group(1)})
+    driver, (shop,), (office,) = fleet.driver, fleet.members("shop"), fleet.members("office")
+    driver.stop(office, True)
+    overspend(fleet, [shop], 0.55)
+    fleet.run(400)
+    assert all(driver.nodes[i].detection.budgets.sleep for i in fleet.awake())
+    driver.start(office, 2)
+    fleet.run(200)
+    driver.stop(shop, True)
+    fleet.run(1200)
+    assert not any(driver.nodes[i].detection.budgets.sleep for i in fleet.awake())
