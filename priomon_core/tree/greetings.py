@@ -73,11 +73,11 @@ class Newcomers:
     """What a seed knows about its answers to greetings. All times are in ns.
 
     Attributes:
-        is_greeted: Whether this node has ever been asked as a seed.
+        is_asked: Whether this node has ever been greeted, or has had an offer from a known node.
     """
 
     def __init__(self, replica: Replica) -> None:
-        self.is_greeted = False
+        self.is_asked = False
         self._replica = replica
         self._unconfirmed: dict[Peer, int] = {}  # the time of each answer, in sending order
         self._progress_at = 0  # the last reply, or the first answer after a pause
@@ -92,7 +92,7 @@ class Newcomers:
     def narrow(self, greeting: Digest, peer: Peer) -> Digest:
         """Return the digest to answer in place of a greeting; see `narrow_greeting`."""
         assert greeting.versions is not None
-        self.is_greeted = True
+        self.is_asked = True
         replica = self._replica
         if greeting.versions[replica.own] or greeting.sender in self._round_trips:
             return narrow_greeting(greeting, replica, self._choose_similar(greeting.sender))

@@ -7,6 +7,7 @@ import pytest
 import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.runner.building.replicas import build_simulation
+from tests.support.watched_fleet import WatchedFleet, group
 
 # An alarm threshold makes each node's identity larger.
 AGENTS = {"defaults": "agent", "metrics": {"memory": {"alarm": 99.5}}}
@@ -109,3 +110,10 @@ def test_satellite_fleet_with_a_long_period_starts_in_about_one_round():
     groups = {"core": {"count": 4}, "ships": {"count": 76, **SATELLITE}}
     settings = {"duration": "25 s", "gossip": {"period": "10 s"}, "groups": groups}
     assert mean_convergence(range(11, 15), **settings) <= 13
+
+
+def test_one_of_two_machines_links_again_within_two_rounds_of_its_restart():
+    fleet = WatchedFleet({"a": group(1), "b": group(1, latency="30 ms")}, seconds=10)
+    fleet.restart(fleet.members("b"))
+    fleet.run(2)
+    assert (fleet.parent(0), fleet.parent(1)) in [(1, None), (None, 0)]
