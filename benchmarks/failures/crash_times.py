@@ -11,8 +11,9 @@ from __future__ import annotations
 import argparse
 import math
 from collections.abc import Sequence
-from itertools import count
 from typing import Any
+
+import numpy as np
 
 import priomon_sim as sim
 from benchmarks.networks import AGENTS, IDLE, Settings, mesh
@@ -45,8 +46,8 @@ def unplug(workload: Settings, seed: int, gap: float | None = None) -> Any:
 def find_longest_gap(workload: Settings, seeds: Sequence[int]) -> float:
     """Return the longest gap after which no node was declared dead, or NaN if there is none."""
     survived = math.nan
-    for gap in count(FIRST_GAP_SECONDS, GAP_STEP_SECONDS):
-        if any(unplug(workload, seed, gap)["accused"]["death"] for seed in seeds):
+    for gap in np.arange(FIRST_GAP_SECONDS, FAULT_EVERY_SECONDS, GAP_STEP_SECONDS).tolist():
+        if any(unplug(workload, seed, gap)["cut_off_deaths"]["nodes"] for seed in seeds):
             break
         survived = gap
     return survived
