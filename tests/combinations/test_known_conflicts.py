@@ -313,3 +313,9 @@ def test_metered_leaf_stops_waiting_for_a_verdict_that_its_parent_cannot_give():
     case = Case("partition", "device", "star", 60, True, False, True, False, True, 3)
     views = next(outcome for outcome in Story(case, 52).run() if outcome.promise == "views")
     assert views.value < views.limit / 2
+
+
+@pytest.mark.verify
+def test_restarted_gateway_passes_a_verdict_on_although_it_has_lacked_a_majority():
+    case = FleetCase("levels", "site", "restart", "tight", "free", 10, 3, False)
+    assert [str(outcome) for outcome in FleetStory(case, 9701).run() if outcome.is_broken] == []
