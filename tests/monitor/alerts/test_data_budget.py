@@ -3,7 +3,7 @@
 import pytest
 
 from priomon_core.account import REPAIR
-from priomon_core.config import SECOND
+from priomon_core.config import NEVER, SECOND
 from priomon_node.client.peers import REQUEST_BYTES
 from tests.monitor.heartbeats.test_service import HeartbeatSite
 from tests.support.app_client import send_request
@@ -74,7 +74,8 @@ def test_saving_makes_no_punctual_job_late(site, node):
 def test_job_is_not_late_while_its_ping_may_wait_at_a_saving_relay():
     with HeartbeatSite() as site:
         site.start("n0")
-        site["n0"].agent.detection.budgets.sleep = 100 * SECOND
+        budgets = site["n0"].agent.detection.budgets
+        budgets.sleep, budgets._sleep_until = 100 * SECOND, NEVER
         site.add(every="10s", grace="5s")
         site.ping()
         site.wait(200)
