@@ -8,7 +8,7 @@ place.
 
 A node behind NAT pings its relays often enough to keep the mappings open. A node with a data budget
 cannot afford that, and is reachable only after it has sent something. The same holds for the
-clients of a relay that saves data: at 14 MB a month for each, it may be unable to pay for them.
+clients of a relay that saves data, if it cannot pay for all of their keepalives.
 """
 
 from __future__ import annotations

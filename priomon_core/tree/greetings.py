@@ -70,7 +70,7 @@ def narrow_greeting(
 
 
 class Newcomers:
-    """What a seed knows about its answers to greetings. All times are in ns.
+    """Tracks the answers that a seed has sent to greetings. All times are in ns.
 
     Attributes:
         is_asked: Whether this node has ever been greeted, or has had an offer from a known node.
