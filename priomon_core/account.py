@@ -16,6 +16,7 @@ left, nothing here has any effect. Each time the balance above a last `MARGIN` h
 
 The gate never makes a running node look dead. It passes every answer to a ping, and it passes a
 probe whole or cancels it. It also passes alarms, which tree/allowance.py limits, and jobs' pings.
+After an alarm of its own, a node's pings pass until one is answered; their pace keeps the budget.
 Nothing but a relay's probe goes to a node behind NAT that waits for its next keepalive (relays.py).
 Since the gate may keep the tree split, alarms also take a direct way; see couriers.py.
 
@@ -420,6 +421,8 @@ class Account:
         payer = self._find_payer(key, now) or self._find_payer(target, now)
         if payer is None:
             return True
+        if payer == self._replica.key and self._courier and self._courier.awaits_ack():
+            return True  # the alarm must leave as soon as the line is back
         if is_request and detection.reach.is_on_trial(self._directory.peer_of(key)):
             return True  # a withheld test would count as a firewall
         is_in_doubt = detection.reach.is_in_doubt(peer := self._directory.peer_of(target))

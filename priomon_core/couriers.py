@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from priomon_core.config import SECOND, GossipSettings
+from priomon_core.config import NEVER, SECOND, GossipSettings
 from priomon_core.failure.detection import FailureDetection
 from priomon_core.repair import Scuttlebutt
 from priomon_core.state.messages import Ask, Call, Digest
@@ -50,6 +50,11 @@ class Courier:
         self._crossings: dict[int, int] = {}  # the version of each origin's last alarm
         self._fresh: dict[int, tuple[int, int, set[Peer]]] = {}  # the one before, time, recipients
         self._news: object = None
+        self._sent_at = -NEVER  # this node's last alarm
+
+    def awaits_ack(self) -> bool:
+        """Return whether no peer has answered a ping since this node's last alarm."""
+        return max(self._detection.acked.values(), default=-NEVER) < self._sent_at
 
     def collect(self, is_saving: bool, was_gateway: bool, now: int) -> Outbox:
         """Return the messages that are due. `was_gateway` is about the previous process."""
@@ -125,4 +130,5 @@ class Courier:
             key = self._directory.key_at(peer) or key
             self._repair.receive(Digest(key, slot, 1, zero_row(1), None, 0), peer, now)
             if origin == replica.key:
+                self._sent_at = now
                 self._repair.outbox.append((peer, Call(replica.key, Ask.PING)))

@@ -225,6 +225,26 @@ def test_saving_beside_a_crash_loop_delays_no_alarm(groups, victim, origin):
 
 
 @pytest.mark.verify
+@pytest.mark.parametrize("outage", [3000, 3060, 3120])
+def test_alarm_from_an_outage_leaves_a_saving_leaf_with_its_next_call(outage):
+    fleet = WatchedFleet(shops("20 MB"), **MEMORY_ALARM)
+    driver, leaf, servers = fleet.driver, fleet.members("leaf")[0], fleet.members("office")
+    overspend(fleet, [leaf], 0.72)
+    fleet.run(200)
+    others = frozenset(fleet.awake()) - {leaf}
+    driver.links.cut(0, frozenset([leaf]), others)
+    driver.links.cut(1, others, frozenset([leaf]))
+    fleet.run(600)
+    time_alarm(fleet, leaf, 95, servers)
+    assert fleet.measure_spending([leaf], outage - 600) < 1
+    driver.links.heal(0)
+    driver.links.heal(1)
+    own, slots = driver.slots[leaf], [driver.slots[node] for node in servers]
+    version = driver.versions[own, own]
+    assert fleet.seconds_until(lambda: min(driver.versions[slots, own]) >= version, 45) < 45
+
+
+@pytest.mark.verify
 @pytest.mark.parametrize("origin", ["shop-0", "far-0"])
 @pytest.mark.parametrize(
     ("groups", "limit"), [(ONE_BEHIND_NAT, 3), (BEHIND_NAT, KEEPALIVE_SECONDS)]
