@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from priomon_core.alerting.delivery import Notification
 from priomon_core.alerting.incidents import Incident
+from priomon_core.alerting.outages import is_majority
 from priomon_core.alerting.receipts import Kind
 from priomon_core.config import SECOND
 from priomon_core.data_budget import send_interval
@@ -123,7 +124,8 @@ class AlertingRun:
             for node in absent
             if not (self._has_left(node) or recipients.is_reported(self._names[node]))
         ]
-        has_majority = len(self._connected) >= max(len(counted), 1)
+        keys = {node: self._driver.nodes[node].replica.key for node in (*self._connected, *counted)}
+        has_majority = is_majority([keys[node] for node in self._connected], keys.values())
         if recipients.has_majority and not has_majority:
             recipients.majority_lost("" if is_only_lossy else self._describe_collapse(before), now)
         elif has_majority and not recipients.has_majority:

@@ -11,6 +11,7 @@ from priomon_core.congestion.echoes import Echo
 from priomon_core.data_budget import MONTH
 from priomon_core.events import Died, Suspected
 from priomon_core.tree.links import IDLE_PULSE_PERIODS
+from tests.combinations.alerts import AlertStory
 from tests.combinations.cases import Case
 from tests.combinations.fleets import FleetCase, FleetStory
 from tests.combinations.storms import Storm, StormCase
@@ -319,3 +320,9 @@ def test_metered_leaf_stops_waiting_for_a_verdict_that_its_parent_cannot_give():
 def test_restarted_gateway_passes_a_verdict_on_although_it_has_lacked_a_majority():
     case = FleetCase("levels", "site", "restart", "tight", "free", 10, 3, False)
     assert [str(outcome) for outcome in FleetStory(case, 9701).run() if outcome.is_broken] == []
+
+
+@pytest.mark.verify
+def test_leaf_back_from_an_outage_reports_no_machine_that_a_new_firewall_hides():
+    case = Case("degrade", "device", "vlans", 1, True, True, False, False, True, 20)
+    assert [str(each) for each in AlertStory(case, 9703).run() if each.is_broken] == []

@@ -148,6 +148,16 @@ def test_nodes_behind_a_dead_hub_or_gateway_are_cut_off(groups, victim, size):
     assert len(find_largest_side(fleet.driver)) == size
 
 
+def test_half_without_the_smallest_key_owes_only_a_cut_off():
+    rules = set()
+    for lost in ("hub-0, hub-1", "hub-2, hub-3"):
+        fault = {"kind": "crash", "at": 15, "nodes": lost}
+        report = simulate_alerts(load_fleet({"hub": {"count": 4}}, fault, duration=100))
+        assert not report.flaws
+        rules.add(frozenset(incident.split()[0] for incident, _ in list_changes(report)))
+    assert rules == {frozenset(["down"]), frozenset(["cut-off"])}
+
+
 @pytest.mark.parametrize(("is_told", "findings"), [(True, []), (False, ["0.0 s, hub: lost"])])
 def test_loss_of_the_majority_needs_a_node_that_says_so(is_told, findings):
     recipients = Recipients(seed=1)
