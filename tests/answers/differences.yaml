@@ -42,3 +42,6 @@
   - fleets: [baselines of budgets]
     reason: Each point's baseline keeps that point's budget.
     changelog: is now each point without its filters
+  - simulations: [strategy tree.*, own filter.start_up.bytes_per_node]
+    reason: The tree starts with fewer greetings, so these runs lose other datagrams.
+    changelog: A site behind a slow line usually starts in seconds
