@@ -47,7 +47,7 @@ class Machine:
             "PRIOMON_NAME": name,
             "PRIOMON_DISABLE_HEALTH": "all",
         }
-        self._environment = clean | own | {"PATH": f"{program.parent}:{clean['PATH']}"}
+        self.environment = clean | own | {"PATH": f"{program.parent}:{clean['PATH']}"}
 
     def start(self, line: str) -> subprocess.Popen[str]:
         """Start a shell command on the machine."""
@@ -55,7 +55,7 @@ class Machine:
         self._programs.append(
             subprocess.Popen(
                 words,
-                env=self._environment,
+                env=self.environment,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,
                 text=True,

@@ -67,8 +67,9 @@ def two_sites(folder: Path, size: int) -> Iterator[TwoSites]:
                 network.link(space, switches, f"10.0.0.{len(machines) + 1}/24", site)
                 machines.append(network.add_machine(space, f"{site}-{number}"))
         machines[0].run(f"priomon keygen {folder}/key")
-        options = f"--key-file {folder}/key --seeds 10.0.0.1 --log-format text"
+        options = "--seeds 10.0.0.1 --log-format text"
         for number, machine in enumerate(machines, start=1):
+            machine.environment["PRIOMON_KEY_FILE"] = f"{folder}/key"
             log = f"{folder}/{machine.name}.log"
             machine.start(f"priomon run {options} --bind 10.0.0.{number}:7946 2>{log}")
         all_alive = {machine.name: "alive" for machine in machines}

@@ -64,8 +64,9 @@ def test_real_agent_on_a_slow_link_is_reported_to_its_peers(tmp_path):
         first, slow = machines[0], machines[-1]
         first.run(f"priomon keygen {tmp_path}/key")
         slow.run("tc qdisc add dev eth0 root tbf rate 2kbit burst 1600 limit 1600")
-        options = f"--config {tmp_path}/agent.yaml --key-file {tmp_path}/key --seeds 10.0.0.1"
+        options = f"--config {tmp_path}/agent.yaml --seeds 10.0.0.1"
         for i, machine in enumerate(machines, start=1):
+            machine.environment["PRIOMON_KEY_FILE"] = f"{tmp_path}/key"
             machine.start(f"priomon run {options} --bind 10.0.0.{i}:7946 2>{tmp_path}/agent{i}.log")
         until(first.node_states)
 
