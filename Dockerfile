@@ -55,7 +55,7 @@ RUN touch .image && mkdir /tmp/quick && echo '{nodes: 5, duration: 20 s, workloa
 # Keep the bytecode of the health check, and of all that an agent loads, also for experiments.
 # Without it, each start takes several times as long and 2 MB more.
 RUN export PYTHONDONTWRITEBYTECODE= && ! priomon healthcheck 2>/dev/null \
- && python -c "import priomon_lab.__main__, priomon_lab.cli.fork_server as server; server.load_agent_code()"
+ && python -c "import encodings.ascii, priomon_lab.__main__, priomon_lab.cli.fork_server as server; server.load_agent_code()"
 
 USER 10001
 EXPOSE 7946/udp 7947
