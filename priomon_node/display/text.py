@@ -132,10 +132,8 @@ def render_chart(values: Sequence[float | None], top: float, rows: int) -> list[
         0 if value is None else min(max(round(max_height * value / top), 1), max_height)
         for value in values
     ]
-    lines = []
-    for row in reversed(range(rows)):
-        lines.append("".join(EIGHTHS[min(max(height - 8 * row, 0), 8)] for height in heights))
-    return lines
+    floors = reversed(range(0, 8 * rows, 8))
+    return ["".join(EIGHTHS[min(max(each - floor, 0), 8)] for each in heights) for floor in floors]
 
 
 def format_reading(value: float, unit: str) -> str:

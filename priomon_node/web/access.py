@@ -291,10 +291,8 @@ def _explain_local_only(request: Request) -> str:
 
 def _priomon_cookies(request: Request) -> list[str]:
     """Return the values of PrioMon's cookies, including those set on the host's other ports."""
-    values = []
-    for pair in request.headers.get("cookie", "").split(";"):
-        if match := COOKIE_PATTERN.fullmatch(pair.strip()):
-            values.append(match[1])
+    pairs = request.headers.get("cookie", "").split(";")
+    values = [match[1] for pair in pairs if (match := COOKIE_PATTERN.fullmatch(pair.strip()))]
     return values[-MAX_COOKIES:]  # browsers list the newest last
 
 
