@@ -16,7 +16,7 @@ left, nothing here has any effect. Each time the balance above a last `MARGIN` h
 
 The gate never makes a running node look dead. It passes every answer to a ping, and it passes a
 probe whole or cancels it. It also passes alarms, which tree/allowance.py limits, and jobs' pings.
-After an alarm of its own, a node's pings pass until one is answered; their pace keeps the budget.
+After an alarm of its own, a node's pings pass until one is answered, except at the highest level.
 Nothing but a relay's probe goes to a node behind NAT that waits for its next keepalive (relays.py).
 Since the gate may keep the tree split, alarms also take a direct way; see couriers.py.
 
@@ -354,6 +354,10 @@ class Account:
         replica = self._replica
         return key in replica.gateways or (not replica.is_spared(key) and bool(self._neighbours()))
 
+    def _awaits_ack(self, payer: int) -> bool:
+        """Return whether this node pays, and no peer has answered a ping since its last alarm."""
+        return bool(payer == self._replica.key and self._courier and self._courier.awaits_ack())
+
     def _admit(self, peer: Peer, message: Message, now: int) -> bool:
         """Return whether to send a message."""
         detection, key = self._detection, self._directory.key_at(peer) or 0
@@ -397,6 +401,8 @@ class Account:
             return is_own and message.push and not message.urgent
         if not isinstance(message, Push) or message.begin or not is_neighbour:
             return False
+        if message.sent_as == Purpose.RESENDS and self._awaits_ack(payer):
+            return False  # pings test the line for less
         if is_carrier or has_critical_update(message.entries, replica.values):
             return True
         if not is_own:
@@ -421,7 +427,7 @@ class Account:
         payer = self._find_payer(key, now) or self._find_payer(target, now)
         if payer is None:
             return True
-        if payer == self._replica.key and self._courier and self._courier.awaits_ack():
+        if self._awaits_ack(payer) and self.level < MAX_LEVEL:
             return True  # the alarm must leave as soon as the line is back
         if is_request and detection.reach.is_on_trial(self._directory.peer_of(key)):
             return True  # a withheld test would count as a firewall

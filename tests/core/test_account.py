@@ -224,6 +224,27 @@ def test_saving_beside_a_crash_loop_delays_no_alarm(groups, victim, origin):
     assert fleet.take_deaths() <= set(fleet.members(victim))
 
 
+def cut_off(fleet, node):
+    inside, outside = frozenset([node]), frozenset(fleet.awake()) - {node}
+    fleet.driver.links.cut(0, inside, outside)
+    fleet.driver.links.cut(1, outside, inside)
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("is_announced", [True, False])
+def test_undelivered_alarm_does_not_use_up_the_last_of_the_reserve(is_announced):
+    fleet = WatchedFleet(shops("20 MB"), **MEMORY_ALARM)
+    leaf = fleet.members("leaf")[0]
+    if not is_announced:
+        cut_off(fleet, leaf)
+        fleet.run(600)
+    overspend(fleet, [leaf], 0.86)
+    fleet.run(400)
+    cut_off(fleet, leaf)
+    time_alarm(fleet, leaf, 95, [leaf])
+    assert fleet.measure_spending([leaf], 6000) < 1
+
+
 @pytest.mark.verify
 @pytest.mark.parametrize("outage", [3000, 3060, 3120])
 def test_alarm_from_an_outage_leaves_a_saving_leaf_with_its_next_call(outage):
@@ -231,9 +252,7 @@ def test_alarm_from_an_outage_leaves_a_saving_leaf_with_its_next_call(outage):
     driver, leaf, servers = fleet.driver, fleet.members("leaf")[0], fleet.members("office")
     overspend(fleet, [leaf], 0.72)
     fleet.run(200)
-    others = frozenset(fleet.awake()) - {leaf}
-    driver.links.cut(0, frozenset([leaf]), others)
-    driver.links.cut(1, others, frozenset([leaf]))
+    cut_off(fleet, leaf)
     fleet.run(600)
     time_alarm(fleet, leaf, 95, servers)
     assert fleet.measure_spending([leaf], outage - 600) < 1
