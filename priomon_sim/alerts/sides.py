@@ -26,4 +26,4 @@ def find_largest_side(driver: Driver) -> frozenset[int]:
                 unseen -= found
                 side += found
         sides.append(frozenset(side))
-    return max(sides, key=len, default=frozenset())
+    return max(sides, key=lambda side: (len(side), awake[0] in side), default=frozenset())

@@ -148,6 +148,16 @@ def test_nodes_behind_a_dead_hub_or_gateway_are_cut_off(groups, victim, size):
     assert len(find_largest_side(fleet.driver)) == size
 
 
+def test_tie_goes_to_the_smallest_key_although_its_node_is_metered():
+    driver = AlertingFleet(star(2, 2, "1 GB"), seed=5, has_alerting=False).driver
+    first, *others = sorted(range(4), key=lambda node: driver.nodes[node].replica.key)
+    assert driver.traffic.budgets[first]
+    half = frozenset([first, [node for node in others if not driver.traffic.budgets[node]][-1]])
+    driver.links.cut(0, half, frozenset(others) - half)
+    driver.links.cut(1, frozenset(others) - half, half)
+    assert find_largest_side(driver) == half
+
+
 def test_half_without_the_smallest_key_owes_only_a_cut_off():
     rules = set()
     for lost in ("hub-0, hub-1", "hub-2, hub-3"):
