@@ -78,9 +78,8 @@ def describe_error(error: ScenarioError) -> str:
     lines = []
     for problem in error.problems:
         lines.append(f"{problem.path}: {problem.message}" if problem.path else str(problem))
-        for example in problem.example.splitlines():
-            if example.startswith("--set "):
-                lines.append(f"Try `{shlex.split(example)[1]}`.")
+        examples = (each for each in problem.example.splitlines() if each.startswith("--set "))
+        lines += [f"Try `{shlex.split(example)[1]}`." for example in examples]
     return "\n".join(lines)
 
 

@@ -75,9 +75,8 @@ def find_disks(host: Host) -> list[Disk]:
             serial = read_optional(controller / "serial") or controller.name
             is_remote = read_optional(controller / "transport") not in ("", "pcie")
             disks.append(Disk(controller.name, f"{model} {serial}", "nvme", is_removable=is_remote))
-    for directory in list_directory(host.root / "sys/block"):
-        if directory.name.startswith("sd") and (disk := _read_scsi_disk(directory)):
-            disks.append(disk)
+    scsi = (each for each in list_directory(host.root / "sys/block") if each.name.startswith("sd"))
+    disks += filter(None, map(_read_scsi_disk, scsi))
 
     # Some USB enclosures report the same ID for all their disks.
     identities = [disk.identity for disk in disks]
