@@ -73,11 +73,10 @@ class SharedState:
         self._stores.status.publish(STATELESS_TOPIC, items, self._agent.now_ns())
 
     def is_kept(self) -> bool:
-        """Return whether any member keeps the configuration across a restart."""
-        if self._state.folder is not None:
-            return True
-        stateless = {self._agent.identity.name, *self._stores.status.machines_with(STATELESS_TOPIC)}
-        return bool(self._agent.registry.members.keys() - stateless)
+        """Return whether any member is known to keep the configuration across a restart."""
+        status = self._stores.status
+        stateless = {self._agent.identity.name, *status.machines_with(STATELESS_TOPIC)}
+        return self._state.folder is not None or bool(status.machines() - stateless)
 
     async def commit(self) -> str | None:
         """Save changes made by users. Return None on success, or else an error message."""
