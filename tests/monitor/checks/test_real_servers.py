@@ -8,11 +8,13 @@ from urllib.parse import urlencode
 import pytest
 
 from priomon_node.network.keys import Key, write_key
+from priomon_node.network.tokens import Permission, derive_token
 from tests.support.failing_servers import SERVER_ADDRESS, failing_servers
 from tests.support.waiting import WAIT_SECONDS, until
 
 pytestmark = pytest.mark.verify
 
+KEY = Key.generate()
 BLACKBOX = "prometheus-blackbox-exporter"
 CHECKS = {
     "steady": {"target": "https://steady.test/"},
@@ -45,16 +47,17 @@ def servers(tmp_path):
         yield running
 
 
-def fetch(machine, url):
+def fetch(machine, url, options=""):
     """Return the body of a URL as a machine sees it, or "" if the request fails."""
-    process = machine.start(f"curl -fs --noproxy '*' --max-time {WAIT_SECONDS:.0f} '{url}'")
+    options += f" --max-time {WAIT_SECONDS:.0f}"
+    process = machine.start(f"curl -fs --noproxy '*' {options} '{url}'")
     return process.communicate(timeout=2 * WAIT_SECONDS)[0]
 
 
 def start_cluster(servers, inbox):
     """Start the agents a, b and c, which append their notifications to the file `inbox`."""
     folder = servers.folder
-    write_key(folder / "cluster.key", Key.generate())
+    write_key(folder / "cluster.key", KEY)
     settings = {
         "bind": "0.0.0.0:7946",
         "seeds": "10.0.0.1",
@@ -66,12 +69,14 @@ def start_cluster(servers, inbox):
     machines = [servers.add_machine(name) for name in "abc"]
     for machine in machines:
         log = folder / f"{machine.name}.log"
-        machine.start(servers.isolated(f"priomon run --config {folder}/agent.yaml 2> {log}"))
+        options = f"--config {folder}/agent.yaml --state-dir {folder / machine.name}/state"
+        machine.start(servers.isolated(f"priomon run {options} 2> {log}"))
     return machines
 
 
 def ask_agent(machine, path, field):
-    return json.loads(fetch(machine, f"http://127.0.0.1:7947{path}") or "{}").get(field, [])
+    login = f"--oauth2-bearer '{derive_token(KEY, Permission.READ)}'"
+    return json.loads(fetch(machine, f"http://127.0.0.1:7947{path}", login) or "{}").get(field, [])
 
 
 def read_alerts(inbox):
