@@ -237,7 +237,7 @@ class Account:
         """Count a message to this node. A saving node pays for the replies that it asks for."""
         replica = self._replica
         if self._courier is not None:
-            self._courier.unanswered.pop(source, None)
+            self._courier.note_heard(source, now)
         is_routine = isinstance(message, Call) and replica.known(message.sender) is not None
         self._asked = source, -NEVER if is_routine else now  # a gateway must get to know a stranger
         self._was_greeted = isinstance(message, Digest) and is_greeting(message, replica)

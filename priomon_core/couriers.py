@@ -2,13 +2,16 @@
 
 An alarm's origin sends its record to the saving gateways. So do its neighbours, since a new process
 may not know those yet. A saving node sends it on to the peers that it has heard last, which no
-firewall hides. From there, the tree takes over. Each record costs a token of an `Allowance`. The
-origin adds a ping, and repeats both a few times if the peer does not answer.
+firewall hides. From there, the tree takes over. Each record costs a token of an `Allowance`.
+
+The origin and a saving gateway add a ping, and repeat it ever more rarely until they hear the peer.
+If that takes long, they send the record again, so an alarm outlasts an outage.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
 from priomon_core.config import NEVER, SECOND, GossipSettings
 from priomon_core.failure.detection import FailureDetection
@@ -19,8 +22,18 @@ from priomon_core.state.table import zero_row
 from priomon_core.tree.allowance import Allowance
 
 LEAF_COPIES, GATEWAY_COPIES = 2, 8  # a gateway must reach all of its sides
-REPEATS_NS = (2 * SECOND, 7 * SECOND, 15 * SECOND)  # after the first attempt
-FRESH_NS = 2 * SECOND  # a node that is joining hears its peers within this time
+FRESH_NS = 2 * SECOND  # a peer answers, and a node that is joining hears it, within this time
+MIN_REPEAT_NS = 5 * SECOND
+
+
+@dataclass
+class Silence:
+    """A peer that has not answered, and the time at which it was sent each origin's record."""
+
+    key: int
+    since: int
+    ping_at: int
+    records: dict[int, int]
 
 
 class Courier:
@@ -28,7 +41,6 @@ class Courier:
 
     Attributes:
         is_gateway: Whether this node is a gateway, or has been one while it saves.
-        unanswered: For each peer, its key and the times at which to repeat this node's alarm.
     """
 
     def __init__(
@@ -39,7 +51,7 @@ class Courier:
         settings: GossipSettings,
     ) -> None:
         self.is_gateway = False
-        self.unanswered: dict[Peer, tuple[int, list[int]]] = {}
+        self._silences: dict[Peer, Silence] = {}
         self._detection = detection
         self._replica = detection.replica
         self._directory = directory
@@ -56,11 +68,17 @@ class Courier:
         """Return whether no peer has answered a ping since this node's last alarm."""
         return max(self._detection.acked.values(), default=-NEVER) < self._sent_at
 
+    def note_heard(self, peer: Peer, now: int) -> None:
+        """Stop calling a peer, and send it the records that it may have missed."""
+        if silence := self._silences.pop(peer, None):
+            for origin, sent_at in silence.records.items():
+                if now - sent_at >= FRESH_NS:
+                    self._send(origin, 0, peer, silence.key, now)
+
     def collect(self, is_saving: bool, was_gateway: bool, now: int) -> Outbox:
         """Return the messages that are due. `was_gateway` is about the previous process."""
         replica, outbox = self._replica, self._repair.outbox
         budgets = self._detection.budgets
-        outbox.clear()
         news = replica.useful, replica.versions[replica.own], replica.levels, replica.gateways
         if news != self._news:
             self._news = news
@@ -74,16 +92,18 @@ class Courier:
                 is_due = key != origin and peer not in recipients and not budgets.is_asleep(key)
                 if is_due and len(recipients) < GATEWAY_COPIES:
                     recipients.add(peer)
-                    self._send(origin, base, peer, key, now)
-                    if origin == replica.key:
-                        self.unanswered[peer] = key, [now + wait for wait in REPEATS_NS]
-        for peer, (key, times) in list(self.unanswered.items()):
-            if now >= times[0]:
-                self._send(replica.key, 0, peer, key, now)
-                del times[0]
-                if not times:
-                    del self.unanswered[peer]
-        return outbox
+                    is_sent = self._send(origin, base, peer, key, now)
+                    if is_sent and (origin == replica.key or (is_saving and self.is_gateway)):
+                        silence = Silence(key, now, now + FRESH_NS, {})
+                        self._silences.setdefault(peer, silence).records[origin] = now
+                        outbox.append((peer, Call(replica.key, Ask.PING)))
+        for peer, silence in self._silences.items():
+            if now >= silence.ping_at:
+                silence.ping_at = now + max((now - silence.since) // 2, MIN_REPEAT_NS)
+                outbox.append((peer, Call(replica.key, Ask.PING)))
+        due = outbox.copy()
+        outbox.clear()
+        return due
 
     def _update_gateways(self, is_saving: bool, was_gateway: bool) -> None:
         """Remember the gateways while they save. A split tree or a crash makes their role lapse."""
@@ -120,15 +140,16 @@ class Courier:
         count = GATEWAY_COPIES if self.is_gateway else LEAF_COPIES
         return peers | {self._directory.peer_of(key): key for key in keys[-count:]}
 
-    def _send(self, origin: int, base: int, peer: Peer, key: int, now: int) -> None:
-        """Send an origin's whole record, as if the peer had said that it lacks it."""
+    def _send(self, origin: int, base: int, peer: Peer, key: int, now: int) -> bool:
+        """Send an origin's record as if the peer had asked for it, and return whether it left."""
         replica, allowance = self._replica, self._allowance
         if peer is None or (slot := replica.known(origin)) is None:
-            return
+            return False
         allowance.interval = max(replica.base_pace(replica.key), replica.base_pace(key), SECOND)
-        if allowance.take_for([(slot, base, replica.versions[slot])], replica.values, now):
-            key = self._directory.key_at(peer) or key
-            self._repair.receive(Digest(key, slot, 1, zero_row(1), None, 0), peer, now)
-            if origin == replica.key:
-                self._sent_at = now
-                self._repair.outbox.append((peer, Call(replica.key, Ask.PING)))
+        if not allowance.take_for([(slot, base, replica.versions[slot])], replica.values, now):
+            return False
+        key = self._directory.key_at(peer) or key
+        self._repair.receive(Digest(key, slot, 1, zero_row(1), None, 0), peer, now)
+        if origin == replica.key:
+            self._sent_at = now
+        return True

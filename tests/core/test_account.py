@@ -224,10 +224,23 @@ def test_saving_beside_a_crash_loop_delays_no_alarm(groups, victim, origin):
     assert fleet.take_deaths() <= set(fleet.members(victim))
 
 
-def cut_off(fleet, node):
-    inside, outside = frozenset([node]), frozenset(fleet.awake()) - {node}
+def cut_off(fleet, *nodes):
+    inside, outside = frozenset(nodes), frozenset(fleet.awake()) - set(nodes)
     fleet.driver.links.cut(0, inside, outside)
     fleet.driver.links.cut(1, outside, inside)
+
+
+def get_version(fleet, node):
+    return fleet.driver.versions[fleet.driver.slots[node], fleet.driver.slots[node]]
+
+
+def time_healing(fleet, origin, version, observers, most):
+    """End the outage, and return the seconds until others have a version of the origin."""
+    driver = fleet.driver
+    driver.links.heal(0)
+    driver.links.heal(1)
+    own, slots = driver.slots[origin], [driver.slots[node] for node in observers]
+    return fleet.seconds_until(lambda: min(driver.versions[slots, own]) >= version, most)
 
 
 @pytest.mark.verify
@@ -248,19 +261,32 @@ def test_undelivered_alarm_does_not_use_up_the_last_of_the_reserve(is_announced)
 @pytest.mark.verify
 @pytest.mark.parametrize("outage", [3000, 3060, 3120])
 def test_alarm_from_an_outage_leaves_a_saving_leaf_with_its_next_call(outage):
-    fleet = WatchedFleet(shops("20 MB"), **MEMORY_ALARM)
-    driver, leaf, servers = fleet.driver, fleet.members("leaf")[0], fleet.members("office")
+    leaves = group(5, "20 MB", latency="80 ms")  # a lossy line could drop that call
+    fleet = WatchedFleet({"office": group(3), "leaf": leaves}, **MEMORY_ALARM)
+    leaf, servers = fleet.members("leaf")[0], fleet.members("office")
     overspend(fleet, [leaf], 0.72)
     fleet.run(200)
     cut_off(fleet, leaf)
     fleet.run(600)
     time_alarm(fleet, leaf, 95, servers)
     assert fleet.measure_spending([leaf], outage - 600) < 1
-    driver.links.heal(0)
-    driver.links.heal(1)
-    own, slots = driver.slots[leaf], [driver.slots[node] for node in servers]
-    version = driver.versions[own, own]
-    assert fleet.seconds_until(lambda: min(driver.versions[slots, own]) >= version, 45) < 45
+    assert time_healing(fleet, leaf, get_version(fleet, leaf), servers, 45) < 45
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("origin", ["shop-0", "far-0", "office-0"])
+@pytest.mark.parametrize("side", ["office", "far"])
+@pytest.mark.parametrize(("outage", "days"), [(30, 0.62), (30, 0.93), (600, 0.8)])
+def test_alarm_from_an_outage_crosses_a_saving_gateway(outage, days, side, origin):
+    fleet = WatchedFleet(SITE, **MEMORY_ALARM)
+    (origin,) = fleet.members(origin)
+    overspend(fleet, fleet.members("shop"), days)
+    fleet.run(400)
+    cut_off(fleet, *fleet.members(side))
+    time_alarm(fleet, origin, 95, [origin])
+    version = get_version(fleet, origin)
+    fleet.run(outage)
+    assert time_healing(fleet, origin, version, fleet.awake(), outage) <= outage / 2
 
 
 @pytest.mark.verify
