@@ -134,8 +134,7 @@ class BudgetRules:
 
     def ignores(self, claim: Claim) -> bool:
         """Return whether to leave a reported suspicion to the nodes that can afford to check it."""
-        replica = self._replica
-        if claim.state != State.SUSPECT or claim.key == replica.key:
+        if claim.state != State.SUSPECT or claim.key == self._replica.key:
             return False
         relay = self.find_saving_relay(claim.key)  # an accuser on this side may not know the way
         is_beyond = relay and relay in (claim.accuser, self.find_saving_relay(claim.accuser))

@@ -109,9 +109,7 @@ def read_dense_entries(reader: Reader, slack: int) -> list[DenseEntry]:
         older = bits.number(OLDER)
         if older not in ages:
             ages[older] = encode_age(newest_age + (older << age_shift))
-        levels = []
-        for metric in _list_metrics(bits.number(CHANGED)):
-            levels.append((metric, bits.number(LEVEL)))
+        levels = [(metric, bits.number(LEVEL)) for metric in _list_metrics(bits.number(CHANGED))]
         entries.append((rank, steps, truncated, ages[older], tuple(levels)))
     bits.finish()
     return entries

@@ -51,10 +51,7 @@ def read_update(reader: Reader, min_version: int) -> Update:
     mask = reader.varint("mask of metrics")
     if mask >> MAX_METRICS:
         raise WireError(f"expected at most {MAX_METRICS} metrics, found more")
-    levels = []
-    for metric in range(mask.bit_length()):
-        if mask >> metric & 1:
-            levels.append((metric, reader.level()))
+    levels = [(metric, reader.level()) for metric in range(mask.bit_length()) if mask >> metric & 1]
     return Update(version, age, tuple(levels))
 
 

@@ -341,10 +341,7 @@ def rules_for(machine: HasLabels, rules: Mapping[str, Sequence[Rule]]) -> dict[s
     A machine that is exempt from the `down` rule is also exempt from the `away` rule, unless that
     rule sets `nodes` or `severity` explicitly.
     """
-    chosen = {}
-    for name, candidates in rules.items():
-        if rule := rule_for(machine, candidates):
-            chosen[name] = rule
+    chosen = {name: rule for name, each in rules.items() if (rule := rule_for(machine, each))}
     is_exempt_from_down = DOWN in rules and DOWN not in chosen
     away = chosen.get(AWAY)
     if is_exempt_from_down and away is not None:

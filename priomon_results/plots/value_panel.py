@@ -230,8 +230,7 @@ class ValuePanel:
         return values - bound, values + bound
 
     def _draw_bound(self) -> None:
-        series = self._series
-        for x, y in self._outline(self._known("published").without(series.spans("down"))):
+        for x, y in self._outline(self._known("published").without(self._series.spans("down"))):
             self.panel.area(x, *self._band(y), BAND, "error bound around the published value", 0.17)
 
     def _visible(self, stage: str) -> Points:

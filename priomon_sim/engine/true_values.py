@@ -112,9 +112,7 @@ class TrueValues:
     def check(self, node: int, metrics: Iterable[int], now: int) -> dict[int, Reading]:
         """Read some of a node's metrics between two samples, without affecting those."""
         rows, row = self.series[node], (now + self.phases[node]) // self.row_lengths[node]
-        readings: dict[int, Reading] = {}
-        for metric in metrics:
-            readings[metric] = rows.item(row % len(rows), metric)
+        readings: dict[int, Reading] = {i: rows.item(row % len(rows), i) for i in metrics}
         if means := self._means[node]:
             means.apply_to_check(readings, row)
         if node in self.spikes:

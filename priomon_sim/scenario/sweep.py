@@ -246,9 +246,8 @@ class Space(Settings):
         The points under the key `either` are not included. The ranges of the settings in `integers`
         are rounded.
         """
-        parts = []
-        for path, axis in self.grid.items():
-            parts.append([{path: value} for value in axis.steps(path in integers)])
+        grid = self.grid.items()
+        parts = [[{path: value} for value in axis.steps(path in integers)] for path, axis in grid]
         if self.together:
             columns = {
                 path: axis.all_steps(path in integers) for path, axis in self.together.items()

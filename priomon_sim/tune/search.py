@@ -135,8 +135,7 @@ def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
     """
     if scenario.level == "array":  # such nodes take no samples
         return []
-    sample_interval = scenario.sample_interval
-    pinned = {"sample_every": sample_interval}
+    pinned = {"sample_every": scenario.sample_interval}
     # Synthetic models follow the sampling interval, but a trace follows the gossip period.
     for path, workload in scenario.list_workloads().items():
         if isinstance(workload, Trace) and workload.every is None:

@@ -34,10 +34,7 @@ FACT_FAMILIES = {
 
 def fact_families(agent: Agent, names: Iterable[str]) -> Iterator[Family]:
     """Yield the families priomon_facts_* for the nodes with these names."""
-    known: dict[str, Facts] = {}
-    for name in names:
-        if facts := read_facts(agent.node.stores.status, name):
-            known[name] = facts
+    known = {name: facts for name in names if (facts := read_facts(agent.node.stores.status, name))}
 
     yield gauge(
         "priomon_facts_info",
