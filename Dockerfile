@@ -1,6 +1,6 @@
 # One image for the agents and the orchestrator. See docs/guides/deploy.md.
 
-FROM python:3.11-slim AS libraries
+FROM python:3.15-slim AS libraries
 
 # Only large simulations gain from compiling. An empty value builds the image several minutes sooner.
 ARG COMPILE=yes
@@ -13,7 +13,7 @@ RUN python -m venv --without-pip /opt/priomon \
  && python -m pip --python /opt/priomon/bin/python install --no-cache-dir --no-compile --constraint constraints.txt '.[sim]'
 # Remove files that are not needed at run time. Do not strip *.libs: that breaks libraries that were
 # patched for the wheel.
-RUN cd /opt/priomon/lib/python3.11/site-packages \
+RUN cd /opt/priomon/lib/python3.15/site-packages \
  && rm -r pip pip-*.dist-info priomon_core Cython cython* setuptools* _distutils_hack distutils-precedence.pth \
  && find . -depth -type d -name tests -exec rm -r {} + \
  && find . -type f -regex '.*\.\(a\|c\|cpp\|h\|hpp\|pxd\|pyi\|pyx\)' -delete \
@@ -27,11 +27,11 @@ COPY priomon_node priomon_node
 COPY priomon_results priomon_results
 COPY priomon_sim priomon_sim
 RUN [ -z "$COMPILE" ] || { python -m pip install --no-cache-dir --constraint constraints.txt cython setuptools \
- && PYTHONPATH=/opt/priomon/lib/python3.11/site-packages python -m priomon_sim compile \
+ && PYTHONPATH=/opt/priomon/lib/python3.15/site-packages python -m priomon_sim compile \
  && find . -name __pycache__ -prune -exec rm -r {} +; }
 
 # Compose builds only this stage and mounts the scenarios, so that editing one rebuilds nothing.
-FROM python:3.11-slim AS program
+FROM python:3.15-slim AS program
 
 ENV PATH=/opt/priomon/bin:$PATH \
     PYTHONDONTWRITEBYTECODE=1 \

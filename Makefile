@@ -15,17 +15,17 @@
 # make figures        regenerate the published tables and pictures, or only PARTS=...; PARTS=--help lists them
 # make packages       build a plain and a compiled wheel, a source distribution and Debian packages in dist/
 # make test-packages   test that the packages install and run
-# make test-lowest    test the agent with the lowest versions of its dependencies that setup.cfg allows
+# make test-lowest    test the agent with the oldest Python and libraries that it accepts
 # make lint           run ruff and mypy
 # make lint-macos     run mypy for macOS
-# make lint-page      lint the web page's scripts and styles, and check their types; needs Node 18 or later
+# make lint-page      lint the web page's scripts and styles, and check their types; needs Node 26 or later
 # make compile        compile the modules of the core and the simulator that have changed
 # make clean          remove the environment and all build output
 #
-# PYTHON=/path/to/python chooses another interpreter (3.11 or later).
+# PYTHON=/path/to/python chooses another interpreter (3.15 or later).
 
-PYTHON ?= $(shell for p in python3.11 python3.12 python3.13 python3.14 python3.15 python3; do \
-	$$p -c 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
+PYTHON ?= $(shell for p in python3.15 python3; do \
+	$$p -c 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 15))' 2>/dev/null && echo $$p && break; done)
 BIN := .venv/bin
 NODE_TOOLS := .venv/node
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
@@ -173,18 +173,17 @@ test-packages: packages .venv/test.stamp
 	$(PYTEST) $(ON_ALL_CORES) -m packages
 
 test-lowest: .venv/test.stamp
-	$(BIN)/uv venv --quiet --clear --python $(BIN)/python .venv/lowest
+	$(BIN)/uv venv --quiet --clear --no-project --python 3.11 .venv/lowest
 	$(BIN)/uv pip install --quiet --python .venv/lowest --constraint constraints.txt pytest hypothesis selenium truststore
 	$(BIN)/uv pip install --quiet --python .venv/lowest --resolution lowest-direct --requirements deploy/agent/pyproject.toml
+	nice $(BIN)/mypy --python-version 3.11 --cache-dir .mypy_cache/lowest priomon_core priomon_node priomon_monitor
 	.venv/lowest/bin/python -m pytest --quiet tests/node/probes tests/node/network/test_seal.py \
 		tests/monitor/heartbeats/test_status.py tests/node/web/test_access.py tests/monitor/status/test_middleware.py
 
-# mypy's verdict depends on numpy's annotations, so it counts only with the version in constraints.txt.
-HAS_PINNED_NUMPY = $(BIN)/python -c 'import sys; sys.exit(sys.version_info >= (3, 15))'
 lint: .venv/test.stamp
 	$(BIN)/ruff check --quiet .
 	$(BIN)/ruff format --quiet --check .
-	@if $(HAS_PINNED_NUMPY); then $(BIN)/mypy; else echo "mypy is skipped: constraints.txt pins no numpy for this Python"; fi
+	$(BIN)/mypy
 
 lint-macos: .venv/test.stamp
 	nice $(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin
@@ -233,7 +232,7 @@ DEPENDENCIES := setup.cfg setup.py pyproject.toml constraints.txt
 
 .venv/bin/python:
 	@test -n "$(PYTHON)" || { \
-	echo "PrioMon needs Python 3.11 or later with its venv module (Debian, Ubuntu: apt install python3-venv)."; \
+	echo "PrioMon needs Python 3.15 or later with its venv module (for example: uv python install 3.15)."; \
 	echo "None was found; name one with: make $(MAKECMDGOALS) PYTHON=/path/to/python"; exit 1; } >&2
 	$(PYTHON) -m venv .venv
 

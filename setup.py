@@ -14,6 +14,7 @@ from typing import Any
 
 from setuptools import setup
 from setuptools.command.build_py import build_py
+from setuptools.config.expand import read_attr
 
 # numpy and matplotlib have wheels for these machines.
 SIMULATOR_MACHINES = ("x86_64", "AMD64", "aarch64", "arm64", "ARM64")
@@ -81,4 +82,6 @@ def compiled() -> dict[str, Any]:
 if __name__ == "__main__":  # processes that translate import this file
     arguments = compiled() if os.environ.get("PRIOMON_COMPILE") else {}
     arguments.setdefault("cmdclass", {})["build_py"] = BuildWithScenarios
+    if os.environ.get("PRIOMON_AGENT_ONLY"):
+        arguments["python_requires"] = read_attr("priomon_core.AGENT_PYTHON")
     setup(install_requires=list_requirements(), **arguments)

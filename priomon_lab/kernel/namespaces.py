@@ -148,7 +148,7 @@ def _restoring_namespace() -> Iterator[None]:
 
 
 def _call_libc(function: str, *arguments: int) -> None:
-    """Call a function that the module `os` lacks, such as `setns` before Python 3.12."""
+    """Call a function of the C library. Raises `OSError`."""
     if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments):
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number))

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import BinaryIO, cast
 from zipfile import ZipFile, ZipInfo
 
-from priomon_core import ROOT, __version__
+from priomon_core import AGENT_PYTHON, ROOT, __version__
 from priomon_core.errors import PriomonError
 from priomon_node.installation.libraries import list_agent_requirements
 
@@ -29,7 +29,7 @@ DIST_INFO = f"priomon-{__version__}.dist-info"
 WHEEL_HEADERS = (
     b"Wheel-Version: 1.0\nGenerator: priomon\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 )
-METADATA_FIELDS = ("Summary", "License", "Requires-Python", "Provides-Extra")
+METADATA_FIELDS = ("Summary", "License", "Provides-Extra")
 COMPILED_SUFFIXES = (".pyc", ".so", ".pyd")
 ZIP_SYSTEM_UNIX = 3
 FILE_MODE = 0o100644
@@ -117,6 +117,7 @@ def _find_licence(installed: Distribution) -> Path:
 
 def _format_metadata(installed: Distribution) -> bytes:
     lines = ["Metadata-Version: 2.1", "Name: priomon", f"Version: {__version__}"]
+    lines.append(f"Requires-Python: {AGENT_PYTHON}")
     for field in METADATA_FIELDS:
         lines += sorted(f"{field}: {value}" for value in installed.metadata.get_all(field, ()))
     lines += sorted(f"Requires-Dist: {line}" for line in list_agent_requirements(installed))

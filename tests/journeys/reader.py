@@ -10,7 +10,7 @@ from tests.support.doc_examples import command_lines, examples
 from tests.support.waiting import WAIT_SECONDS
 
 # CI itself runs `make`, and tests/deploy covers the installations and Compose.
-INSTALLATION = r"(make|pipx?|docker[ -]compose|python3 -m venv|\.) "
+INSTALLATION = r"(make|pipx?|docker[ -]compose|python3\.15 -m venv|\.) "
 # Whether a few seconds on a busy machine are within the tolerances is a matter of chance.
 ANY_VERDICT = (0, 1, 3)
 

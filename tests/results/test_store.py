@@ -429,11 +429,11 @@ def test_reader_of_an_empty_log_is_not_disturbed_by_its_writer(path, make_header
 def test_reader_follows_writers_that_start_later(path, make_header):
     Store(path).close()
     with Store(path, readonly=True) as reader:
-        for count in (1, 2):
+        for runs in (1, 2):
             with Store(path) as store:
-                complete(store, make_header(seed=count))
-                assert len(reader.runs()) == count
-            assert len(reader.runs()) == count
+                complete(store, make_header(seed=runs))
+                assert len(reader.runs()) == runs
+            assert len(reader.runs()) == runs
 
 
 def test_query_fails_if_an_idle_file_changes_under_it(path, make_header):

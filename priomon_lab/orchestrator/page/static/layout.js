@@ -9,7 +9,7 @@ export function findNeighbours(nodes) {
 function findRows(neighbours, top) {
   const seen = new Set([top]);
   const rows = [];
-  for (let row = [top]; row.length; ) {
+  for (let row = [top]; row.length;) {
     rows.push(row);
     row = [...new Set(row.flatMap((node) => neighbours[node]))].filter((node) => !seen.has(node));
     for (const node of row) seen.add(node);
