@@ -172,8 +172,8 @@ class LocalAgents:
             processes = self._server.processes
         else:
             processes = (_start_interpreter(launch, environment) for launch in launches)
-        for node, process in enumerate(processes):
-            self.processes.append(AgentProcess(f"agent{node}", process))
+        for process in processes:
+            self.processes.append(AgentProcess(f"agent{len(self.processes)}", process))
 
     def __exit__(self, *error: object) -> None:
         """Terminate all processes, and kill those that do not exit in time."""

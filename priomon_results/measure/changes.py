@@ -86,7 +86,7 @@ class ChangeTracker:
         was_sampled = stages.sampled_at[previous[rows]] >= began
         columns = self._columns[self._groups[stages.tracks[rows]], metrics]
         by_column = columns[:, None] == self._columns.ravel()
-        selections = slice(None), ~is_sent, ~is_sent & was_sampled
+        selections: list[slice | Selection] = [slice(None), ~is_sent, ~is_sent & was_sampled]
         for counts, selected in zip(self._counts, selections, strict=True):
             counts.add(began[selected], by_column[selected])
         nodes, versions = interval.origins[stages.tracks[rows]], stages.published_in[ends]

@@ -300,7 +300,7 @@ class DisseminationTracker:
     def _count_spare(self) -> Integers:
         """Return how many nodes may lack each update (row) when it has reached each share."""
         others = self._count_others()
-        return others - np.ceil(np.round(others * SHARES, 9)).astype(np.int64)
+        return np.asarray(others - np.ceil(np.round(others * SHARES, 9)), np.int64)
 
     def _note_shares(
         self, lacking: Integers, indexes: Integers, times: Integers, start: int

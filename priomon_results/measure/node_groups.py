@@ -95,7 +95,7 @@ def find_worst_lags(lags: LagSums, names: Sequence[str]) -> dict[str, dict[str, 
     for role, sums in (("observer", lags.as_observer), ("origin", lags.as_origin)):
         means = sums[nodes] / lags.probes[nodes]
         worst[role] = {
-            "node": names[nodes[means.argmax()]],
+            "node": names[nodes.item(means.argmax())],
             "seconds": float(means.max()),
             "others": median(np.delete(means, means.argmax())),
         }

@@ -46,7 +46,7 @@ def _ask_about_death(run: Run, store: Store) -> Question | None:
     if not FALSE_DEATHS.applies(run.summary):
         return None
     for node, observer, at in store.query(FIRST_FALSE_DEATH, run.id):
-        after = min(math.floor(at * 1000 + 1) / 1000, run.virtual_seconds)
+        after = min(math.floor(at * 1000 + 1) / 1000, run.virtual_seconds or math.inf)
         arguments = [node, "--by", observer, "--at", f"{after:.3f}s"]
         return "To explain the first false death:", arguments
     return None

@@ -173,6 +173,6 @@ def save_plots(
         except PriomonError as error:
             warnings.warn(f"plot {name}: {error}", stacklevel=2)
             chart = Chart(spec.title or name, str(error), reason="This plot cannot be drawn.")
-        width = options.get("width") or spec.width
-        files += save_chart(chart, folder / name, **options | {"width": width})
+        size: dict[str, Any] = {"width": options.get("width") or spec.width}
+        files += save_chart(chart, folder / name, **options | size)
     return files

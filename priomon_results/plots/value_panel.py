@@ -273,7 +273,7 @@ class ValuePanel:
         if not len(values):
             return
         scale = np.log if series.is_log else np.asarray
-        low, high, alarm = scale([values.min(), values.max(), self._lift(np.array(series.alarm))])
+        low, high, alarm = scale([values.min(), values.max(), *self._lift(np.r_[series.alarm])])
         if low - (high - low) <= alarm <= high + (high - low):
             low, high = min(low, alarm), max(high, alarm)
         ends = np.array([low, high]) + Y_MARGINS * (high - low or 1.0)

@@ -50,7 +50,7 @@ def quantiles(
     high = ordered[cumulative.searchsorted(np.ceil(ranks), "right")]
     fraction = (ranks % 1).reshape(-1, *[1] * (values.ndim - 1))
     with np.errstate(invalid="ignore"):
-        return np.where(np.isfinite(high), low + fraction * (high - low), math.inf)
+        return np.asarray(np.where(np.isfinite(high), low + fraction * (high - low), math.inf))
 
 
 def quantiles_of_groups(

@@ -105,7 +105,7 @@ class LatencyMatrix:
         gaps = np.isnan(values) & ~np.eye(len(regions), dtype=bool)
         if gaps.any():
             worst = gaps.sum(axis=1).argmax()
-            region, other = (self.regions[regions[i]] for i in (worst, gaps[worst].argmax()))
+            region, other = (self.regions[regions[int(i)]] for i in (worst, gaps[worst].argmax()))
             raise self._table.error(
                 self._lines.get(region, 0),
                 f"found no latency between {region} and {other} in either direction; add it, "

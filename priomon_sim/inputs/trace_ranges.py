@@ -27,7 +27,8 @@ class Ranges(NamedTuple):
 
     def span(self, metric: int) -> tuple[float, float]:
         """Return a metric's lowest and highest value on all machines."""
-        return np.fmin.reduce(self.lows[:, metric]), np.fmax.reduce(self.highs[:, metric])
+        lows, highs = self.lows[:, metric], self.highs[:, metric]
+        return float(np.fmin.reduce(lows)), float(np.fmax.reduce(highs))
 
 
 def find_ranges(machines: Collection[MachineRows], metrics: int) -> Ranges:

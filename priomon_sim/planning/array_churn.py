@@ -50,8 +50,8 @@ class Calendar:
             self._soon = np.flatnonzero(self._due <= self._horizon)
             self._soon_due = self._due[self._soon]
         entries = np.flatnonzero(self._soon_due <= now)
-        nodes: Nodes = self._soon[entries]
-        nodes = nodes[self._due[nodes] == self._soon_due[entries]]  # the others were replaced
+        soon = self._soon[entries]
+        nodes: Nodes = soon[self._due[soon] == self._soon_due[entries]]  # the others were replaced
         self._due[nodes] = self._soon_due[entries] = np.inf
         return nodes
 

@@ -81,7 +81,7 @@ class SteppedLatency:
         """Return the delay of each message, in steps."""
         count = len(sources)
         quantiles = random.bit_generator.random_raw(count // 4 + 1).view(np.uint16)[:count]
-        delays = self._steps.take(quantiles)
+        delays: NDArray[Any] = self._steps.take(quantiles)
         if self._region_of is None:
             return delays
         pairs = self._region_of[sources], self._region_of[targets]
@@ -91,7 +91,7 @@ class SteppedLatency:
         else:
             exact = self._medians.reshape(shape)[pairs] * self._factors.take(quantiles)
             regional = round_to_steps(exact.astype(np.int64), self.step)
-        return np.where(self._is_default[pairs], delays, regional)
+        return np.asarray(np.where(self._is_default[pairs], delays, regional))
 
     def notes(self) -> list[str]:
         """Return a note if the rounding changes the mean latency much."""

@@ -287,7 +287,8 @@ class Bursts(MetricModel):
 
         draws = streams(STATE_STREAM).random(steps)
         draws[:1] = draws[:1] < busy_share  # the initial state
-        busy = np.fromiter(accumulate(draws.tolist(), next_state), np.float64, steps)
+        states = accumulate(draws.tolist(), next_state)
+        busy = np.fromiter(states, np.float64, steps)
         median = np.where(busy > 0, self.peak, self.base)
         return median * np.exp(self.spread * streams(VALUE_STREAM).standard_normal(steps))
 

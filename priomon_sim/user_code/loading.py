@@ -39,7 +39,8 @@ class _Finder:
     ) -> ModuleSpec | None:
         if source := self._sources.get(name):
             loader = _Loader(name, source, self._on_import)
-            return spec_from_file_location(name, source.file, loader=loader)
+            # The stubs still require `load_module`, which Python 3.15 has removed.
+            return spec_from_file_location(name, source.file, loader=loader)  # type: ignore[arg-type]
         if any(module.startswith(f"{name}.") for module in self._sources):  # has no __init__.py
             return PathFinder.find_spec(name, path) or ModuleSpec(name, None, is_package=True)
         return None
