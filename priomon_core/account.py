@@ -190,6 +190,8 @@ class Account:
         if level and self.saving_since is None:
             self.saving_since = now
         self.level = level
+        if self._courier is not None:
+            self._courier.may_repeat = not budget or spare > -MARGIN * 2 / 3
         if self.hold.is_saving and level < MIN_HOLD_LEVEL:  # it has a new budget or a new month
             self.hold = self.hold._replace(is_saving=False)
         if self._detection is not None:
@@ -376,7 +378,8 @@ class Account:
         is_own, share = payer == self._replica.key, _choose_share(message)
         is_paid = is_answer and (not is_own or self._is_carrier(payer))  # by the node that asked
         is_paid |= is_answer and self._was_greeted  # a newcomer would ask again in every round
-        if isinstance(message, Summary) and message.asks:
+        is_resent = is_own and isinstance(message, Push) and message.sent_as == Purpose.RESENDS
+        if is_resent or (isinstance(message, Summary) and message.asks):
             is_paid = False  # or two nodes could keep answering each other
         if not (is_paid or self._is_free(message, key, payer, now)):
             is_continued = is_answer and now - self._sent_at.get(key, -NEVER) < EXCHANGE_NS
@@ -401,15 +404,18 @@ class Account:
             return is_own and message.push and not message.urgent
         if not isinstance(message, Push) or message.begin or not is_neighbour:
             return False
-        if message.sent_as == Purpose.RESENDS and self._awaits_ack(payer):
-            return False  # pings test the line for less
+        is_resent = message.sent_as == Purpose.RESENDS
+        if is_resent and is_own and (is_carrier or self._awaits_ack(payer)):
+            return False  # a courier's pings test the line for less
+        if message.missing and not message.entries.count:
+            return False  # it is repeated in each round, until a repair closes the gap
         if is_carrier or has_critical_update(message.entries, replica.values):
             return True
         if not is_own:
             return False  # a leaf polls for all else, also for the nodes that have restarted
-        if message.entries.count and message.sent_as != Purpose.RESENDS:
+        if message.entries.count and not is_resent:
             return True  # the link's regular push
-        if not (message.asks or message.missing or message.entries.count):
+        if not (message.asks or message.entries.count):
             return True  # an ack
         if now - self._pushed_at.get(key, -NEVER) < replica.pace(payer) * 3 // 4:
             return False

@@ -41,6 +41,7 @@ class Courier:
 
     Attributes:
         is_gateway: Whether this node is a gateway, or has been one while it saves.
+        may_repeat: Whether its budget can still pay for repeated pings.
     """
 
     def __init__(
@@ -50,7 +51,7 @@ class Courier:
         neighbours: Callable[[], Sequence[int]],
         settings: GossipSettings,
     ) -> None:
-        self.is_gateway = False
+        self.is_gateway, self.may_repeat = False, True
         self._silences: dict[Peer, Silence] = {}
         self._detection = detection
         self._replica = detection.replica
@@ -98,7 +99,7 @@ class Courier:
                         self._silences.setdefault(peer, silence).records[origin] = now
                         outbox.append((peer, Call(replica.key, Ask.PING)))
         for peer, silence in self._silences.items():
-            if now >= silence.ping_at:
+            if self.may_repeat and now >= silence.ping_at:
                 silence.ping_at = now + max((now - silence.since) // 2, MIN_REPEAT_NS)
                 outbox.append((peer, Call(replica.key, Ask.PING)))
         due = outbox.copy()

@@ -8,7 +8,8 @@ from priomon_core.account import ALERTS, REPAIR
 from priomon_core.config import SECOND
 from priomon_core.events import Suspected
 from priomon_core.shared.registry import ALERT_STORES, PING_STORE
-from priomon_core.state.messages import Call, Delta
+from priomon_core.state.dense import UNKNOWN_ROSTER
+from priomon_core.state.messages import Call, Delta, Push
 from priomon_node.cluster.saving import describe_saving
 from tests.support.watched_fleet import WatchedFleet, group, shops, site
 
@@ -287,6 +288,44 @@ def test_alarm_from_an_outage_crosses_a_saving_gateway(outage, days, side, origi
     version = get_version(fleet, origin)
     fleet.run(outage)
     assert time_healing(fleet, origin, version, fleet.awake(), outage) <= outage / 2
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize(("far", "seed"), [(3, 1), (3, 4), (6, 1)])
+def test_gateway_keeps_its_reserve_with_an_alarm_in_each_outage(far, seed):
+    fleet = WatchedFleet(SITE | {"far": group(far, reaches=["shop", "far"])}, seed, **MEMORY_ALARM)
+    (gateway,) = fleet.members("shop")
+    overspend(fleet, [gateway], 0.8)
+    fleet.run(400)
+    for value in 10 * [95, 50]:
+        cut_off(fleet, *fleet.members("far"))
+        time_alarm(fleet, gateway, value, [gateway])
+        fleet.run(300)
+        fleet.driver.links.heal(0)
+        fleet.driver.links.heal(1)
+        fleet.run(300)
+        assert fleet.driver.nodes[gateway].account.balance > 0
+
+
+@pytest.mark.verify
+def test_resends_that_a_peer_cannot_read_do_not_use_up_the_reserve(monkeypatch):
+    fleet = WatchedFleet(SITE, **MEMORY_ALARM)
+    (gateway,) = fleet.members("shop")
+    overspend(fleet, [gateway], 0.8)
+    fleet.run(400)
+    account = fleet.driver.nodes[gateway].account
+    ration = account.ration
+
+    def spoil_pushes(outbox, now):
+        ration(outbox, now)
+        for _, message in outbox:
+            if isinstance(message, Push) and message.entries.count:
+                message.checksum = UNKNOWN_ROSTER
+
+    monkeypatch.setattr(account, "ration", spoil_pushes)
+    time_alarm(fleet, gateway, 95, [gateway])
+    fleet.run(3000)
+    assert account.balance > 0
 
 
 @pytest.mark.verify
