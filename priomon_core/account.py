@@ -191,7 +191,7 @@ class Account:
             self.saving_since = now
         self.level = level
         if self._courier is not None:
-            self._courier.may_repeat = not budget or spare > -MARGIN * 2 / 3
+            self._courier.is_short = budget > 0 and spare < -MARGIN / 2
         if self.hold.is_saving and level < MIN_HOLD_LEVEL:  # it has a new budget or a new month
             self.hold = self.hold._replace(is_saving=False)
         if self._detection is not None:

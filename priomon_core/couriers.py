@@ -41,7 +41,7 @@ class Courier:
 
     Attributes:
         is_gateway: Whether this node is a gateway, or has been one while it saves.
-        may_repeat: Whether its budget can still pay for repeated pings.
+        is_short: Whether its reserve is nearly gone, so that it repeats pings more rarely.
     """
 
     def __init__(
@@ -51,7 +51,7 @@ class Courier:
         neighbours: Callable[[], Sequence[int]],
         settings: GossipSettings,
     ) -> None:
-        self.is_gateway, self.may_repeat = False, True
+        self.is_gateway = self.is_short = False
         self._silences: dict[Peer, Silence] = {}
         self._detection = detection
         self._replica = detection.replica
@@ -99,8 +99,9 @@ class Courier:
                         self._silences.setdefault(peer, silence).records[origin] = now
                         outbox.append((peer, Call(replica.key, Ask.PING)))
         for peer, silence in self._silences.items():
-            if self.may_repeat and now >= silence.ping_at:
-                silence.ping_at = now + max((now - silence.since) // 2, MIN_REPEAT_NS)
+            if now >= silence.ping_at:
+                pause = round((now - silence.since) * (3 if self.is_short else 1 / 2))
+                silence.ping_at = now + max(pause, MIN_REPEAT_NS)
                 outbox.append((peer, Call(replica.key, Ask.PING)))
         due = outbox.copy()
         outbox.clear()
