@@ -178,6 +178,16 @@ def test_saving_relay_notices_a_crash_behind_nat(number):
 
 
 @pytest.mark.verify
+def test_node_that_was_heard_only_through_a_saving_gateway_is_probed_through_it():
+    shop = group(1, "20 MB", latency="80 ms", loss="10%")
+    fleet = WatchedFleet(SITE | {"shop": shop}, seed=3, seconds=70, **MEMORY_ALARM)
+    assert min(node.replica.roster_size for node in fleet.driver.nodes) < 6
+    overspend(fleet, fleet.members("shop"), 0.8)
+    fleet.run(200)
+    assert fleet.take_deaths() == set()
+
+
+@pytest.mark.verify
 @pytest.mark.parametrize("seed", [1, 2])
 def test_gateway_that_saves_from_the_start_joins_its_sites(seed):
     fleet = WatchedFleet(site("20 MB"), seed, seconds=0)
