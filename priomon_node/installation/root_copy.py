@@ -92,7 +92,7 @@ def _find_root_only_python() -> Path:
                 return python
     raise CopyError(
         f"users other than root can change the Python in {sys.base_prefix}, and the system has no "
-        f"Python {version}; install PrioMon again with the system's, for example by passing "
+        f"Python {version}; install ./deploy/agent with the system's, for example by passing "
         "`--python /usr/bin/python3` to pipx or uv"
     )
 
