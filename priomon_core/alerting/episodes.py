@@ -40,6 +40,10 @@ class Evidence(NamedTuple):
         """Return whether this data is known to predate the other."""
         return self.series == other.series and self.version < other.version
 
+    def precedes_restart(self, other: Evidence) -> bool:
+        """Return whether this data is from an earlier generation of a machine than the other."""
+        return 0 < abs(self.series) < abs(other.series)
+
 
 class Episode(NamedTuple):
     """The latest occurrence of an incident. Points in time are Unix seconds."""

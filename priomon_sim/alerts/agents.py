@@ -100,5 +100,6 @@ class AlertingAgent:
                 incident = f"{metric.name}{ALARM_SUFFIX} {identity.name}"
                 if metric.is_above(level) or incident in self.alerts.ledger.firing:
                     states[incident] = metric.is_above(level)
-                    evidence[incident] = Evidence(identity.key, versions[slot])
+                    series = START_UNIX_TIME + identity.generation  # as long as an agent's
+                    evidence[incident] = Evidence(series, versions[slot])
         return states, evidence
