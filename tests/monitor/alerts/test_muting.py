@@ -143,6 +143,6 @@ def test_window_that_was_open_only_by_a_wrong_clock_ends_with_the_correction(has
             assert slow.call(slow.checks.row, "shop")["in_maintenance"]
         slow.agent.node.stores.replicator.catch_up()
         cluster.until(lambda: slow.agent.cluster_clock.error_seconds, 60)
-        cluster.wait(1)
+        cluster.wait(1.5)  # for the next evaluation, which can be a whole second away
         row = slow.call(slow.checks.row, "shop")
         assert (row["state"], row["in_maintenance"]) == ("down", False)
