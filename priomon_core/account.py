@@ -16,6 +16,7 @@ left, nothing here has any effect. Each time the balance above a last `MARGIN` h
 
 The gate never makes a running node look dead. It passes every answer to a ping, and it passes a
 probe whole or cancels it. It also passes alarms, which tree/allowance.py limits, and jobs' pings.
+A gateway's resends need tokens, since a peer that cannot read them would ask for ever.
 After an alarm of its own, a node's pings pass until one is answered, except at the highest level.
 Nothing but a relay's probe goes to a node behind NAT that waits for its next keepalive (relays.py).
 Since the gate may keep the tree split, alarms also take a direct way; see couriers.py.

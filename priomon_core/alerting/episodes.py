@@ -42,7 +42,7 @@ class Evidence(NamedTuple):
 
     def precedes_restart(self, other: Evidence) -> bool:
         """Return whether this data is from an earlier generation of a machine than the other."""
-        return 0 < abs(self.series) < abs(other.series)
+        return 0 < abs(self.series) < abs(other.series)  # a series is a generation or its negative
 
 
 class Episode(NamedTuple):
