@@ -15,7 +15,7 @@ from typing import Literal, NamedTuple, NoReturn
 import networkx as nx
 
 from priomon_core.errors import SettingError
-from priomon_sim.faults.actions import CutLinks, HealLinks, change_links
+from priomon_sim.faults.actions import CutLinks, HealLinks, TimedAction, change_links
 from priomon_sim.network.conditions import MTU, LinkModel
 from priomon_sim.network.latency import CONSTANT, Distribution
 from priomon_sim.network.routes import Pair
@@ -70,6 +70,7 @@ class Layout:
         graph: The routers, and the edges between them.
         paths: The routers that a packet passes, by its first and its last router.
         delays: The delays that the agents add, by source and target.
+        actions: The faults of the run, in time order.
         timeline: The conditions, by the time (ns) from which they apply.
     """
 
@@ -87,13 +88,18 @@ class Layout:
             _refuse("network.links", "a rule for a path of several edges", "name a single edge")
         self.paths: dict[int, dict[int, list[int]]] = dict(nx.all_pairs_shortest_path(self.graph))
 
-        links = plan.network.create_links()
+        self._network = plan.network
+        self.plan_timeline(tuple(plan.list_live_actions()))
+
+    def plan_timeline(self, actions: tuple[TimedAction, ...]) -> None:
+        """Derive the `timeline` from all actions of the run, which replace the previous ones."""
+        links = self._network.create_links()
         links.routers = {}  # the actions have their faults
         self._routes = links.routes
-        self._partitions = {each.cut: each for each in plan.network.list_firewall_cuts()}
+        self._partitions = {each.cut: each for each in self._network.list_firewall_cuts()}
         self.delays = self._find_delays()
-        self.timeline = {0: self._find_conditions()}
-        for when, action in plan.list_live_actions():
+        timeline = {0: self._find_conditions()}
+        for when, action in actions:
             if hasattr(action, "node"):  # the node's agent applies it
                 continue
             if isinstance(action, CutLinks):
@@ -103,7 +109,8 @@ class Layout:
             change_links(links, action)
             if self._find_delays() != self.delays:
                 _refuse("faults", "a change of latency", "change only the bandwidth or the loss")
-            self.timeline[when] = self._find_conditions()
+            timeline[when] = self._find_conditions()
+        self.actions, self.timeline = actions, timeline
 
     @property
     def shaped_edges(self) -> set[Pair]:

@@ -1,13 +1,14 @@
-"""Applies a kernel network's faults and reads its counters on time, in a background thread."""
+"""Applies a kernel network's faults and reads its counters on time, in background threads."""
 
 from __future__ import annotations
 
 import time
-from concurrent.futures import ThreadPoolExecutor
-from threading import Event
+from concurrent.futures import Future, ThreadPoolExecutor
+from threading import Event, Lock
 
 from priomon_core.config import SECOND
 from priomon_lab.kernel.network import Counters, KernelNetwork
+from priomon_sim.faults.actions import TimedAction
 
 
 class Schedule:
@@ -20,24 +21,46 @@ class Schedule:
         self._network = network
         self._start = start
         self._closed = Event()
-        self._thread = ThreadPoolExecutor(1)
-        times = {*network.layout.timeline, *range(0, duration, interval), duration}
-        self._steps = {when: self._thread.submit(self._step, when) for when in sorted(times)}
+        self._lock = Lock()
+        self._now = 0  # the time of the latest step
+        self._threads: list[ThreadPoolExecutor] = []
+        self._steps: list[tuple[int, Future[Counters | None]]] = []
+        self._add_steps({*network.layout.timeline, *range(0, duration, interval), duration})
+
+    @property
+    def actions(self) -> tuple[TimedAction, ...]:
+        """The faults of the run, in time order."""
+        return self._network.layout.actions
+
+    def replace_actions(self, actions: tuple[TimedAction, ...]) -> None:
+        """Apply these faults from now on, instead of the planned ones."""
+        layout = self._network.layout
+        with self._lock:
+            layout.plan_timeline(actions)
+        self._add_steps(layout.timeline.keys() - {when for when, _ in self._steps})
 
     def counters_at(self, now: int) -> Counters:
         """Return the last reading up to `now` (ns). Raises `KernelError` if a step has failed."""
-        readings = [step.result() for when, step in self._steps.items() if when <= now]
+        readings = [step.result() for when, step in self._steps if when <= now]
         return next(filter(None, reversed(readings)), Counters({}, {}))
 
     def close(self) -> None:
         """Skip the steps that are not due yet."""
         self._closed.set()
-        self._thread.shutdown()
+        for thread in self._threads:
+            thread.shutdown()
+
+    def _add_steps(self, times: set[int]) -> None:
+        self._threads.append(thread := ThreadPoolExecutor(1))
+        added = [(when, thread.submit(self._step, when)) for when in sorted(times)]
+        self._steps = sorted([*self._steps, *added], key=lambda step: step[0])
 
     def _step(self, when: int) -> Counters | None:
         remaining = self._start + when / SECOND - time.monotonic()
         if remaining > 0 and self._closed.wait(remaining):
             return None
-        if conditions := self._network.layout.timeline.get(when):
-            self._network.apply(conditions)
-        return self._network.read_counters()
+        with self._lock:
+            self._now = max(self._now, when)  # a late step must not undo a later one
+            timeline = self._network.layout.timeline
+            self._network.apply(timeline[max(at for at in timeline if at <= self._now)])
+            return self._network.read_counters()

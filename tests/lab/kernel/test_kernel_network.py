@@ -2,7 +2,8 @@
 
 import os
 import socket
-from contextlib import ExitStack, contextmanager
+import time
+from contextlib import ExitStack, closing, contextmanager
 from itertools import permutations
 
 import pytest
@@ -11,6 +12,9 @@ from priomon_core.config import SECOND, UDP_IPV4_HEADERS
 from priomon_core.errors import SettingError
 from priomon_lab.kernel.layout import Layout
 from priomon_lab.kernel.network import build_network, gossip_address
+from priomon_lab.kernel.schedule import Schedule
+from priomon_lab.orchestrator.controls import Controls
+from priomon_lab.orchestrator.script import Script
 from priomon_sim.network.latency import CONSTANT
 from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.document import load
@@ -98,6 +102,32 @@ def test_partition_drops_only_what_crosses_it_while_it_lasts(plan, build, topolo
                 sockets[source].sendto(bytes([source]), (gossip_address(target), PORT))
             assert {(sockets[target].recv(1)[0], target) for _, target in passing} == passing
             until(lambda: network.read_counters().lost["unreachable"] == len(blocked))
+
+
+def test_router_whose_agent_exits_forwards_nothing_until_it_responds_again(plan, build, tmp_path):
+    cluster = plan("topology: {kind: star, role: underlay}")
+    script, start = Script(load(tmp_path / "network.yaml", []), cluster), time.monotonic()
+
+    def clock():
+        return round((time.monotonic() - start) * SECOND)
+
+    def send_across(data):
+        kernel.counters_at(clock() + SECOND)  # waits for the change
+        sockets[1].sendto(data, (gossip_address(2), PORT))
+
+    with (
+        build(cluster) as (network, sockets),
+        closing(Schedule(network, start, 3600 * SECOND, 3600 * SECOND)) as kernel,
+    ):
+        controls = Controls(cluster, [], script, clock, 3600 * SECOND, kernel)
+        script.set_lost({0: 1})
+        controls.follow_exits({0})
+        send_across(b"lost")
+        until(lambda: network.read_counters().lost["unreachable"] == 1)
+        script.set_lost({})
+        controls.follow_exits(set())
+        send_across(b"back")
+        assert sockets[2].recv(4) == b"back"
 
 
 def test_kernel_drops_the_configured_share(plan, build):
