@@ -39,18 +39,23 @@ def prepare_service(service: bool, root_services: Sequence[RootService], channel
 
 
 def require_usable_secrets(settings: AgentSettings) -> None:
-    """Exit with an error if the service could not use its files of tokens or channels."""
+    """Exit with an error if the service could not use its TLS key, tokens or channels."""
+    from priomon_node.web.tls import Certificate  # an agent without HTTP never needs this
+
     token_files = settings.http_token_file, settings.http_command_token_file
     folder = find_agent_paths(os.environ).state
     # A drop-in may give the service another user, or credentials.
     if systemd.has_systemd() and not systemd.UNIT_FILE.with_suffix(".service.d").exists():
-        for file in (*token_files, *(channel.file for channel in settings.notify)):
+        channel_files = (channel.file for channel in settings.notify)
+        for file in (*token_files, settings.http_tls_key, *channel_files):
             if file and not file.resolve().is_relative_to(folder.resolve()):
                 raise click.ClickException(
                     f"the service cannot use {file}, because its user can read private files only "
                     f"in {folder}; move it there, run `chmod 600` on it, and give its new path"
                 )
     Tokens(*token_files)
+    if settings.http_tls_certificate and settings.http_tls_key:
+        Certificate(settings.http_tls_certificate, settings.http_tls_key)
 
 
 def remove_unused_copies() -> None:

@@ -32,7 +32,7 @@ def read_secrets(path: Path, kind: str, advice: str) -> tuple[list[tuple[str, st
     try:
         with path.open("rb") as file:
             # Check the open file, so that it cannot be swapped between the check and the read.
-            warning = _check_permissions(path, file, kind)
+            warning = check_permissions(path, file, kind)
             lines = decode_text(file.read(), "replace").splitlines()
     except OSError as error:
         raise KeyringError(f"cannot read the {kind} file {path}: {error.strerror}") from error
@@ -48,7 +48,7 @@ def read_secrets(path: Path, kind: str, advice: str) -> tuple[list[tuple[str, st
     return secrets, warning
 
 
-def _check_permissions(path: Path, file: BinaryIO, kind: str) -> str | None:
+def check_permissions(path: Path, file: BinaryIO, kind: str) -> str | None:
     """Raise `KeyringError` if other users have access, or warn if it is a container's secret."""
     status = os.fstat(file.fileno())
     mode = permission_bits(status)

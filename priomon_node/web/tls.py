@@ -7,6 +7,7 @@ serves plain HTTP, and a connection's first byte tells which of the two the clie
 from __future__ import annotations
 
 import asyncio
+import os
 import socket
 import ssl
 from asyncio import sslproto
@@ -18,6 +19,7 @@ from priomon_core.errors import PriomonError
 from priomon_node.network import member_tls
 from priomon_node.network.tokens import Tokens
 from priomon_node.platform.trust import read_fingerprint
+from priomon_node.settings.secrets import check_permissions
 
 TLS_HANDSHAKE_BYTE = b"\x16"
 # By default, every TLS connection allocates a buffer of 256 kB, and anyone can open hundreds.
@@ -31,6 +33,7 @@ class Certificate:
         self._files = certificate, key
         self.context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         self.fingerprint: str | None = None
+        self.warning: str | None = None
         self.load()
 
     def load(self) -> None:
@@ -40,8 +43,8 @@ class Certificate:
         """
         certificate, key = self._files
         try:
-            for path in self._files:
-                path.open("rb").close()  # unlike ssl's error, this one names the file
+            certificate.open("rb").close()  # unlike ssl's error, this one names the file
+            self.warning = _check_key_file(key)
             for context in (ssl.create_default_context(ssl.Purpose.CLIENT_AUTH), self.context):
                 # The empty password stops OpenSSL from prompting for one.
                 context.load_cert_chain(certificate, key, password="")
@@ -53,6 +56,14 @@ class Certificate:
             ) from error
         except OSError as error:
             raise PriomonError(f"cannot read {error.filename}: {error.strerror}") from error
+
+
+def _check_key_file(key: Path) -> str | None:
+    """Check a key file like any other secret, but let root share one with a group like ssl-cert."""
+    with key.open("rb") as file:
+        status = os.fstat(file.fileno())
+        is_shared_by_root = status.st_uid == 0 and not status.st_mode & 0o027
+        return None if is_shared_by_root else check_permissions(key, file, "key")
 
 
 class Tls:

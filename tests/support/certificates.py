@@ -34,6 +34,7 @@ class Authority:
         )
         self.certificate.write_bytes(made.public_bytes(serialization.Encoding.PEM))
         form = serialization.PrivateFormat.PKCS8
+        self.key.touch(0o600)
         self.key.write_bytes(
             key.private_bytes(serialization.Encoding.PEM, form, serialization.NoEncryption())
         )

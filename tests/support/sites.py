@@ -99,6 +99,7 @@ def write_certificate(path, days_left=60, lifetime_days=90, host="127.0.0.1", is
     private = key.private_bytes(
         pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
+    path.touch(0o600)
     path.write_bytes(b"".join(each.public_bytes(pem) for each in (certificate, *chain)) + private)
     return expiry.timestamp()
 

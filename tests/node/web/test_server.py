@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import errno
 import logging
+import os
 import resource
 import socket
 from collections.abc import Callable
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -185,6 +187,8 @@ def test_connections_without_tls_handshake_are_evicted(
     ("spoil", "words"),
     [
         (lambda it: it.key.unlink(), r"cannot read .*key\.pem: No such file"),
+        (lambda it: it.key.chmod(0o644), r"key\.pem: others can read it .*chmod 600"),
+        (lambda it: it.key.chmod(0o660), r"key\.pem: others can change it"),
         (
             lambda it: it.key.write_text("no key"),
             "expected a certificate and its key without a password, both in PEM",
@@ -208,6 +212,14 @@ def test_failed_reload_keeps_the_old_certificate(
 
     with_server(scenario, certificate)
     with pytest.raises(PriomonError, match=words):
+        Certificate(authority.certificate, authority.key)
+
+
+@pytest.mark.parametrize("owner", [0, 1000])
+def test_only_root_may_share_a_tls_key_with_a_group(authority, monkeypatch, owner):
+    status = os.stat_result((0o100640, 0, 0, 1, owner, 100, 0, 0, 0, 0))
+    monkeypatch.setattr(os, "fstat", lambda _: status)
+    with pytest.raises(PriomonError, match="others can read it") if owner else nullcontext():
         Certificate(authority.certificate, authority.key)
 
 
