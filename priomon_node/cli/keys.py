@@ -9,8 +9,9 @@ from pathlib import Path
 import click
 
 from priomon_node.cli import examples
-from priomon_node.network.keys import VARIABLES, Key, Keyring, write_key
+from priomon_node.network.keys import Key, Keyring, write_key
 from priomon_node.settings.default_paths import find_agent_paths
+from priomon_node.settings.secrets import KEY_VARIABLES
 
 
 @click.command(
@@ -66,7 +67,7 @@ def keys(file: Path | None, as_json: bool) -> None:
     keyring = Keyring.load(file, os.environ)
     if keyring is None:
         raise click.ClickException(
-            f"no keys: name a file, or set PRIOMON_KEY_FILE or {' or '.join(VARIABLES)}; "
+            f"no keys: name a file, or set PRIOMON_KEY_FILE or {' or '.join(KEY_VARIABLES)}; "
             "`priomon keygen` creates a key"
         )
 

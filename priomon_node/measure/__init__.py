@@ -22,12 +22,15 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from functools import cache
 from pathlib import Path
-from typing import ClassVar, Protocol, TypeVar
+from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import Metric
 from priomon_node.measure.sliding_mean import SlidingMean
 from priomon_node.runtime.concurrency import now_ns
+
+if TYPE_CHECKING:
+    from priomon_node.measure.system import Container
 
 ROOT = Path("/")
 IS_LINUX = sys.platform == "linux"  # tests turn this off to get the collectors of other systems
@@ -49,19 +52,6 @@ class AccessDenied(str):
     __slots__ = ()
 
 
-class ContainerLimits(Protocol):
-    """The CPU and memory limits of the agent's container, as `system.Container` reads them."""
-
-    limits_cpu: bool
-    limits_memory: bool
-
-    def cpu(self) -> tuple[float, float]:
-        """Return the CPU seconds used and the number of cores allowed."""
-
-    def memory(self) -> tuple[float, float]:
-        """Return the bytes used and the bytes allowed."""
-
-
 class Collector:
     """The base class for a source of measurements.
 
@@ -81,10 +71,7 @@ class Collector:
     """A file in /proc that enables this collector in a container if the runtime virtualises it."""
 
     def __init__(
-        self,
-        root: Path = ROOT,
-        limits: ContainerLimits | None = None,
-        interfaces: Sequence[str] = (),
+        self, root: Path = ROOT, limits: Container | None = None, interfaces: Sequence[str] = ()
     ) -> None:
         self._root = root
         self._limits = limits
@@ -177,15 +164,10 @@ class KernelFile:
     __del__ = close
 
 
-def read_text(path: Path, encoding: str = "ascii", errors: str = "replace") -> str:
-    """Return the content of a kernel file. Raises `OSError`."""
-    return KernelFile(path).read(encoding, errors)
-
-
 def read_or_empty(path: Path, encoding: str = "ascii") -> str:
     """Return the stripped content of a file, or "" if it cannot be read."""
     try:
-        return read_text(path, encoding).strip()
+        return KernelFile(path).read(encoding).strip()
     except OSError:  # such as ENODEV from a device that is gone or suspended
         return ""
 

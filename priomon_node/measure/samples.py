@@ -307,9 +307,8 @@ def add_detected_metrics(
     if detected is None:
         machine = this_machine(settings.scope, settings.interfaces or ())
         detected = detect_metrics(requested, machine)
-    other_disks = {each.name for each, _ in detected if each.name.startswith(STORAGE_PREFIX)} - {
-        ROOT_METRIC
-    }
+    disks = {each.name for each, _ in detected if each.name.startswith(STORAGE_PREFIX)}
+    other_disks = disks - {ROOT_METRIC}
     if other_disks and other_disks <= unavailable_names and ROOT_METRIC not in requested:
         unavailable_names.add(ROOT_METRIC)  # it was detected only because of those disks
     optional = []
@@ -320,19 +319,12 @@ def add_detected_metrics(
         if chosen.alarm is None:
             chosen = replace(chosen, alarm=metric.alarm)
         optional.append(chosen)
-    result = replace(settings, metrics=(*mandatory, *optional))
-    while optional and not _description_fits(result):
-        optional.pop()
-        result = replace(settings, metrics=(*mandatory, *optional))
-    return result
-
-
-def _description_fits(settings: AgentSettings) -> bool:
-    try:
-        settings.about  # noqa: B018
-    except SettingError:
-        return False
-    return True
+    for count in range(len(optional), 0, -1):
+        result = replace(settings, metrics=(*mandatory, *optional[:count]))
+        with suppress(SettingError):  # the description is too long
+            result.about  # noqa: B018
+            return result
+    return replace(settings, metrics=tuple(mandatory))
 
 
 class Sampler:
@@ -362,11 +354,12 @@ class Sampler:
         self.settings = settings
         """The settings that were last passed to `configure`."""
         self._rules = [(metric.name, MetricRule(metric)) for metric in settings.declared]
-        self._enabled = {metric.name for metric in settings.declared} - set(settings.disable)
+        self.enabled = {metric.name for metric in settings.declared} - set(settings.disable)
+        """The names of the declared metrics that are not disabled."""
         self.machine.storage.excluded = settings.disable
-        self.machine.storage.expect(self._enabled)
-        self._collected = set(self._enabled)  # may include a metric that is read but not published
-        if any(name.startswith(STORAGE_PREFIX) for name in self._enabled):
+        self.machine.storage.expect(self.enabled)
+        self._collected = set(self.enabled)  # may include a metric that is read but not published
+        if any(name.startswith(STORAGE_PREFIX) for name in self.enabled):
             self._collected.add(STORAGE.name)  # its collector also provides the per-disk metrics
         sources: dict[str, MetricSource] = {}
         for custom in settings.custom:
@@ -386,11 +379,6 @@ class Sampler:
             name: value for name, value in self._custom_readings.items() if name in sources
         }
         self._measured: set[str] = set()
-
-    @property
-    def enabled(self) -> frozenset[str]:
-        """The names of the declared metrics that are not disabled."""
-        return frozenset(self._enabled)
 
     @property
     def checks(self) -> dict[str, LocalCheckRunner]:
@@ -445,7 +433,7 @@ class Sampler:
         sample = []
         measured = set()
         for name, rule in self._rules:
-            value = readings.get(name, math.nan) if name in self._enabled else math.nan
+            value = readings.get(name, math.nan) if name in self.enabled else math.nan
             if isinstance(value, str):
                 sample.append(math.inf)
                 continue
@@ -466,7 +454,7 @@ class Sampler:
 
     def check(self, names: Mapping[int, str], now: int) -> dict[int, Reading]:
         """Read metrics between samples, keyed like `names`. Slow and custom ones are left out."""
-        wanted = self._enabled.intersection(names.values()).difference(self._sources)
+        wanted = self.enabled.intersection(names.values()).difference(self._sources)
         values = self.machine.check(now, wanted)
         return {index: values[name] for index, name in names.items() if name in values}
 

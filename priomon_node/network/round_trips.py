@@ -11,12 +11,15 @@ import math
 import random
 from array import array
 from collections.abc import Callable, Mapping, Sequence
-from typing import NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple
 
 from priomon_core.state.identity import Address
 from priomon_node.network.paths import CHALLENGE_BYTES, create_challenge
 from priomon_node.runtime.bounded_dict import BoundedDict
 from priomon_node.runtime.types import Json
+
+if TYPE_CHECKING:
+    from priomon_node.network.peers import AgentView
 
 MEAN_INTERVAL_SECONDS = 0.5
 MAX_OPEN_PROBES = 64
@@ -36,21 +39,12 @@ def decode_path(data: Json) -> PathProbes:
     return PathProbes(round_trips, int(data["counted"]), int(data["lost"]))
 
 
-class ProbingAgent(Protocol):
-    """The parts of an `Agent` that send and time probes."""
-
-    now_ns: Callable[[], int]
-
-    def send(self, payload: bytes, peer: Address) -> int:
-        """Send a payload, and return the datagram's size, or 0 on failure."""
-
-
 class RoundTrips:
     """Probes in turn the peers that `list_peers` returns by name, about every `interval` (s)."""
 
     def __init__(
         self,
-        agent: ProbingAgent,
+        agent: AgentView,
         list_peers: Callable[[], Mapping[str, Address]],
         interval: float = MEAN_INTERVAL_SECONDS,
     ) -> None:

@@ -175,10 +175,8 @@ def _is_missing_in_dns(host: str) -> bool:
 
     try:
         dns.resolver.Resolver().resolve(host, "A", search=True)
-    except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
-        return True
-    except dns.exception.DNSException:
-        return False
+    except dns.exception.DNSException as error:
+        return isinstance(error, dns.resolver.NXDOMAIN | dns.resolver.NoAnswer)
     return False
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Awaitable, Callable, Iterator, Mapping
+from functools import partial
 from traceback import extract_tb
 from typing import Any
 
@@ -145,15 +146,11 @@ class ServiceManager:
     """A client for systemd's sd_notify protocol. Outside systemd, its methods do nothing."""
 
     def __init__(self, environment: Mapping[str, str]) -> None:
-        self._environment = environment
+        self.notify = partial(notify_systemd, environment)
         self._watchdog_seconds = 0.0
         own_pid = str(os.getpid())
         if environment.get("WATCHDOG_PID", own_pid) == own_pid:
             self._watchdog_seconds = int(environment.get("WATCHDOG_USEC", "0")) / 1e6
-
-    def notify(self, *states: str) -> None:
-        """Send states such as READY=1. Errors are ignored, so that they cannot stop the agent."""
-        notify_systemd(self._environment, *states)
 
     async def feed_watchdog(self, is_working: Callable[[], bool]) -> None:
         """Send keep-alives to systemd's watchdog, if enabled, while `is_working()` is true."""

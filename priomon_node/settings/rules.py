@@ -353,8 +353,6 @@ def rules_for(machine: HasLabels, rules: Mapping[str, Sequence[Rule]]) -> dict[s
 
 KEY_READERS = {key: field.parse for key, field in RULE_FIELDS.items()}
 
-FIELD_BY_KEY = {key: field.attribute for key, field in RULE_FIELDS.items() if field.attribute}
-
 
 def read_rules(raw: RawValue) -> tuple[Rule, ...]:
     """Parse the setting `alerts`, and return its rules followed by the built-in ones.
@@ -436,7 +434,7 @@ def describe_unreachable_threshold(rule: Rule) -> str | None:
 
 def _build_rule(name: str, entry: RawValue) -> Rule:
     keys = _parse_keys(name, entry)
-    fields = {FIELD_BY_KEY.get(key, key): value for key, value in keys.items()}
+    fields = RULE_FIELDS.to_arguments(keys)
     fields["explicit_keys"] = frozenset(keys)
     built_in = next((rule for rule in BUILT_IN_RULES if rule.name == name), None)
     # Earlier releases had no built-in rules with these names, so users may have their own.

@@ -12,6 +12,7 @@ from starlette.responses import JSONResponse, Response
 
 from priomon_core.state.identity import Address
 from priomon_node.cluster.data_usage import DataUsage
+from priomon_node.settings.target import MAX_PORT
 from priomon_node.settings.values import HTTP_PORT
 from priomon_node.web import prometheus
 from priomon_node.web.chunked import ChunkedResponse
@@ -21,9 +22,6 @@ from priomon_node.web.registry import Registry
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
     from priomon_node.measure.samples import Sampler
-
-
-MAX_PORT = 65_535
 
 
 @dataclass

@@ -167,11 +167,8 @@ class Stream(Response):
                 await send({"type": "http.response.body", "body": self._encode("", zlib.Z_FINISH)})
 
     def _encode(self, text: str, flush: int) -> bytes:
-        return (
-            text.encode()
-            if self._gzip is None
-            else self._gzip.compress(text.encode()) + self._gzip.flush(flush)
-        )
+        data = text.encode()
+        return data if self._gzip is None else self._gzip.compress(data) + self._gzip.flush(flush)
 
 
 def event_stream(events: EventSource) -> Stream:
