@@ -96,22 +96,6 @@ class Pool(Generic[T, R]):
         """Stop all running tasks."""
 
 
-class WorkerPool(Pool[T, R]):
-    """The base class of pools whose workers are other processes.
-
-    One local thread per worker waits for its result, for at most `timeout` seconds if that is set.
-    """
-
-    def __init__(self, work: Callable[[T], R], slots: int, timeout: float | None = None) -> None:
-        super().__init__(work)
-        self.slots = slots
-        self.threads = ThreadPoolExecutor(slots)
-        self.timeout = timeout
-
-    def submit(self, task: T) -> Future[R]:
-        return self.threads.submit(self.compute, task)
-
-
 def _has_fork_server() -> bool:
     """Return whether workers can be forked from a server, which is impossible on Windows."""
     return "forkserver" in get_all_start_methods()
@@ -133,11 +117,17 @@ def start_fork_server() -> None:
             forkserver.ensure_running()
 
 
-class ProcessPool(WorkerPool[T, R]):
-    """A pool of worker processes on this machine. A worker that dies or hangs is replaced."""
+class ProcessPool(Pool[T, R]):
+    """A pool of worker processes on this machine. A worker that dies or hangs is replaced.
+
+    One local thread per worker waits for its result, for at most `timeout` seconds if that is set.
+    """
 
     def __init__(self, work: Callable[[T], R], jobs: int, timeout: float | None = None) -> None:
-        super().__init__(work, jobs, timeout)
+        super().__init__(work)
+        self.slots = jobs
+        self.threads = ThreadPoolExecutor(jobs)
+        self.timeout = timeout
         start_fork_server()
         self.hash_seed = choose_seed()
         self._starting = Lock()  # the environment is shared by all threads
@@ -159,6 +149,9 @@ class ProcessPool(WorkerPool[T, R]):
         child_end.close()
         self.processes.append(process)
         return process, parent_end
+
+    def submit(self, task: T) -> Future[R]:
+        return self.threads.submit(self.compute, task)
 
     def compute(self, task: T) -> R:
         """Send a task to an idle worker and wait for the result."""
