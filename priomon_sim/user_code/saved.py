@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import pickle
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from copy import copy
 from io import BytesIO
@@ -204,34 +204,22 @@ class SavedPickle(Saved):
         super().__init__(name, value)
 
     def _read(self) -> bytes | None:
-        buffer = BytesIO()
+        pickler = pickle.Pickler(buffer := BytesIO())
+        pickler.persistent_id = self._keep_reference  # type: ignore[method-assign]
         with suppress(Exception), warnings.catch_warnings(action="ignore"):  # it can raise anything
-            _Pickler(buffer, self.references).dump(self.value)
+            pickler.dump(self.value)
             return buffer.getvalue()
+        return None
+
+    def _keep_reference(self, value: Any) -> int | None:
+        if isinstance(value, FunctionType | type) or is_generator(value):
+            self.references[id(value)] = value
+            return id(value)
         return None
 
     def load(self) -> Any:
         """Return a copy of the object as it was saved."""
+        unpickler = pickle.Unpickler(BytesIO(self.content))
+        unpickler.persistent_load = self.references.__getitem__  # type: ignore[method-assign]
         with warnings.catch_warnings(action="ignore"):
-            return _Unpickler(BytesIO(self.content), self.references.__getitem__).load()
-
-
-class _Pickler(pickle.Pickler):
-    def __init__(self, file: BytesIO, references: dict[int, Any]) -> None:
-        super().__init__(file)
-        self._references = references
-
-    def persistent_id(self, value: Any) -> int | None:
-        if isinstance(value, FunctionType | type) or is_generator(value):
-            self._references[id(value)] = value
-            return id(value)
-        return None
-
-
-class _Unpickler(pickle.Unpickler):
-    def __init__(self, file: BytesIO, look_up: Callable[[int], Any]) -> None:
-        super().__init__(file)
-        self._look_up = look_up
-
-    def persistent_load(self, key: int) -> Any:
-        return self._look_up(key)
+            return unpickler.load()
