@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from copy import deepcopy
 from pathlib import Path
@@ -29,6 +29,15 @@ def find_strings(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple
     elif isinstance(value, list):
         for inner in value:
             yield from find_strings(inner, path)
+
+
+def replace_strings(value: Any, convert: Callable[[str], str]) -> Any:
+    """Return a copy of nested mappings and lists, with each string but the keys converted."""
+    if isinstance(value, Mapping):
+        return {key: replace_strings(inner, convert) for key, inner in value.items()}
+    if isinstance(value, list):
+        return [replace_strings(inner, convert) for inner in value]
+    return convert(value) if isinstance(value, str) else value
 
 
 def names_input(path: tuple[str, ...], file: Path) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -11,8 +10,9 @@ from typing import Any
 from priomon_results.sweep.outputs import locate_outputs
 from priomon_sim.experiments.input_copies import InputCopies
 from priomon_sim.experiments.outputs import write_settings
+from priomon_sim.host.progress import print_notes
 from priomon_sim.inputs.copies import hash_file
-from priomon_sim.scenario.classes import find_classes, find_strings, names_input
+from priomon_sim.scenario.classes import find_classes, find_strings, names_input, replace_strings
 from priomon_sim.scenario.examples import TAG_KEYS
 from priomon_sim.sweeps.plan import BaseScenario, Plan, select_new_values
 from priomon_sim.user_code.loading import importing_from, portable_sources, set_aside
@@ -59,7 +59,7 @@ def current_code(settings: Mapping[str, Any]) -> Iterator[None]:
             effect = "the sweep imports the new code, without the attributes that you have set"
             edited = {name: sources[name].read_again() for name in outdated}
         names = ", ".join(sorted(outdated))
-        print(f"note: code has changed since you imported {names}; {effect}", file=sys.stderr)
+        print_notes([f"code has changed since you imported {names}; {effect}"])
     with set_aside(edited), importing_from(edited):
         yield
 
@@ -82,19 +82,15 @@ def save_inputs(plan: Plan, folder: Path) -> None:
             inputs.add(variant)
     del settings[0]["filter"]  # writing it would change the default of each metric's filter
 
-    def relocate(value: Any) -> Any:
-        if isinstance(value, Mapping):
-            return {key: relocate(inner) for key, inner in value.items()}
-        if isinstance(value, list):
-            return [*map(relocate, value)]
-        if isinstance(value, str) and (copy := inputs.copies.get(original_folder / value)):
+    def relocate(text: str) -> str:
+        if copy := inputs.copies.get(original_folder / text):
             return copy.relative_to(folder).as_posix()
-        return inputs.class_names.get(value, value) if isinstance(value, str) else value
+        return inputs.class_names.get(text, text)
 
     original_folder = plan.base.folder.resolve()
     path = locate_outputs(folder, plan.scenario.name, is_live=bool(plan.testbed)).scenario
     if path.resolve() != Path(plan.base.source.location_of(()).file).resolve():
-        write_settings(relocate(_spell_out(plan.base.source.data, settings)), path)
+        write_settings(replace_strings(_spell_out(plan.base.source.data, settings), relocate), path)
 
 
 def _spell_out(written: Any, dumps: list[Any]) -> Any:
