@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
 from itertools import combinations
 
@@ -14,6 +15,7 @@ PROBE_SETTINGS = ("duration", "gossip.period", "measure")  # the note depends on
 MANY_PROBES = 2000  # fewer take only a few seconds
 MANY_PROBES_PER_ROUND = 10
 SUGGESTED_PERIODS = 0.9  # out of step with the rounds, like the default
+MANY_NODES = 1000  # a smaller cluster starts within seconds anyway
 
 
 def note_metered_gateways(scenario: Scenario, names: Sequence[str]) -> Iterator[str]:
@@ -81,3 +83,16 @@ def note_frequent_probes(scenarios: Sequence[Scenario]) -> list[str]:
                 "faster, but gives coarser plots and recovery times"
             ]
     return []
+
+
+def describe_cold_start(scenario: Scenario) -> list[str]:
+    """Return a note if introducing the nodes to each other costs more than the rest of the run."""
+    # Under packet loss, that costs as much as about 17 rounds of 1,000 nodes, or 28 of 3,000.
+    cost_in_rounds = math.sqrt(scenario.nodes) / 2
+    rounds = scenario.duration / scenario.gossip.period
+    if scenario.start == "known" or scenario.nodes < MANY_NODES or rounds > cost_in_rounds:
+        return []
+    return [
+        f"introducing {scenario.nodes:,} nodes to each other can take most of this run's processor "
+        "time; unless you need the convergence time, set `start: known`"
+    ]
