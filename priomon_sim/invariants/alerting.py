@@ -29,8 +29,6 @@ from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
-from priomon_sim.runner.building.replicas import build_simulation
-from priomon_sim.scenario.document import Scenario
 
 NODES = 20
 LOSS = 0.2
@@ -60,18 +58,15 @@ AFTER_OUTAGE_SECONDS = 250.0  # how long the run continues after the power retur
 
 
 class ChaosRun(AlertingRun):
-    """One simulated cluster with random faults: the usual one, or the `fleet` of a scenario."""
+    """A cluster with random faults: the usual one, or a `fleet` with room to restart."""
 
-    def __init__(self, seed: int, fleet: Scenario | None = None) -> None:
+    def __init__(self, seed: int, fleet: Driver | None = None) -> None:
         self._fault_random = Random(f"{seed} faults")
         self._minority: frozenset[int] = frozenset()  # the nodes that are cut off
         self._healed_at = 0
         self._next_crash_point = ""  # where the next sender will crash, if anywhere
         self._power_changes = 0
-        if fleet is None:
-            driver = _build_cluster(seed)
-        else:
-            driver = build_simulation(fleet, restarts=GENERATIONS_PER_NODE - 1).driver
+        driver = fleet or _build_cluster(seed)
         super().__init__(driver, seed, reports_cut_off=fleet is not None)
         self._size = len(driver.nodes)
         self._crashes = [0] * self._size

@@ -9,7 +9,8 @@ from priomon_core.data_budget import send_interval
 from priomon_core.state.messages import State
 from priomon_sim.alerts.recipients import AlertingResult
 from priomon_sim.engine.generations import Addresses
-from priomon_sim.invariants.alerting import ChaosRun
+from priomon_sim.invariants.alerting import GENERATIONS_PER_NODE, ChaosRun
+from priomon_sim.runner.building.replicas import build_simulation
 from tests.support.core_cluster import seeds
 from tests.support.fleet_alerts import (
     FIREWALL,
@@ -187,7 +188,8 @@ def test_chaos_on_a_fleet_reports_most_outages_once(groups):
     """An outage is missed if all hubs restart during it; see the failure modes."""
     result = AlertingResult()
     for seed in (1, 2):
-        result.add(ChaosRun(seed, load_fleet(groups, seed=seed)).run())
+        fleet = build_simulation(load_fleet(groups, seed=seed), restarts=GENERATIONS_PER_NODE - 1)
+        result.add(ChaosRun(seed, fleet.driver).run())
     reported = len(result.delays) + len(result.outage_delays)
     assert result.counts["lost"] <= reported / 8, result.findings
     assert result.counts["twice"] + result.counts["end twice"] <= 1, result.findings
