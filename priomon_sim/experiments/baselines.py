@@ -31,6 +31,7 @@ BASELINE_SETTINGS = (
     "sample_every",
     "faults",
     "seed",
+    "fault_seed",
     "workload_seed",
 )
 
@@ -42,7 +43,9 @@ def check_baseline(scenario: Scenario, baseline: Scenario) -> None:
             continue
         if name == "workload" and _pin_speed(scenario) == _pin_speed(baseline):
             continue
-        read = attrgetter("effective_workload_seed" if name == "workload_seed" else name)
+        if name == "fault_seed" and not scenario.faults:
+            continue
+        read = attrgetter(f"effective_{name}" if name.endswith("_seed") else name)
         if read(scenario) != read(baseline):
             raise SettingError(
                 f"--baseline {baseline.name}: its {name} differs from that of {scenario.name}; "

@@ -24,7 +24,7 @@ def plan_faults(scenario: Scenario, names: Sequence[str], graph: Graph | None = 
     return Timeline(
         scenario.faults,
         names,
-        scenario.seed if scenario.fault_seed is None else scenario.fault_seed,
+        scenario.effective_fault_seed,
         scenario.duration,
         lambda conditions: conditions.change(scenario.locate, names) if graph else IDEAL_LINK,
         partial(_find_edge, scenario, names, graph),

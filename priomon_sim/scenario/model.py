@@ -328,6 +328,11 @@ class Scenario(Settings):
         return self.workload or create_default_workload(self.defaults)
 
     @property
+    def effective_fault_seed(self) -> int:
+        """The seed from which the faults are drawn."""
+        return self.seed if self.fault_seed is None else self.fault_seed
+
+    @property
     def effective_workload_seed(self) -> int:
         """The seed from which the workload is drawn."""
         return self.seed if self.workload_seed is None else self.workload_seed

@@ -182,6 +182,14 @@ def test_baseline_with_different_conditions_is_refused(scenario: MakeScenario, c
     check_baseline(scenario(), scenario("gossip.strategy=demon", "filter=none"))
 
 
+def test_baseline_needs_the_same_draw_of_faults(scenario: MakeScenario) -> None:
+    crash = "faults=[{kind: crash, at: 2 s, nodes: 1}]"
+    with pytest.raises(SettingError, match="its fault_seed differs"):
+        check_baseline(scenario(crash), scenario(crash, "fault_seed=77"))
+    check_baseline(scenario(crash, "seed=77"), scenario(crash, "seed=77", "fault_seed=77"))
+    check_baseline(scenario(), scenario("fault_seed=77"))
+
+
 def test_baseline_is_compared_and_reused_from_the_store(
     scenario: MakeScenario, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -51,6 +51,13 @@ def test_points_share_a_baseline_unless_their_machines_differ(file, path, values
         assert (baseline.groups["shops"].data, baseline.groups["shops"].metrics) == (2 * 10**9, {})
 
 
+def test_each_fault_seed_has_its_own_baseline(file):
+    file.write_text(json.dumps(FLEET | {"faults": [{"kind": "crash", "at": 5, "nodes": 1}]}))
+    plan = plan_sweep(file, grid={"fault_seed": [3, 4]}, baseline={"gossip.strategy": "tree"})
+    seeds = {point.number: plan.base.variant(point.values, 1).fault_seed for point in plan.points}
+    assert [seeds[point.baseline] for point in plan.points[:2]] == [3, 4]
+
+
 def test_baseline_needs_the_same_lines(file):
     with pytest.raises(SettingError, match="groups differs"):
         check_baseline(sim.load(file), sim.load(file, groups={"shops": {"loss": "1%"}}))
