@@ -37,6 +37,11 @@ print(run)
 """
 
 
+def test_file_gets_the_same_name_as_on_the_command_line(tmp_path: Path) -> None:
+    (tmp_path / "my file (2).yaml").write_text("{nodes: 4, duration: 5 s}")
+    assert sim.load(tmp_path / "my file (2).yaml").name == "my-file-2-"
+
+
 def test_run_works_without_a_scenario_file() -> None:
     run = sim.run(**SMALL, gossip={"fanout": 2}, quiet=True)
     assert (run.nodes, run.coverage_final, run.summary["virtual_seconds"]) == (8, 1.0, 6.0)
