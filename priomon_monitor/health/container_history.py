@@ -93,15 +93,18 @@ class ContainerHistory:
     async def record(self, samples: Mapping[str, Point], unix_now: float) -> None:
         """Add the results of one check, and save the previous step if it is complete."""
         start = int(unix_now // STEP_SECONDS * STEP_SECONDS)
-        is_new_step = start != self._start
-        if is_new_step:
-            self._unsaved.extend(self._current_steps())
-            self._start, self._samples = start, {}
+        if start != self._start:
+            await self.save(unix_now)
+            self._start = start
         for name, sample in samples.items():
             if name in self._samples or len(self._samples) < MAX_CONTAINERS:
                 self._samples.setdefault(name, []).append(sample)
-        if is_new_step and self._unsaved:
-            steps = list(self._unsaved)
+
+    async def save(self, unix_now: float) -> None:
+        """Write all that is not on disk, including the samples of the current step."""
+        self._unsaved.extend(self._current_steps())
+        self._samples = {}
+        if steps := list(self._unsaved):
             try:
                 await self._worker.call(lambda: self._save(steps, unix_now))
             except OSError as error:
@@ -115,12 +118,13 @@ class ContainerHistory:
         width = STEP_SECONDS * math.ceil(seconds / STEP_SECONDS / MAX_POINTS)
         first = int((unix_now - seconds) // width + 1) * width
         recent = [*self._unsaved, *self._current_steps()]
-        saved = await self._worker.call(lambda: dict(self._load(name, first, unix_now)))
-        saved |= {start: points[name] for start, points in recent if name in points}
+        saved = await self._worker.call(lambda: list(self._load(name, first, unix_now)))
+        saved += [(start, points[name]) for start, points in recent if name in points]
         groups: dict[int, list[Point]] = {
             start: [] for start in range(first, int(unix_now) + 1, width)
         }
-        for start, point in saved.items():
+        # A restart divides a step into two lines, and a failed write can repeat a line.
+        for start, point in dict.fromkeys(saved):
             groups.get(start // width * width, []).append(point)
         return {start: combine_points(points) for start, points in groups.items()}
 

@@ -63,6 +63,11 @@ class ContainerList:
             samples = {each.name: _make_sample(each) for each in known}
             await self._history.record(samples, self._clock())
 
+    async def close(self) -> None:
+        """Save the history of the last minutes."""
+        if self._history is not None:
+            await self._history.save(self._clock())
+
     def list_own(self) -> list[ContainerStatus]:
         """Return this machine's containers by name, or none if the last check is too old."""
         snapshot = self._fresh_snapshot()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
@@ -25,7 +25,6 @@ from priomon_node.agent import Agent
 from priomon_node.client.peers import PeerClient
 from priomon_node.measure.samples import Machine
 from priomon_node.runtime.concurrency import Worker, sleep_until_tick
-from priomon_node.runtime.supervisor import TaskFunction
 from priomon_node.settings.agent import AgentSettings
 
 FACTS_INTERVAL_SECONDS = 120.0
@@ -94,15 +93,8 @@ class Inventory:
         self.health.kinds = [kind for kind in kinds if is_enabled(kind)]
         self.busiest.is_enabled = is_enabled("process")
 
-    def tasks(self) -> Mapping[str, TaskFunction]:
-        """Return the long-running tasks for the supervisor, by name."""
-        return {
-            "facts": self._run_facts,
-            "inspection": self.health.run,
-            "busiest processes": self.busiest.run,
-        }
-
-    async def _run_facts(self) -> None:
+    async def run_facts(self) -> None:
+        """Keep the published facts up to date."""
         while True:
             with suppress(OSError):  # no thread can be started now; the last facts stay
                 await self._publish_facts()

@@ -23,7 +23,12 @@ async def start_health(program: Program, evaluator: AlertEvaluator) -> Inventory
         await program.state.read(HEALTH_FILE),
     )
 
-    lifecycle.tasks |= inventory.tasks()
+    lifecycle.tasks |= {
+        "facts": inventory.run_facts,
+        "inspection": inventory.health.run,
+        "busiest processes": inventory.busiest.run,
+    }
     lifecycle.saved_files.append(inventory.health.state_file)
     lifecycle.reload_steps.append(ReloadStep(inventory.configure, ("disable_health",)))
+    lifecycle.on_close.append(inventory.containers.close)
     return inventory

@@ -4,7 +4,14 @@ import asyncio
 
 import pytest
 
-from priomon_monitor.health.container_history import DAY_SECONDS, ContainerHistory, Point
+from priomon_monitor.health.container_history import (
+    DAY_SECONDS,
+    FOLDER_NAME,
+    ContainerHistory,
+    Point,
+)
+from tests.support.fake_host import container
+from tests.support.programs import HEALTH, Cluster
 
 START = 20_000 * DAY_SECONDS
 
@@ -31,6 +38,26 @@ def test_history_keeps_means_peaks_and_gaps_across_a_restart(tmp_path):
         Point(),
         Point(0),
     ]
+
+
+def test_step_that_a_restart_divides_keeps_both_parts(tmp_path):
+    for checks in ([(0, 40)], [(60, 2)]):
+        history = ContainerHistory(tmp_path)
+        record(history, *checks)
+        asyncio.run(history.save(START + 100))
+    assert read(ContainerHistory(tmp_path), 300, until=299) == [Point(100, 21, 40, 1000, 1000)]
+
+
+def test_stopping_agent_saves_the_current_step():
+    with Cluster(HEALTH, history="10 MB") as cluster:
+        cluster["n0"].hardware.report(container("web"))
+        cluster.start("n0")
+        cluster.wait(15)
+        now = cluster["n0"].agent.unix_time()
+        cluster.stop("n0")
+        history = ContainerHistory(cluster["n0"].state_dir / FOLDER_NAME)
+        points = cluster["n0"].run(history.read("web", 600, now))
+        assert [each.running_percent for each in points.values() if each.running_percent] == [100]
 
 
 def test_week_is_complete_and_older_days_are_deleted(tmp_path):
