@@ -587,7 +587,8 @@ def _drop_oldest(database: sqlite3.Connection) -> bool:
         oldest = _scalar(database, f"SELECT min(start) FROM {tier.name}")
         if oldest is not None:
             database.execute(f"DELETE FROM {tier.name} WHERE start = ?", (oldest,))
-            database.execute("DELETE FROM event WHERE at < ?", (oldest + tier.span,))
+            # The rows at time 0 are backups of the lists of metrics.
+            database.execute("DELETE FROM event WHERE at > 0 AND at < ?", (oldest + tier.span,))
             return True
     deleted = database.execute("DELETE FROM event").rowcount
     deleted += database.execute("DELETE FROM metrics").rowcount

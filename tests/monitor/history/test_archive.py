@@ -130,6 +130,16 @@ def test_oldest_data_is_deleted_at_the_size_limit(tmp_path: Path) -> None:
     assert file.stat().st_size < 350_000
 
 
+def test_size_limit_spares_the_backups_of_the_lists_of_metrics(tmp_path: Path) -> None:
+    archive, random = Archive(tmp_path / "history.db", 150_000), Random(1)
+    for start in range(BEGIN, BEGIN + 3000, 300):
+        archive.save([busy(start, f"node-{i}", random) for i in range(50)], [], start)
+        with archive.transaction() as database:
+            backups = database.execute("SELECT text FROM event WHERE at = 0").fetchall()
+        assert backups == [(METRICS,)]
+    assert archive.oldest is not None and archive.oldest > BEGIN
+
+
 def test_size_limit_is_enforced_when_the_archive_contains_only_events(tmp_path: Path) -> None:
     archive = Archive(tmp_path / "history.db", 100_000)
     for at in range(20):
