@@ -100,26 +100,9 @@ def validate_silence(silence: Silence) -> None:
         raise FieldError("reason", f"the reason is {reason_excess} bytes too long")
 
 
-def start_silence(
-    node: HasStores,
-    nodes: str,
-    seconds: float,
-    reason: str,
-    now: int,
-    subject: str = "",
-    rule: str = "",
-) -> None:
+def start_silence(node: HasStores, silence: Silence, now: int) -> None:
     """Start a silence, or replace the one with the same target. Raises `SettingError`."""
-    silence = Silence(nodes, seconds, reason, subject, rule)
     validate_silence(silence)
+    lifetime = round(max(1.0, silence.seconds) * SECOND)
     # The store treats an entry with an empty text as removed.
-    node.stores.config.put({silence.key: reason or " "}, now, round(max(1.0, seconds) * SECOND))
-
-
-def end_silence(node: HasStores, nodes: str, now: int, subject: str = "", rule: str = "") -> None:
-    """End the silence with this target. Raises `SettingError` if there is none."""
-    target = Silence(nodes, 0, "", subject, rule)
-    if node.stores.config.get(target.key, now) is None:
-        known = ", ".join(map(str, active_silences(node, now))) or "nothing"
-        raise SettingError(f"there is no silence for {str(target)!r}; silenced now: {known}")
-    node.stores.config.remove([target.key], now)
+    node.stores.config.put({silence.key: silence.reason or " "}, now, lifetime)

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from priomon_core.cluster import acceptances, renames
 from priomon_core.errors import MemberError, SettingError
-from priomon_monitor.alerts.silences import Silence, active_silences, end_silence, start_silence
+from priomon_monitor.alerts.silences import Silence, active_silences, start_silence
 from priomon_monitor.configuration.service import Configuration
 from priomon_monitor.renaming.checks import CheckRenamer
 from priomon_monitor.renaming.references import NameChange, Renamed
@@ -40,8 +40,9 @@ def announce_new_name(agent: Agent, saved: SavedMembers | None) -> None:
     with suppress(SettingError):  # the store is full, which is reported anyway
         pending = renames.PendingRename(saved.name, name, host)
         renames.begin_rename(node.stores.config, pending, now)
-        if node.stores.config.get(Silence(name, 0, "").key, now) is None:
-            start_silence(node, name, HOLD_SECONDS, HOLD_REASON, now)
+        hold = Silence(name, HOLD_SECONDS, HOLD_REASON)
+        if node.stores.config.get(hold.key, now) is None:
+            start_silence(node, hold, now)
 
 
 class Renamer:
@@ -176,5 +177,5 @@ class Renamer:
         agent = self._agent
         for silence in active_silences(agent.node, agent.now_ns()):
             if (silence.nodes, silence.reason) == (name, HOLD_REASON):
-                end_silence(agent.node, name, agent.now_ns())
+                agent.node.stores.config.remove([silence.key], agent.now_ns())
                 agent.flush()

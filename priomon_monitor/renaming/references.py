@@ -12,7 +12,6 @@ from priomon_monitor.alerts.silences import (
     MAX_SILENCE_BYTES,
     Silence,
     active_silences,
-    end_silence,
     start_silence,
 )
 from priomon_monitor.configuration.plan import Plan
@@ -57,16 +56,15 @@ class NameChange:
         """Move the running silences, which are no part of a plan."""
         node, now = agent.node, agent.now_ns()
         for silence in self._list_silences(agent):
-            old, seconds, reason, subject, rule = silence
-            if old != self.old:
+            if silence.nodes != self.old:
                 continue
-            key = silence._replace(nodes=self.new).key
-            existing = node.stores.config.get(key, now)
-            if existing is None or existing.life < seconds:
-                reason = truncate_utf8(reason, MAX_SILENCE_BYTES - len(key.encode()))
-                start_silence(node, self.new, seconds, reason, now, subject, rule)
+            moved = silence._replace(nodes=self.new)
+            existing = node.stores.config.get(moved.key, now)
+            if existing is None or existing.life < moved.seconds:
+                reason = truncate_utf8(moved.reason, MAX_SILENCE_BYTES - len(moved.key.encode()))
+                start_silence(node, moved._replace(reason=reason), now)
             if not self.is_shared:
-                end_silence(node, old, now, subject, rule)
+                node.stores.config.remove([silence.key], now)
 
     def _list_silences(self, agent: Agent) -> list[Silence]:
         silences = active_silences(agent.node, agent.now_ns())

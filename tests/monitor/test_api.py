@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from priomon_core.state.identity import Address, Identity
-from priomon_monitor.alerts.silences import start_silence
+from priomon_monitor.alerts.silences import Silence, start_silence
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web import streams
 from tests.node.web.test_api import HOME, admin_tokens, request, with_server
@@ -23,8 +23,8 @@ from tests.support.fake_agent import fake_app, fake_program
 def test_silences_endpoint_filters_by_node_and_reports_whether_the_client_may_edit(
     agent: Any,
 ) -> None:
-    start_silence(agent.node, "a/*", 3600, "upgrade", agent.now_ns())
-    start_silence(agent.node, "db-*", 60, "", agent.now_ns())
+    start_silence(agent.node, Silence("a/*", 3600, "upgrade"), agent.now_ns())
+    start_silence(agent.node, Silence("db-*", 60, ""), agent.now_ns())
     tokens = Tokens()
     tokens.permissions, tokens.are_derived = (
         {"reader": Permission.READ, "commander": Permission.COMMAND},

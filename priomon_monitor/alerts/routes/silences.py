@@ -21,7 +21,6 @@ from priomon_monitor.alerts.silence_fields import MAX_DAYS
 from priomon_monitor.alerts.silences import (
     Silence,
     active_silences,
-    end_silence,
     start_silence,
     validate_silence,
 )
@@ -157,8 +156,8 @@ class SilencesApi:
                 if silence != old.silence:
                     warnings.append(f"{_describe(old)}; this replaces that silence")
         if not wanted[0].is_planned:
-            for nodes, seconds, reason, subject, rule in (plan.silence for plan in plans):
-                start_silence(agent.node, nodes, seconds, reason, agent.now_ns(), subject, rule)
+            for plan in plans:
+                start_silence(agent.node, plan.silence, agent.now_ns())
             return {"warnings": warnings}
         self._configuration.change("silences", plans)
         warnings += dict.fromkeys(it for plan in plans for it in self._section.find_warnings(plan))
@@ -179,8 +178,7 @@ class SilencesApi:
                     advice = "its planned silence has not begun; cancel that with --remove"
                 raise SettingError(f"there is no silence for {str(silence)!r}; {advice}")
         for silence in silences:
-            if node.stores.config.get(silence.key, now) is not None:
-                end_silence(node, silence.nodes, now, silence.subject, silence.rule)
+            node.stores.config.remove([silence.key], now)
             for plan in self._plans_of(silence):
                 if plan.is_open(unix_now) and plan.cron:  # it keeps its later windows
                     ended = replace(plan, skip_until=int(unix_now))

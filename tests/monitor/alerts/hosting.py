@@ -3,7 +3,7 @@
 import time
 
 from priomon_monitor.alerts import maintenance
-from priomon_monitor.alerts.silences import start_silence
+from priomon_monitor.alerts.silences import Silence, start_silence
 from priomon_monitor.heartbeats.pings import PingDetails
 from priomon_monitor.heartbeats.runs import SUCCESS
 from priomon_node.probes.result import Cause
@@ -65,7 +65,9 @@ class HostingCluster(CheckingCluster):
 
     def silence(self, target, seconds, rule=""):
         agent = self.agents["n0"]
-        self.call(start_silence, agent.node, target, seconds, "", agent.now_ns(), "", rule)
+        self.call(
+            start_silence, agent.node, Silence(target, seconds, "", rule=rule), agent.now_ns()
+        )
 
     def plan(self, **fields):
         agent, plan = self.agents["n0"], maintenance.parse_plan(fields, time.time())

@@ -4,7 +4,7 @@ import pytest
 
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery.providers.web import alertmanager
-from priomon_monitor.alerts.silences import active_silences, end_silence, start_silence
+from priomon_monitor.alerts.silences import Silence, active_silences, start_silence
 from priomon_node.runtime.logs import NO_AGENT
 from tests.support.programs import (
     ALERTS,
@@ -76,7 +76,7 @@ def test_another_agent_takes_over_when_the_senders_channels_fail(cluster, phone)
 
 def test_silence_applies_on_all_agents_until_any_agent_ends_it(cluster, phone):
     first, last = cluster.agents["n0"], cluster.agents["n3"]
-    start_silence(first.node, "n[12]", 3600, "upgrade", first.now_ns())
+    start_silence(first.node, Silence("n[12]", 3600, "upgrade"), first.now_ns())
     first.flush()
     cluster.wait(1)
     (silence,) = active_silences(last.node, last.now_ns())
@@ -84,7 +84,7 @@ def test_silence_applies_on_all_agents_until_any_agent_ends_it(cluster, phone):
     cluster.crash("n2")
     cluster.wait(60)
     assert phone.titles == []
-    end_silence(last.node, "n[12]", last.now_ns())
+    last.node.stores.config.remove([silence.key], last.now_ns())
     last.flush()
     cluster.until(lambda: phone.messages, 15)
     assert phone.titles == ["n2 is down"]

@@ -11,7 +11,7 @@ from priomon_core.alerting.incidents import CLUSTER, FILESYSTEM, MACHINES, Incid
 from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.service import ALERTS_FILE
-from priomon_monitor.alerts.silences import start_silence
+from priomon_monitor.alerts.silences import Silence, start_silence
 from priomon_node.measure.system import Memory
 from tests.monitor.alerts.site import NAMES, QUICK, Site
 from tests.support.overview import build_overview
@@ -188,7 +188,7 @@ def test_each_file_system_gets_a_separate_incident(site):
 def test_one_file_system_can_be_excluded_or_silenced(site):
     site.reload(alerts={"disk_full": [{"subjects": "/boot/", "severity": "off"}, {"for": "5s"}]})
     agent = site.agents["n0"]
-    start_silence(agent.node, "n1", 3600, "", agent.now_ns(), subject="/films")
+    start_silence(agent.node, Silence("n1", 3600, "", subject="/films"), agent.now_ns())
     site.set_disks(boot=100, films=99, photos=96)
     site.wait(30)
     assert site.titles == ["/photos on n1 is 96% full"]
@@ -198,7 +198,7 @@ def test_one_file_system_can_be_excluded_or_silenced(site):
 def test_silence_for_the_rule_away_does_not_cover_a_crash(site, stops_cleanly, titles):
     site.reload(alerts={"away": {"for": "5s"}})
     agent = site.agents["n0"]
-    start_silence(agent.node, "n1", 3600, "", agent.now_ns(), rule="away")
+    start_silence(agent.node, Silence("n1", 3600, "", rule="away"), agent.now_ns())
     if stops_cleanly:
         site.stop("n1")
     else:
@@ -454,7 +454,7 @@ def test_new_channel_gets_the_open_incidents_but_no_history(site):
 
 def test_incident_that_was_silenced_throughout_is_never_sent(site):
     agent = site.agents["n0"]
-    start_silence(agent.node, "n1", 60, "", agent.now_ns())
+    start_silence(agent.node, Silence("n1", 60, ""), agent.now_ns())
     site.set_memory(99)
     site.wait(20)
     site.set_memory(40)

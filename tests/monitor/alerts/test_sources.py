@@ -180,7 +180,7 @@ def test_subject_is_silenced_by_name(site, nodes, subject, sent):
     agent = site.agents["n0"]
     silence = Silence(nodes, 600, "", subject)
     assert views.find_typo(agent, site["n0"].evaluator, silence) is None
-    start_silence(agent.node, nodes, 600, "", agent.now_ns(), subject)
+    start_silence(agent.node, Silence(nodes, 600, "", subject), agent.now_ns())
     site.wait(2)
     site.states |= {JOB: "critical", ARRAY: "critical"}
     site.wait(8)
@@ -216,7 +216,7 @@ def test_repeats_to_alertmanager_do_not_escalate_a_silenced_alert(site):
     site.states[ARRAY] = "warning"
     site.wait(25)
     agent = site.agents["n0"]
-    start_silence(agent.node, "n1", 600, "", agent.now_ns())
+    start_silence(agent.node, Silence("n1", 600, ""), agent.now_ns())
     site.wait(2)
     site.states[ARRAY] = "critical"
     site.wait(70)

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from priomon_monitor.alerts.silences import start_silence
+from priomon_monitor.alerts.silences import Silence, start_silence
 from priomon_monitor.checks import scheduler
 from priomon_monitor.checks.catalog import CheckCatalog
 from priomon_monitor.checks.definitions import MAX_CHECKS, parse_definition
@@ -592,7 +592,7 @@ def test_alert_ends_and_probes_stop_when_the_check_is_paused_or_removed(
 def test_check_can_be_silenced_by_name(cluster):
     start(cluster, 2, "shop", "blog")
     agent = cluster.agents["n0"]
-    start_silence(agent.node, "shop", 3600, "", agent.now_ns())
+    start_silence(agent.node, Silence("shop", 3600, ""), agent.now_ns())
     for site in cluster.internet.sites.values():
         site.failure = Cause.STATUS
     cluster.wait(60)

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from priomon_monitor.alerts.silences import active_silences, start_silence
+from priomon_monitor.alerts.silences import Silence, active_silences, start_silence
 from priomon_monitor.configuration import commands as configuration
 from priomon_monitor.history.fetcher import Fetcher, NoHistoryError
 from priomon_node.network.keys import write_key
@@ -36,7 +36,7 @@ def test_everything_follows_the_new_name_on_all_machines(cluster, document):
     cluster.apply(document)
     cluster.apply(REFERENCES)
     agent = cluster.agents["n1"]
-    start_silence(agent.node, "shop", 600, "", agent.now_ns())
+    start_silence(agent.node, Silence("shop", 600, ""), agent.now_ns())
     if document is HEARTBEATS:
         cluster["n0"].expect("POST", "/v1/heartbeats/shop/ping", {"event": "0"})
     cluster.wait(40)

@@ -10,7 +10,7 @@ import pytest
 from priomon_core.cluster import acceptances, renames
 from priomon_core.cluster.namesakes import CLAIM_SECONDS
 from priomon_core.shared.health import HealthItem, State
-from priomon_monitor.alerts.silences import active_silences, start_silence
+from priomon_monitor.alerts.silences import Silence, active_silences, start_silence
 from priomon_monitor.checks.views import check_view
 
 ARRAY = HealthItem("array", "md0", State.FAILING, "is degraded", 1)
@@ -41,7 +41,7 @@ def test_everything_follows_the_machine(cluster, everything):
     cluster.apply(everything)
     agent = cluster.agents["n0"]
     config = agent.node.stores.config
-    start_silence(agent.node, "n1", 3600, "noisy", agent.now_ns(), subject="web")
+    start_silence(agent.node, Silence("n1", 3600, "noisy", subject="web"), agent.now_ns())
     acceptances.accept(config, "n1", ARRAY, agent.now_ns())
     before = cluster.export()
     replace_n1(cluster)

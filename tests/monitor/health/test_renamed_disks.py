@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from priomon_monitor.alerts.silences import start_silence
+from priomon_monitor.alerts.silences import Silence, start_silence
 from priomon_monitor.health import accepting
 from priomon_monitor.health.inspection.host import Output
 from priomon_monitor.health.inspection.kept_names import KEPT_SECONDS
@@ -85,7 +85,7 @@ def test_reboot_with_swapped_names_sends_nothing_and_the_repair_is_announced(sit
     assert site.wait_for_message(300)["title"].startswith("disk nvme1 on n1 reports that")
     agent = site.agents["n0"]
     if treatment == "silenced":
-        start_silence(agent.node, "n1", 7200, "", agent.now_ns(), subject="nvme1")
+        start_silence(agent.node, Silence("n1", 7200, "", subject="nvme1"), agent.now_ns())
     elif treatment == "accepted":
         accepting.accept_item(agent.node.stores, "n1", "", "nvme1", agent.now_ns())
     site.wait(200)

@@ -10,7 +10,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_monitor.alerts.maintenance import parse_plan, put_plans
-from priomon_monitor.alerts.silences import start_silence
+from priomon_monitor.alerts.silences import Silence, start_silence
 from priomon_monitor.settings.definitions import change_cluster_settings
 from priomon_monitor.status import middleware
 from priomon_monitor.status.report import build_report
@@ -53,7 +53,9 @@ class Site(CheckingCluster):
         return ElementTree.fromstring(self.get(path).body).get("aria-label")
 
     def silence(self, pattern, seconds, reason):
-        self.call(start_silence, self.agent.node, pattern, seconds, reason, self.agent.now_ns())
+        self.call(
+            start_silence, self.agent.node, Silence(pattern, seconds, reason), self.agent.now_ns()
+        )
 
     def plan(self, **fields):
         plan = parse_plan({"for": "2h", **fields}, time.time())
