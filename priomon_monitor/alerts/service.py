@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from priomon_monitor.alerts.delivery.channel import Transport
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.delivery.links import PageLinks
 from priomon_monitor.alerts.evaluation import wrong_clock
@@ -62,21 +61,16 @@ class Alerting:
         keyring: Callable[[], Keyring | None],
         page_url: Callable[[], str],
         read_history: SeriesReader | None = None,
-        transport: Transport | None = None,
     ) -> None:
         self._agent = agent
         self.evaluator = AlertEvaluator(agent, rules, log.report, read_history)
         self.own_problems = OwnProblems(agent.node.stores.status)
         self.evaluator.add_source(self.own_problems)
         self.links = PageLinks(agent, self.evaluator, page_url)
-        self.dispatcher = Dispatcher(
-            agent, self.evaluator, channels, log, self.links.choose_url, transport
-        )
+        self.dispatcher = Dispatcher(agent, self.evaluator, channels, log, self.links.choose_url)
         self.shared_config = SharedConfig(agent, self.evaluator, self.dispatcher, keyring)
         self.watchdog = Watchdog(agent, self.evaluator, self.dispatcher, self.shared_config)
         self.evaluator.problem_sources.append(self.watchdog.warnings)
-        self.saved_backlogs: Backlogs = {}
-        """The backlogs in the restored file."""
         clock = wrong_clock.WrongClock(agent)
         self.own_problems.watch(CLOCK_WRONG, "clock", clock.find, wrong_clock.RECOVERY)
         self.state_file = SavedFile(ALERTS_FILE, self._content, self._change_mark)
@@ -89,7 +83,6 @@ class Alerting:
             self.evaluator.alerts = saved.alerts.on_agent_clock(
                 self._agent.now_ns(), self._agent.store_time()
             )
-            self.saved_backlogs = saved.backlogs
 
     def _content(self) -> dict[str, Any]:
         alerts = dump_alerts(self.evaluator.alerts, self._agent.now_ns())

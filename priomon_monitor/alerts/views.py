@@ -18,6 +18,7 @@ from priomon_monitor.alerts.notices import subject_json
 from priomon_monitor.alerts.shared_config import SharedConfig
 from priomon_monitor.alerts.silences import Silence
 from priomon_monitor.alerts.wording import describe_end
+from priomon_monitor.configuration.names import suggest_or
 from priomon_node.agent import Agent
 from priomon_node.cluster.machines import Machine, cluster_metrics, collect_machines
 from priomon_node.runtime.types import Json
@@ -29,7 +30,6 @@ from priomon_node.settings.rules import (
     matches,
     severity_rank,
 )
-from priomon_node.settings.values import suggest_name
 
 STATE_ORDER = ("firing", "pending", "resolved")
 MAX_SUGGESTED_SUBJECTS = 10
@@ -231,9 +231,8 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> tupl
 def _describe_unknown_machine(name: str, machines: Sequence[Machine], others: Set[str]) -> str:
     problem = f"no machine has the tag {name}" if "=" in name else f"no machine is called {name}"
     labels = sorted({label for machine in machines for label in machine.labels} | others)
-    if suggestion := suggest_name(name, labels):
-        return f"{problem}; did you mean {suggestion}?"
-    return f"{problem}; for a machine that will join later, use a pattern such as '{name}*'"
+    advice = f"for a machine that will join later, use a pattern such as '{name}*'"
+    return f"{problem}; {suggest_or(name, labels, advice)}"
 
 
 def _part_names(evaluator: AlertEvaluator, machines: Sequence[Machine]) -> list[str]:

@@ -169,7 +169,9 @@ class CheckAlerts:
         if incident.rule == NO_INTERNET:
             by_check = self._ballots_by_location().get(name)
             if by_check is None:
-                return None if self._has_offline_machine_departed(incident) else Reason.DELETED
+                departed = ballots_of_location(self._departed_ballots, incident, self._checks)
+                was_offline = any(ballot.outcome == Outcome.OFFLINE for ballot in departed)
+                return None if was_offline else Reason.DELETED
             ballots = chain.from_iterable(by_check.values())
             return Reason.RECOVERED if any(map(_shows_connection, ballots)) else None
         if name not in self._checks:
@@ -185,15 +187,6 @@ class CheckAlerts:
             # The location's alert covers this time, so it must not count towards this rule's wait.
             return Reason.RECOVERED
         return Reason.RECOVERED if _has_recovered(incident.rule, verdict) else None
-
-    def _has_offline_machine_departed(self, incident: Incident) -> bool:
-        """Return whether a machine in the incident's location was offline when it went down."""
-        checks = [check for check in self._checks.values() if not check.paused]
-        return any(
-            ballot.outcome == Outcome.OFFLINE
-            and location_subject(ballot.location) == incident.subject
-            for ballot in self._departed_ballots(incident, checks)
-        )
 
     def _has_failing_machine_departed(self, incident: Incident) -> bool:
         """Return whether the incident's check was failing from a machine when it went down."""
@@ -275,6 +268,14 @@ def _shows_connection(ballot: Ballot) -> bool:
     if vote is None:
         return False
     return vote.outcome in (Outcome.PASSING, Outcome.FAILING) and not vote.may_be_offline
+
+
+def ballots_of_location(
+    read: LastBallots, incident: Incident, checks: Mapping[str, CheckDefinition]
+) -> Iterator[Ballot]:
+    """Return the last votes from an incident's location on the checks that are not paused."""
+    ballots = read(incident, [check for check in checks.values() if not check.paused])
+    return (each for each in ballots if location_subject(each.location) == incident.subject)
 
 
 def location_subject(location: str) -> Subject:

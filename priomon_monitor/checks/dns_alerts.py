@@ -13,6 +13,7 @@ from priomon_monitor.alerts.wording import Reason, Statement
 from priomon_monitor.checks.alerts import (
     NO_INTERNET,
     LastBallots,
+    ballots_of_location,
     describe_location,
     location_subject,
 )
@@ -79,22 +80,14 @@ class DnsAlerts:
                 details += f" These checks cannot run: {format_names(sorted(blind))}."
             statement = Statement("DNS", f"is failing in {place}", details)
             return Holds(statement, None if blind else "warning")
-        if ballots or self._has_failing_machine_departed(incident, checks):
+        departed = ballots_of_location(self._departed_ballots, incident, checks)
+        if ballots or any(ballot.lacks_dns for ballot in departed):
             return Unknown("no lookup has succeeded yet")
         return Clear(Reason.DELETED, Statement(place, "no longer probes any host name"))
 
     def subjects(self) -> Iterable[Subject]:
         """Return nothing, because `CheckAlerts` already lists the locations."""
         return ()
-
-    def _has_failing_machine_departed(
-        self, incident: Incident, checks: Mapping[str, CheckDefinition]
-    ) -> bool:
-        active = [check for check in checks.values() if not check.paused]
-        return any(
-            ballot.lacks_dns and location_subject(ballot.location) == incident.subject
-            for ballot in self._departed_ballots(incident, active)
-        )
 
 
 def _needs_lookup(check: CheckDefinition) -> bool:

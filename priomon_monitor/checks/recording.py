@@ -10,6 +10,7 @@ from priomon_core.config import SECOND
 from priomon_core.metrics import Metric
 from priomon_monitor.checks.uptime import UptimeLog, availability_of
 from priomon_monitor.checks.views import CheckView
+from priomon_monitor.history.timeline import subject_key
 
 if TYPE_CHECKING:
     from priomon_monitor.history.service import History
@@ -75,7 +76,7 @@ class CheckRecorder:
             # A machine's own checks are metrics of that machine, which the history has already.
             if row["node"] is not None or availability is None:
                 continue
-            subject = subject_kind(row), row["name"]
+            subject = subject_key(subject_kind(row), row["name"])
             values[subject] = 100 * availability, _to_milliseconds(row["response_seconds"])
             times = {seconds for each in row["results"] if (seconds := each["response_seconds"])}
             self._response_times[row["name"]] = times

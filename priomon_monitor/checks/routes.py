@@ -17,7 +17,6 @@ from priomon_core.cluster.votes import Outcome
 from priomon_core.errors import FieldError
 from priomon_core.state.identity import truncate_utf8
 from priomon_monitor.checks.definitions import MAX_CHECKS, CheckDefinition, parse_definition
-from priomon_monitor.checks.listing import list_check_rows
 from priomon_monitor.checks.prometheus import check_families
 from priomon_monitor.checks.removal import remove_subject
 from priomon_monitor.checks.shared_rows import shared_check_row
@@ -241,6 +240,15 @@ class ChecksApi:
                 return name
         taken = {row["name"] for row in self.service.rows() if row["node"] is None}
         return _unused_name(definition.name, taken)
+
+
+def list_check_rows(checks: CheckService | None, supervisor: Supervisor) -> list[CheckView]:
+    """Return the rows of all checks. If that fails, the machines must still be shown."""
+    try:
+        return [] if checks is None else checks.rows()
+    except Exception as error:
+        supervisor.record_failure("list of checks", error)
+        return []
 
 
 def _unused_name(stem: str, taken: Container[str]) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 
@@ -55,7 +55,7 @@ class CheckService:
     """The shared checks of one agent.
 
     `evaluator` supplies the members and raises the alerts. `keyring` returns the cluster's keys,
-    and `policy` limits the addresses that this machine probes. Simulations replace `probe`.
+    and `policy` limits the addresses that this machine probes.
     """
 
     def __init__(
@@ -64,7 +64,6 @@ class CheckService:
         evaluator: AlertEvaluator,
         keyring: Callable[[], Keyring | None],
         policy: NetworkPolicy,
-        probe: Callable[[CheckDefinition, NetworkPolicy], Awaitable[ProbeResult]] | None = None,
     ) -> None:
         self.catalog = CheckCatalog(agent, keyring)
         self.row_sources: list[Callable[[], Iterable[CheckView]]] = []
@@ -83,7 +82,7 @@ class CheckService:
         )
         self.scheduler = Scheduler(agent, self._probe, connectivity)
         self._policy = policy
-        self._run_probe = probe or partial(run_probe, fallback=self.address_of_member)
+        self._run_probe = partial(run_probe, fallback=self.address_of_member)
         self.trials = Trials(
             agent,
             keyring,

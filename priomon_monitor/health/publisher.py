@@ -18,12 +18,12 @@ from priomon_monitor.health.inspection import systemd
 from priomon_monitor.health.inspection.host import Host
 from priomon_monitor.health.inspection.inspector import Inspector
 from priomon_monitor.health.inspection.items import Item, Reading, make_item, unreadable
-from priomon_monitor.health.inspection.runner import SOURCES, upgrade_readings
+from priomon_monitor.health.inspection.runner import SOURCES, parse_readings, upgrade_readings
 from priomon_monitor.health.inspection.snapshot import INTERVAL_SECONDS, Snapshot
 from priomon_monitor.health.required import RequiredItems
 from priomon_monitor.health.tracker import Memory, Tracker
 from priomon_node.agent import Agent
-from priomon_node.runtime.concurrency import Worker, sleep_until_tick
+from priomon_node.runtime.concurrency import Worker, next_tick
 from priomon_node.state.directory import SavedFile
 from priomon_node.state.file import Stored, unchanged
 from priomon_node.state.root_snapshot import MAX_AGE_SECONDS
@@ -47,8 +47,7 @@ class SavedHealth(NamedTuple):
 
 
 def _parse(content: Mapping[str, Any]) -> SavedHealth:
-    readings = {kind: dict(reading) for kind, reading in content["readings"].items()}
-    return SavedHealth(Memory.from_json(content), readings)
+    return SavedHealth(Memory.from_json(content), parse_readings(content))
 
 
 HEALTH_FILE = Stored("health.json", _parse, (unchanged, upgrade_readings))
@@ -107,15 +106,9 @@ class HealthPublisher:
         seconds = INTERVAL_SECONDS if has_service else OWN_INTERVAL_SECONDS
         if has_service and self._requested_at is not None:
             seconds = SERVICE_POLL_SECONDS
-        waits = [
-            asyncio.ensure_future(sleep_until_tick(seconds)),
-            asyncio.ensure_future(self._is_requested.wait()),
-        ]
-        try:
-            await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
-        finally:
-            for wait in waits:
-                wait.cancel()
+        with suppress(TimeoutError):
+            async with asyncio.timeout_at(next_tick(seconds)):
+                await self._is_requested.wait()
 
     async def _inspect(self) -> None:
         required = self._read_required()

@@ -99,7 +99,7 @@ class DemoContent:
         for name, _, _, milliseconds, _ in CHECKS:
             is_down = any(end <= ago <= start for start, end in self.outages(name))
             noise = 1 + 0.2 * math.sin(ago / 2000) + 0.3 * self._random.random() ** 3
-            values["check", name] = (0, None) if is_down else (100, milliseconds * noise)
+            values[f"check:{name}"] = (0, None) if is_down else (100, milliseconds * noise)
         history.record_subjects(METRICS, values)
 
     def was_down(self, name, ago):

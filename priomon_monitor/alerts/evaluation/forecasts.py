@@ -181,7 +181,8 @@ class Forecasts:
         self.computed.plans = plans
         self.computed.read &= watched.keys()
         for incident in (self.trends.keys() | self._last_read.keys()) - watched.keys():
-            self._forget(incident)
+            self.trends.pop(incident, None)
+            self._last_read.pop(incident, None)
         for incident, (machine, rule, metric) in watched.items():
             await self._update(incident, machine, rule, metric, now)
 
@@ -196,10 +197,6 @@ class Forecasts:
             for subject, rule, metric in _watched_subjects(machine, candidates)
         }
         return _Plan(inputs, rules, machine, histories)
-
-    def _forget(self, incident: str) -> None:
-        self.trends.pop(incident, None)
-        self._last_read.pop(incident, None)
 
     async def _update(
         self, incident: str, machine: Machine, rule: Rule, metric: str, now: float

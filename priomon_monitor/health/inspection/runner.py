@@ -43,7 +43,8 @@ SEEN = "seen"  # the key of the readings that hold `Report.seen` by kind
 NAMES_SUFFIX = " names"  # after a kind in those readings, for `Report.names`
 
 
-def _parse_readings(content: Any) -> dict[str, Reading]:
+def parse_readings(content: Any) -> dict[str, Reading]:
+    """Return the counters in a state file, by kind."""
     return {kind: dict(reading) for kind, reading in content["readings"].items()}
 
 
@@ -66,7 +67,7 @@ def upgrade_readings(content: Any) -> Any:
     return content
 
 
-READINGS = Stored("readings.json", _parse_readings, (unchanged, upgrade_readings))
+READINGS = Stored("readings.json", parse_readings, (unchanged, upgrade_readings))
 
 
 class Inspection(NamedTuple):

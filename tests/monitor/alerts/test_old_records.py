@@ -19,7 +19,7 @@ def test_records_are_checked_after_each_change(monkeypatch, standing, counts):
     monkeypatch.setattr(old_records, "expire_records", expire := Mock())
     evaluator = Mock()
     evaluator.freshness.standing.return_value = standing
-    converter = old_records.OldRecords(Mock(), evaluator, Mock())
+    converter = old_records.OldRecords(Mock(), evaluator, Mock(), {})
     for changes, count in zip((1, 1, 2), counts, strict=True):
         evaluator.ledger.store.changes = changes
         converter.poll()

@@ -593,9 +593,9 @@ def test_http_api_serves_history_and_reports_errors(harness: Harness) -> None:
 def test_history_of_a_check_spans_several_blocks_and_its_events_name_no_machine(
     harness: Harness,
 ) -> None:
-    harness.history.record_subjects(CHECK_METRICS, {("check", "shop"): (100.0, 20.0)})
+    harness.history.record_subjects(CHECK_METRICS, {"check:shop": (100.0, 20.0)})
     harness.wait(400)
-    harness.history.record_subjects(CHECK_METRICS, {("check", "shop"): (0.0, None)})
+    harness.history.record_subjects(CHECK_METRICS, {"check:shop": (0.0, None)})
     fields = {"name": "", "rule": "check_down", "subject": "shop", "subject_kind": "check"}
     harness.report("alert fires", **fields, summary="shop is down")
     harness.wait(100)

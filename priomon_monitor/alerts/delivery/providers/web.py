@@ -71,12 +71,8 @@ class _Connection(HTTPConnection):
         abort_if_outdated()
 
 
-class _SecureConnection(HTTPSConnection):
-    """An HTTPS connection that calls `abort_if_outdated` after connecting."""
-
-    def connect(self) -> None:
-        super().connect()
-        abort_if_outdated()
+class _SecureConnection(_Connection, HTTPSConnection):
+    """An HTTPS connection that does the same after the TLS handshake."""
 
 
 class _CheckingHandler(HTTPHandler, HTTPSHandler):
