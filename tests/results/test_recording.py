@@ -180,6 +180,12 @@ def test_long_run_with_large_values_is_recorded_without_overflow() -> None:
     assert document["metrics"][0]["alarm"] == CPU.level(90)
 
 
+def test_first_level_beyond_16_bits_is_not_recorded_as_missing() -> None:
+    recorder, levels = Recorder([CPU], [0, 1, 2], [0]), [[2**15]]
+    _, columns = unpack(recorder.finish(ABOUT, [([SECOND], levels)], [(0, 0)] * 3, []))
+    assert columns["levels"].tolist() == levels
+
+
 def test_first_track_is_kept_whole_even_beyond_the_limit(monkeypatch) -> None:
     monkeypatch.setattr(recording, "MAX_ARRIVALS", 2)
     recorder = Recorder([CPU], [0, 1, 2], [0])
