@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import signal
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from threading import Event, Thread, current_thread, main_thread
 
 import click
@@ -44,16 +44,11 @@ def noting_interrupts() -> Iterator[Event]:
         raise KeyboardInterrupt
 
     candidates = (signal.SIGINT, signal.SIGTERM) if current_thread() is main_thread() else ()
-    previous = {
-        number: signal.signal(number, interrupt)
-        for number in candidates
-        if signal.getsignal(number) in (signal.default_int_handler, signal.SIG_DFL)
-    }
-    try:
+    with ExitStack() as restore:
+        for number in candidates:
+            if signal.getsignal(number) in (signal.default_int_handler, signal.SIG_DFL):
+                restore.callback(signal.signal, number, signal.signal(number, interrupt))
         yield stop
-    finally:
-        for number, handler in previous.items():
-            signal.signal(number, handler)
 
 
 @contextmanager

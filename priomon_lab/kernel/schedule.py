@@ -7,8 +7,8 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from threading import Event, Lock
 
 from priomon_core.config import SECOND
+from priomon_lab.experiment.amendments import NewActions
 from priomon_lab.kernel.network import Counters, KernelNetwork
-from priomon_sim.faults.actions import TimedAction
 
 
 class Schedule:
@@ -27,16 +27,11 @@ class Schedule:
         self._steps: list[tuple[int, Future[Counters | None]]] = []
         self._add_steps({*network.layout.timeline, *range(0, duration, interval), duration})
 
-    @property
-    def actions(self) -> tuple[TimedAction, ...]:
-        """The faults of the run, in time order."""
-        return self._network.layout.actions
-
-    def replace_actions(self, actions: tuple[TimedAction, ...]) -> None:
-        """Apply these faults from now on, instead of the planned ones."""
+    def replace_actions(self, change: NewActions) -> None:
+        """Change the faults that are still to come."""
         layout = self._network.layout
         with self._lock:
-            layout.plan_timeline(actions)
+            layout.plan_timeline(change.merge_into(layout.actions))
         self._add_steps(layout.timeline.keys() - {when for when, _ in self._steps})
 
     def counters_at(self, now: int) -> Counters:

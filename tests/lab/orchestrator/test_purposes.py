@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 import priomon_sim as sim
-from priomon_lab.orchestrator.purposes import split_node_traffic
+from priomon_lab.orchestrator.traces import split_node_traffic
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.runs import Comparison
 from priomon_results.measure.purposes import average_purposes
