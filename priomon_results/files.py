@@ -18,6 +18,7 @@ from numpy.typing import ArrayLike
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import escape_csv_row
 from priomon_results.protected import is_database, is_input
+from priomon_results.renaming import quote
 from priomon_results.schema import TABLES, VIEWS
 from priomon_results.store import Store, StoreError
 
@@ -90,7 +91,7 @@ def export_table(store: Store, run: int, table: str, form: Format, target: str) 
     nodes = (
         dict(store.query("SELECT node, name FROM node WHERE run = ?", run_id)) if numbered else {}
     )
-    selected = ", ".join('"' + name.replace('"', '""') + '"' for name in types)
+    selected = ", ".join(map(quote, types))
     order = f" ORDER BY {', '.join(store.db.table(table).pks)}" if table in TABLES else ""
     count = 0
 

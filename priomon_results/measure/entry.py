@@ -281,10 +281,9 @@ class CatalogEntry:
         if self.judged_part not in ("", part):
             tolerance = None
         name = self.name + self.parts[part]
-        return Measure(name, self.unit, self._part_reader(part), tolerance, self)
-
-    def _part_reader(self, part: str) -> Callable[[Summary], float | None]:
-        return lambda summary: (self.value(summary) or {}).get(part)
+        return Measure(
+            name, self.unit, lambda run: (self.value(run) or {}).get(part), tolerance, self
+        )
 
     def _format_number(self, value: float | None, missing: str) -> str:
         if value is None:

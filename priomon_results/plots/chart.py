@@ -253,6 +253,11 @@ def create_time_axis(start: float = 0.0, end: float | None = None, has_label: bo
     return Axis(TIME_LABEL if has_label else "", start, end, is_time=True)
 
 
+def create_share_axis(label: str = "") -> Axis:
+    """Return an axis from 0% to 100%, with room for a line at the top."""
+    return Axis(label, high=1.02, formatter=format_percent_tick)
+
+
 @dataclass(slots=True)
 class Panel:
     """A pair of axes and the shapes drawn on them. `notes` are (x, y, text) annotations.

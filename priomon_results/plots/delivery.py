@@ -19,7 +19,7 @@ from priomon_results.measure.latency import (
     delivery_curve,
     series_name,
 )
-from priomon_results.plots.chart import TEXT, Axis, Chart, Panel, format_percent_tick
+from priomon_results.plots.chart import TEXT, Axis, Chart, Panel, create_share_axis
 from priomon_results.plots.colours import PRIORITY_COLOURS
 from priomon_results.plots.groups import (
     Curve,
@@ -111,8 +111,7 @@ def plot_compared_priorities(groups: Groups, timing: Timing = LATENCY) -> Chart:
     )
     start = min(max(first, MIN_LATENCY_SECONDS), end / 10)
     panel = Panel(
-        Axis(timing.axis, low=start, high=end, log=True),
-        Axis("updates delivered", high=1.02, formatter=format_percent_tick),
+        Axis(timing.axis, low=start, high=end, log=True), create_share_axis("updates delivered")
     )
     styles = dict(zip(groups, cycle([(1.5, ""), (2.5, "6 3")]), strict=False))
     for (name, group), found in curves.items():
@@ -166,7 +165,7 @@ def _panel(curves: Mapping[str, Sequence[Curve]], runs: Sequence[RunRows]) -> Pa
     if end > LOG_AXIS_FACTOR * deadline > 0:
         time_axis.log = True
         time_axis.low = deadline / 100
-    panel = Panel(time_axis, Axis("updates delivered", high=1.02, formatter=format_percent_tick))
+    panel = Panel(time_axis, create_share_axis("updates delivered"))
     draw_bands(panel, {label: extend_curves(found, end) for label, found in curves.items()})
     panel.line([deadline, deadline], [-math.inf, math.inf], TEXT, width=1.2, dash="5 3")
     panel.notes.append((deadline, 0.05, f"deadline: {format_seconds(deadline)}"))

@@ -25,6 +25,7 @@ from priomon_results.plots.chart import (
     Axis,
     Chart,
     Panel,
+    create_share_axis,
     format_percent_tick,
 )
 from priomon_results.plots.groups import (
@@ -133,7 +134,7 @@ def plot_dissemination(groups: Groups) -> Chart:
     def draw(curves: Mapping[str, Sequence[Curve]], heading: str = "") -> Panel:
         panel = Panel(
             Axis("time since publication (s)", high=HEADROOM * end),
-            Axis("share of the updates", high=1.02, formatter=format_percent_tick),
+            create_share_axis("share of the updates"),
             heading,
         )
         draw_bands(panel, curves)
@@ -189,10 +190,7 @@ def plot_alarms(groups: Groups) -> Chart:
     end = max(longest, 1.2 * deadline)
     curves = {label: extend_curves(found, end) for label, found in curves.items()}
     began = "the threshold was crossed" if has_truth else "the alarm was published"
-    panel = Panel(
-        Axis(f"time since {began} (s)", high=end),
-        Axis("alarms delivered", high=1.02, formatter=format_percent_tick),
-    )
+    panel = Panel(Axis(f"time since {began} (s)", high=end), create_share_axis("alarms delivered"))
     draw_bands(panel, curves)
     panel.line([deadline, deadline], [-math.inf, math.inf], TEXT, width=1.2, dash="5 3")
     panel.notes.append((deadline, 0.1, f"deadline: {deadline:g} s"))
@@ -229,7 +227,7 @@ def plot_queries(groups: Groups) -> Chart:
             by_run = [rows[column].astype(float) for rows in members]
             end = max(float(np.nanmax(values, initial=0.0)) for values in by_run)
             curves[label] = [cumulative_curve(values, end) for values in by_run]
-        panel = Panel(Axis(axis_label), Axis(high=1.02, formatter=format_percent_tick))
+        panel = Panel(Axis(axis_label), create_share_axis())
         draw_bands(panel, curves)
         panels.append(panel)
     note = "a curve ends below 100% if some reads got no answer"

@@ -14,7 +14,7 @@ import numpy as np
 from priomon_core.errors import SettingError
 from priomon_results.formatting import format_seconds
 from priomon_results.measure.catalog import spreads_metrics
-from priomon_results.measure.saving import with_saving_runs
+from priomon_results.measure.saving import find_cut, with_saving_runs
 from priomon_results.measure.traffic_cut import read_cut
 from priomon_results.plots.by_node import plot_lag_by_node, plot_traffic_by_node
 from priomon_results.plots.chart import MUTED, PALETTE, Axis, Chart, Panel, Shape
@@ -41,7 +41,7 @@ from priomon_results.plots.groups import Groups, group_by_scenario, has_cold_sta
 from priomon_results.plots.node_groups import has_node_groups, split_by_group
 from priomon_results.plots.purposes import has_purposes, plot_purposes, plot_purposes_over_time
 from priomon_results.plots.render import save_chart
-from priomon_results.plots.saving import has_saving, plot_saving
+from priomon_results.plots.saving import plot_saving
 from priomon_results.plots.timeline import has_faults, plot_timeline
 from priomon_results.plots.traffic import (
     plot_convergence,
@@ -185,7 +185,7 @@ PLOTS = (
             "published value. Its cut is measured by repeating the run without it."
         ),
         lambda runs: plot_saving(runs[-1]),
-        lambda runs: has_saving(runs[-1].run),
+        lambda runs: bool(find_cut(runs[-1].run)),
     ),
     Plot(
         "traffic_by_purpose",

@@ -22,14 +22,9 @@ from priomon_results.measure.traffic_cut import TrafficCut, has_filtered
 from priomon_results.plots.chart import MUTED, PALETTE, Axis, Chart, Panel
 from priomon_results.plots.groups import describe_runs, make_chart
 from priomon_results.plots.traffic import BAR_HALF_HEIGHT, bar_panel, draw_bar
-from priomon_results.schema import Run, RunRows
+from priomon_results.schema import RunRows
 
 ROOM_FOR_NOTES = 1.7  # the length of a linear axis, in longest bars
-
-
-def has_saving(run: Run) -> bool:
-    """Return whether a run has a traffic cut, which the plot `saving` shows by default."""
-    return bool(find_cut(run))
 
 
 def plot_saving(run: RunRows) -> Chart:

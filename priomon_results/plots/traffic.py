@@ -19,6 +19,7 @@ from priomon_results.plots.chart import (
     Chart,
     Floats,
     Panel,
+    create_share_axis,
     create_time_axis,
     format_percent_tick,
 )
@@ -122,10 +123,7 @@ def plot_convergence(groups: Groups) -> Chart:
     sampled = groups_with_rows(groups, "sample")
     if not sampled:
         return make_chart(title, groups, reason="No samples of the coverage were stored.")
-    panel = Panel(
-        create_time_axis(),
-        Axis("pairs that know each other (coverage)", high=1.02, formatter=format_percent_tick),
-    )
+    panel = Panel(create_time_axis(), create_share_axis("pairs that know each other (coverage)"))
     curves: dict[str, list[Curve]] = {}
     ends = []  # the curve is flat after convergence, so show only a little of that
     for label, members in sampled.items():
