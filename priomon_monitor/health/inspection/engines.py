@@ -77,7 +77,8 @@ def require_running(host: Host, engine: Engine) -> None:
     if _is_docker_stopped(host, engine):
         raise EngineStoppedError("docker.service is not running")
     if _is_missing(engine.socket):
-        advice = "run `systemctl enable --now podman.socket`" if engine.is_podman else "start it"
+        systemctl = "systemctl --user" if engine.name.startswith("Rootless") else "systemctl"
+        advice = f"run `{systemctl} enable --now podman.socket`" if engine.is_podman else "start it"
         raise ReadError(f"{engine.socket} does not exist; {advice}")
 
 

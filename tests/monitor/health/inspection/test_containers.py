@@ -5,6 +5,7 @@ from datetime import UTC, datetime
 import pytest
 
 from priomon_monitor.health.inspection.containers import LIST_ALL, LIST_UNHEALTHY, collect
+from priomon_monitor.health.inspection.engines import find_engines, require_running
 from priomon_monitor.health.inspection.host import NotFoundError, ReadError
 from priomon_monitor.health.required import GRACE_NS, RequiredItems
 
@@ -162,7 +163,13 @@ def test_status_is_unknown_for_a_container_engine_in_use_without_a_socket(host):
     host.write("var/lib/containers/storage/db.sql")
     state, reason = host.inspect()["Podman"]
     assert state == "unknown"
-    assert "enable --now podman.socket" in reason
+    assert "`systemctl enable --now podman.socket`" in reason
+
+
+def test_rootless_podman_is_started_by_the_systemd_of_its_user(host):
+    (engine,) = find_engines(host, ["Rootless Podman"])
+    with pytest.raises(ReadError, match="`systemctl --user enable --now podman"):
+        require_running(host, engine)
 
 
 @pytest.mark.parametrize(
