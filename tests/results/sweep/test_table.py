@@ -122,6 +122,12 @@ def test_dominant_setting_has_the_highest_sensitivity(table: SweepTable) -> None
     assert not any(effect.measure == "redundancy" for effect in sensitivities(table))
 
 
+def test_equal_medians_share_their_rank(make_sweep: MakeSweep) -> None:
+    table = read(make_sweep({FANOUT: [1, 2, 3, 4, 5, 6]}, lambda fanout, seed: max(fanout, 4.0)))
+    (effect,) = [effect for effect in sensitivities(table) if effect.measure == "bytes per node"]
+    assert effect.correlation == pytest.approx(math.sqrt(12.5 / 17.5))  # 2.5 four times, 5 and 6
+
+
 def test_text_setting_has_a_sensitivity_but_no_correlation(make_sweep: MakeSweep) -> None:
     table = read(
         make_sweep(
