@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from threading import Event, Lock
 
 from priomon_core.config import SECOND
-from priomon_lab.experiment.amendments import NewActions
 from priomon_lab.kernel.network import Counters, KernelNetwork
+from priomon_sim.faults.actions import TimedAction
+
+Actions = tuple[TimedAction, ...]
 
 
 class Schedule:
@@ -27,11 +30,11 @@ class Schedule:
         self._steps: list[tuple[int, Future[Counters | None]]] = []
         self._add_steps({*network.layout.timeline, *range(0, duration, interval), duration})
 
-    def replace_actions(self, change: NewActions) -> None:
-        """Change the faults that are still to come."""
+    def replace_actions(self, change: Callable[[Actions], Actions]) -> None:
+        """Change the faults that are still to come. `change` takes and returns all actions."""
         layout = self._network.layout
         with self._lock:
-            layout.plan_timeline(change.merge_into(layout.actions))
+            layout.plan_timeline(change(layout.actions))
         self._add_steps(layout.timeline.keys() - {when for when, _ in self._steps})
 
     def counters_at(self, now: int) -> Counters:
