@@ -16,11 +16,15 @@ import warnings
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
+from priomon_core.errors import PriomonError
 from priomon_node.platform.files import SYSTEM_FOLDERS, user_folders
 from priomon_node.platform.processes import is_root
 from priomon_node.settings.secrets import KEY_VARIABLES
+
+if TYPE_CHECKING:
+    from priomon_node.settings.values import RawValue
 
 DEFAULT_URL = "http://127.0.0.1:7947"
 
@@ -48,32 +52,19 @@ def configured_agent_url(environment: Mapping[str, str]) -> str:
 
 
 def _read_http_setting(environment: Mapping[str, str]) -> str | None:
-    """Return the address that the agent's settings file or saved options give as `http`, if any.
-
-    An invalid file counts as none. A running agent keeps its previous settings then, and
-    `priomon reload` must still reach it to report the mistake.
-    """
-    file = Path(path) if (path := environment.get("PRIOMON_CONFIG")) else None
-    saved = None
+    """Return the address that the agent's settings file or saved options give as `http`, if any."""
+    paths = AgentPaths(*SYSTEM_FOLDERS)  # if this user has no agent, the service may still run
     with suppress(OSError, RuntimeError):  # the home directory may be unreadable or unknown
-        paths = find_agent_paths(environment)
-        if not any(
-            each.exists() for each in (paths.settings_file, paths.options_file, paths.key_file)
-        ):
-            paths = AgentPaths(*SYSTEM_FOLDERS)  # this user has no agent, but the service may run
-        saved = paths.read_saved_option("http")
-        file = file or (paths.settings_file if paths.settings_file.is_file() else None)
-    if file is None:
-        return saved
-    from priomon_core.errors import PriomonError
-    from priomon_node.settings.values import HTTP_PORT, parse_address, parse_text, read_file
+        own = find_agent_paths(environment)
+        if any(each.exists() for each in (own.settings_file, own.options_file, own.key_file)):
+            paths = own
+    if raw := paths.read_setting("http", environment):
+        from priomon_node.settings.values import HTTP_PORT, parse_address, parse_text
 
-    try:
-        text = parse_text(read_file(file)["http"])
-        parse_address(text, HTTP_PORT)
-    except (KeyError, PriomonError):
-        return saved
-    return text
+        with suppress(PriomonError):
+            parse_address(text := parse_text(raw), HTTP_PORT)
+            return text
+    return paths.read_saved_option("http")
 
 
 class AgentPaths(NamedTuple):
@@ -113,6 +104,20 @@ class AgentPaths(NamedTuple):
             return str(json.loads(self.options_file.read_bytes())[name])
         return None
 
+    def read_setting(self, name: str, environment: Mapping[str, str]) -> RawValue | None:
+        """Return a setting from the file that PRIOMON_CONFIG names, or else from `settings_file`.
+
+        An invalid file counts as none. A running agent keeps its previous settings then, and
+        `priomon reload` must still reach it to report the mistake.
+        """
+        file = Path(environment.get("PRIOMON_CONFIG") or self.settings_file)
+        with suppress(OSError, PriomonError):
+            if file.is_file():
+                from priomon_node.settings.values import read_file
+
+                return read_file(file).get(name)
+        return None
+
     def resolve_key_file(self, environment: Mapping[str, str]) -> Path | None:
         """Return the key file to use, or None if an environment variable holds the keys."""
         path = environment.get("PRIOMON_KEY_FILE")
@@ -120,6 +125,11 @@ class AgentPaths(NamedTuple):
             return Path(path)
         if any(name in environment for name in KEY_VARIABLES):
             return None
+        if raw := self.read_setting("key_file", environment):
+            from priomon_node.settings.values import OPTIONAL_PATH
+
+            with suppress(PriomonError):
+                return OPTIONAL_PATH(raw) or self.saved_key_file
         return self.saved_key_file
 
     def read_joined_cluster(self) -> dict[str, str]:

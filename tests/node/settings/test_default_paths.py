@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from priomon_node.settings import default_paths
-from priomon_node.settings.default_paths import DEFAULT_URL, local_agent_url
+from priomon_node.settings.default_paths import DEFAULT_URL, find_agent_paths, local_agent_url
 
 
 @pytest.fixture(autouse=True)
@@ -51,6 +51,23 @@ def test_variables_override_the_settings_file(environment, url):
     Path("user/agent.yaml").write_text("http: 10.0.0.1", "utf-8")
     Path("other.yaml").write_text("http: 10.0.0.2", "utf-8")
     assert local_agent_url(environment) == url
+
+
+@pytest.mark.parametrize(
+    ("settings", "environment", "file"),
+    [
+        ("key_file: my.key", {}, "user/my.key"),
+        ("key_file: my.key", {"PRIOMON_CONFIG": "other.yaml"}, "other.key"),
+        ("key_file: my.key", {"PRIOMON_KEY_FILE": "named.key"}, "named.key"),
+        ("key_file: none", {}, "user/cluster.key"),
+        ("key_file: [a, b]", {}, "user/cluster.key"),
+        ("key_file: [", {}, "user/cluster.key"),
+    ],
+)
+def test_key_file_follows_the_settings_file(settings, environment, file):
+    Path("user/agent.yaml").write_text(settings, "utf-8")
+    Path("other.yaml").write_text("key_file: other.key", "utf-8")
+    assert find_agent_paths({}).resolve_key_file(environment).absolute() == Path(file).absolute()
 
 
 def test_settings_of_the_service_apply_unless_the_user_has_an_agent():
