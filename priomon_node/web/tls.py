@@ -59,11 +59,10 @@ class Certificate:
 
 
 def _check_key_file(key: Path) -> str | None:
-    """Check a key file like any other secret, but let root share one with a group like ssl-cert."""
+    """Check a key file like any other secret, but let a group such as ssl-cert read it."""
     with key.open("rb") as file:
-        status = os.fstat(file.fileno())
-        is_shared_by_root = status.st_uid == 0 and not status.st_mode & 0o027
-        return None if is_shared_by_root else check_permissions(key, file, "key")
+        is_exposed = os.fstat(file.fileno()).st_mode & 0o027
+        return check_permissions(key, file, "key") if is_exposed else None
 
 
 class Tls:

@@ -9,7 +9,6 @@ import os
 import resource
 import socket
 from collections.abc import Callable
-from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -216,11 +215,10 @@ def test_failed_reload_keeps_the_old_certificate(
 
 
 @pytest.mark.parametrize("owner", [0, 1000])
-def test_only_root_may_share_a_tls_key_with_a_group(authority, monkeypatch, owner):
+def test_tls_key_may_be_shared_with_a_group(authority, monkeypatch, owner):
     status = os.stat_result((0o100640, 0, 0, 1, owner, 100, 0, 0, 0, 0))
     monkeypatch.setattr(os, "fstat", lambda _: status)
-    with pytest.raises(PriomonError, match="others can read it") if owner else nullcontext():
-        Certificate(authority.certificate, authority.key)
+    assert Certificate(authority.certificate, authority.key).warning is None
 
 
 def test_listener_accepts_ipv4_and_ipv6() -> None:
