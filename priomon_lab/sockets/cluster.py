@@ -12,7 +12,7 @@ from typing import Any
 
 from priomon_core.errors import PriomonError
 from priomon_lab.sockets.codec import Codec
-from priomon_lab.sockets.worker import LATE_NS, run_worker
+from priomon_lab.sockets.worker import LATE_NS, read_pipe, run_worker, write_pipe
 from priomon_results.measure.purposes import PurposeCounts, add_counts
 from priomon_sim.faults.actions import change_links
 from priomon_sim.protocol import ClusterObserver
@@ -156,7 +156,7 @@ class SocketCluster:
     def _tell(self, value: Any) -> None:
         for pipe in self._pipes:
             with suppress(ConnectionError):  # the next `_collect` reports why the worker has gone
-                pipe.send(value)
+                write_pipe(pipe, value)
 
     def _collect(self, kind: str) -> list[Any]:
         return [self._await_reply(pipe, kind) for pipe in self._pipes]
@@ -165,7 +165,7 @@ class SocketCluster:
         """Return a worker's next message of one kind. Probes after an early stop are skipped."""
         while pipe.poll(self._model.scenario.measure.every / 1e9 + REPLY_TIMEOUT_SECONDS):
             try:
-                kind, body = pipe.recv()
+                kind, body = read_pipe(pipe)
             except (EOFError, ConnectionError):
                 raise WorkerError("a worker process has died, perhaps for lack of memory") from None
             if kind == "error":
