@@ -237,7 +237,7 @@ WEB_3 = View(opened=True, selected=("web-3", "10.0.0.3:7946"))
 def test_footer_shows_the_keys_of_the_current_view(make_overview: Make, view, footer) -> None:
     lines = render(Snapshot(make_overview(12)), view)
     assert lines[-1].startswith(footer)
-    assert any("time since the latest sample" in line for line in lines) is view.help
+    assert any("time since the latest published sample" in line for line in lines) is view.help
 
 
 def test_opened_machine_shows_only_its_own_notices_and_its_disks(make_overview: Make) -> None:
