@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.arrays cimport logarithm, round_nearest
+from priomon_core.helpers.arrays cimport logarithm, round_nearest
 
 cdef long long NEVER, ABSENT, MAX_DELAY_NS, MISSING_GRACE_NS, SECOND, _NO_LEVEL
 cdef int LARGE_CHANGE_BOUNDS, STEPS_PER_BOUND

@@ -15,8 +15,8 @@ from __future__ import annotations
 
 from bisect import bisect_right
 
+from priomon_core.budget.data_budget import keepalive_interval
 from priomon_core.config import NEVER, SECOND
-from priomon_core.data_budget import keepalive_interval
 from priomon_core.state.peers import Directory as Directory
 from priomon_core.state.peers import Peer
 from priomon_core.state.replica import Replica

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_core.shared.status import DECODE_ERRORS
 from priomon_core.state.messages import State
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator

@@ -16,7 +16,7 @@ from typing import Any, BinaryIO, Literal
 from numpy.typing import ArrayLike
 
 from priomon_core.errors import PriomonError
-from priomon_core.formatting import escape_csv_row
+from priomon_core.helpers.formatting import escape_csv_row
 from priomon_results.protected import is_database, is_input
 from priomon_results.renaming import quote
 from priomon_results.schema import TABLES, VIEWS

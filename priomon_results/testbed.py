@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_results.formatting import PLACEHOLDER, Section, format_number, format_percent
 from priomon_results.measure.entry import Summary
 

@@ -16,8 +16,8 @@ from typing import Any
 
 import priomon_sim as sim
 from benchmarks.tables import format_table
+from priomon_core.budget.data_budget import MONTH
 from priomon_core.config import SECOND
-from priomon_core.data_budget import MONTH
 from priomon_results.stats.quantiles import median
 from priomon_sim.runner.building.replicas import build_simulation
 

@@ -5,7 +5,7 @@ python -m benchmarks.gossip.cluster_size
 
 import priomon_sim as sim
 from benchmarks.tables import format_table
-from priomon_core.formatting import format_quantity
+from priomon_core.helpers.formatting import format_quantity
 
 SEED = 701
 ROUNDS = 60

@@ -34,7 +34,6 @@ from enum import Enum
 from statistics import median_low
 from typing import Any
 
-from priomon_core.activity import Activity
 from priomon_core.config import BACKLOG_NS, NEVER, SECOND
 from priomon_core.congestion.backlogs import Backlogs
 from priomon_core.congestion.budget import ControlBudget
@@ -49,6 +48,7 @@ from priomon_core.congestion.line_reports import (
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, WINDOW_NS, Meter
 from priomon_core.congestion.paths import BURST_DELAY_NS, LONG_DELAY_NS, TARGET_DELAY_NS, Paths
 from priomon_core.congestion.sharing import MAX_BACKLOG_NS, RateSharing
+from priomon_core.helpers.activity import Activity
 from priomon_core.state.messages import decode_age
 from priomon_core.state.replica import Replica
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Container
 
-from priomon_core.activity import Activity
 from priomon_core.congestion import timeouts
 from priomon_core.congestion.budget import Kind
 from priomon_core.congestion.controller import Controller
 from priomon_core.congestion.line_reports import HEARSAY, LineStatus
 from priomon_core.congestion.sharing import LINK_SHARE
 from priomon_core.congestion.symptoms import DetectionTimeouts
+from priomon_core.helpers.activity import Activity
 from priomon_core.state.peers import Peer
 from priomon_core.state.replica import Replica
 

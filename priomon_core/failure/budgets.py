@@ -20,8 +20,8 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable
 from random import Random
 
+from priomon_core.budget.data_budget import call_interval
 from priomon_core.config import NEVER, SECOND
-from priomon_core.data_budget import call_interval
 from priomon_core.failure.liveness import Membership
 from priomon_core.failure.reach import Reach
 from priomon_core.relays import Directory, Relays

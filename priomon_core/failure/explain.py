@@ -12,7 +12,7 @@ from typing import Any
 from priomon_core.config import SECOND
 from priomon_core.failure.detection import FailureDetection
 from priomon_core.failure.liveness import UNKNOWN_NAME, Membership
-from priomon_core.formatting import format_duration, format_names
+from priomon_core.helpers.formatting import format_duration, format_names
 from priomon_core.state.identity import Identity
 from priomon_core.state.messages import ACCUSATIONS, State
 from priomon_core.state.replica import Replica

@@ -1,6 +1,6 @@
 # Cython declarations for partners.py.
 
-from priomon_core.activity cimport Activity
+from priomon_core.helpers.activity cimport Activity
 from priomon_core.failure.liveness cimport Membership
 from priomon_core.relays cimport Relays
 from priomon_core.state.replica cimport Replica

@@ -17,7 +17,7 @@ from types import MappingProxyType
 from typing import Any, NamedTuple, TypeVar
 
 from priomon_core.config import SECOND
-from priomon_core.formatting import escape_terminal
+from priomon_core.helpers.formatting import escape_terminal
 from priomon_core.shared.entry import FOREVER, Entry, deduplicate, validation_error
 from priomon_core.shared.store import Change, Store, Writer
 from priomon_core.state.identity import truncate_utf8

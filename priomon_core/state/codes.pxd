@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.arrays cimport bit_length
+from priomon_core.helpers.arrays cimport bit_length
 from priomon_core.state.table cimport Row
 
 cdef int _TABLE_LENGTH

@@ -17,7 +17,7 @@ except ImportError:
     cython = SimpleNamespace(compiled=False)
 
 if not cython.compiled:
-    from priomon_core.arrays import bit_length
+    from priomon_core.helpers.arrays import bit_length
 
 _TABLE_LENGTH = 1024  # the sizes of smaller numbers are looked up
 

@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.arrays cimport (
+from priomon_core.helpers.arrays cimport (
     alloc_ints, alloc_longs, alloc_uninitialized, copy_ints, copy_longs, free_cells, view_from,
     view_ints, view_longs, wide,
 )

@@ -33,7 +33,7 @@ except ImportError:
     cython = SimpleNamespace(compiled=False)
 
 if not cython.compiled:
-    from priomon_core.arrays import (
+    from priomon_core.helpers.arrays import (
         alloc_ints,
         alloc_longs,
         alloc_uninitialized,

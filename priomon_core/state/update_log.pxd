@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.arrays cimport (
+from priomon_core.helpers.arrays cimport (
     alloc_uninitialized, copy_ints, count_nonzero, first_above, free_cells, lowest_set_bit,
     view_from,
 )

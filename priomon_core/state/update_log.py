@@ -29,7 +29,7 @@ except ImportError:
     cython = SimpleNamespace(compiled=False)
 
 if not cython.compiled:
-    from priomon_core.arrays import (
+    from priomon_core.helpers.arrays import (
         alloc_uninitialized,
         copy_ints,
         count_nonzero,

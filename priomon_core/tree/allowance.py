@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from priomon_core.data_budget import LINK_ALARM_BURST, TokenBucket
+from priomon_core.budget.data_budget import LINK_ALARM_BURST, TokenBucket
 from priomon_core.metrics import Priority
 from priomon_core.state.table import Values
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from priomon_core.errors import PriomonError
-from priomon_core.formatting import format_count
+from priomon_core.helpers.formatting import format_count
 from priomon_lab.orchestrator.records import Record, find_records, read_records, weigh_record
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.groups import (

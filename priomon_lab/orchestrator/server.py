@@ -42,7 +42,7 @@ from starlette.responses import (
 from starlette.routing import Route
 
 from priomon_core.errors import SettingError
-from priomon_core.yaml_text import Dumper
+from priomon_core.helpers.yaml_text import Dumper
 from priomon_lab.orchestrator import form
 from priomon_lab.orchestrator.agents import AgentError
 from priomon_lab.orchestrator.archive import Archive, NotFoundError

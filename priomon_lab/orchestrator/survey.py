@@ -13,7 +13,7 @@ from random import Random
 import networkx as nx
 
 from priomon_core.config import SECOND
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_lab.experiment.json_fields import to_json
 from priomon_lab.experiment.probing import PROBES_PER_SECOND, ProbeRequest
 from priomon_lab.orchestrator.agents import AgentError, Member, retry

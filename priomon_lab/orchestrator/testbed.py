@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_lab.orchestrator.agents import LogLine, Member, Roster, check_code
 from priomon_lab.orchestrator.survey import BRIEF_SECONDS, FULL_SECONDS, Survey
 from priomon_sim.scenario.document import Scenario

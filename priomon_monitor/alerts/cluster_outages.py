@@ -21,7 +21,7 @@ from priomon_core.alerting.incidents import DOWN, Incident, Subject
 from priomon_core.cluster.live_nodes import rank_of, turn_delay
 from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS
 from priomon_core.config import NEVER, SECOND
-from priomon_core.formatting import format_duration, format_names
+from priomon_core.helpers.formatting import format_duration, format_names
 from priomon_core.shared.entry import Entry
 from priomon_core.shared.store import Store, StoreFullError
 from priomon_core.state.identity import origin_key

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 from priomon_core.alerting.incidents import HasStores
 from priomon_core.errors import FieldError, SettingError
-from priomon_core.formatting import format_exact_duration
+from priomon_core.helpers.formatting import format_exact_duration
 from priomon_core.shared.entry import FOREVER, MAX_LIFE_SECONDS
 from priomon_core.shared.status import DECODE_ERRORS
 from priomon_core.shared.store import Change, Store

@@ -7,7 +7,7 @@ from operator import itemgetter
 
 from priomon_core.alerting.incidents import CUT_OFF
 from priomon_core.config import SECOND
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_core.metrics import CHECK_UNIT, STORAGE
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator

@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from priomon_core.alerting.incidents import CUT_OFF, DOWN, MACHINE, Subject
-from priomon_core.formatting import (
+from priomon_core.helpers.formatting import (
     format_duration,
     format_exact_duration,
     format_names,

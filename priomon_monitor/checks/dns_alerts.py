@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 from priomon_core.alerting.incidents import Incident, Subject
 from priomon_core.cluster.verdict import Verdict
 from priomon_core.cluster.votes import Outcome
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_monitor.alerts.wording import Reason, Statement
 from priomon_monitor.checks.alerts import (

@@ -14,7 +14,7 @@ from typing import Any
 import yaml
 
 from priomon_core.errors import SettingError
-from priomon_core.text_files import decode_text
+from priomon_core.helpers.text_files import decode_text
 from priomon_monitor.configuration.document import strip_version
 from priomon_monitor.configuration.plan import DocumentError, Problem
 from priomon_monitor.configuration.plan import Path as DocumentPath

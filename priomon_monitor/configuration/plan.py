@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from priomon_core.errors import FieldError, NameTakenError, SettingError
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_monitor.configuration.cycles import refuse_new_cycles
 from priomon_monitor.configuration.section import Fields, Section
 from priomon_node.cluster.machines import collect_machines

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from priomon_core.cluster import acceptances
 from priomon_core.errors import SettingError
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_core.shared.health import HealthItem, read_health
 from priomon_core.shared.registry import Stores
 from priomon_node.runtime.types import Json

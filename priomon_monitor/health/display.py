@@ -5,7 +5,7 @@ Each function takes the JSON of /v1/nodes or /v1/busiest, which is None if the m
 
 from __future__ import annotations
 
-from priomon_core.formatting import format_quantity
+from priomon_core.helpers.formatting import format_quantity
 from priomon_node.display.text import BAD, BOLD, DIM, PLAIN, WARN, Line, align_left, display_width
 from priomon_node.runtime.types import Json
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 from priomon_core.alerting.incidents import Incident, Subject
 from priomon_core.config import SECOND
-from priomon_core.formatting import format_exact_duration
+from priomon_core.helpers.formatting import format_exact_duration
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_monitor.alerts.wording import Reason, Statement
 from priomon_monitor.heartbeats.definitions import KIND, Heartbeat

@@ -11,7 +11,7 @@ from hashlib import blake2b
 from typing import Any
 
 from priomon_core.errors import FieldError, SettingError
-from priomon_core.formatting import format_exact_duration
+from priomon_core.helpers.formatting import format_exact_duration
 from priomon_monitor.configuration.names import declare_dependencies, validate_name
 from priomon_monitor.heartbeats.schedule import Cron, Interval, Schedule, typical_interval
 from priomon_monitor.schedules.cron import strip_command

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import NamedTuple
 
-from priomon_core.formatting import format_exact_duration
+from priomon_core.helpers.formatting import format_exact_duration
 from priomon_monitor.schedules.cron import next_run
 
 # A ping this shortly before a scheduled time counts for that run, because the job's clock may be

@@ -6,7 +6,7 @@ from math import inf
 from typing import NamedTuple
 
 from priomon_core.errors import SettingError
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_monitor.checks.views import CheckState
 from priomon_monitor.heartbeats.definitions import Heartbeat
 from priomon_monitor.heartbeats.pings import RESUMED, Pings

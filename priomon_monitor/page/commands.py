@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_node.cli import examples
 from priomon_node.cli.common import agent_options, print_result
 

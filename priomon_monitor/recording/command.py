@@ -16,7 +16,7 @@ from urllib.parse import quote
 import click
 
 from priomon_core.errors import PriomonError
-from priomon_core.formatting import format_duration, format_exact_duration, format_quantity
+from priomon_core.helpers.formatting import format_duration, format_exact_duration, format_quantity
 from priomon_core.shared.status import DECODE_ERRORS
 from priomon_monitor.recording import MAX_SECONDS, MIN_SECONDS
 from priomon_monitor.recording.result import Recording, decode_recording

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_monitor.recording.requests import RecordingRequest, Requests
 from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import AgentSettings

@@ -14,7 +14,7 @@ from typing import TypeVar
 from priomon_core.alarm_checks import MEAN_METRICS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_core.metrics import BUILT_IN, DEFAULT_FILTER, NETWORK, Metric
 from priomon_core.state.description import format_description
 from priomon_monitor.recording.result import METRIC_FIELDS, Recording

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from priomon_core.formatting import escape_terminal
+from priomon_core.helpers.formatting import escape_terminal
 from priomon_monitor.settings.definitions import CLUSTER_SETTINGS
 from priomon_node.cli import examples
 from priomon_node.cli.common import agent_options, format_columns, print_result, read_input_line

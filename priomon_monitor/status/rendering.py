@@ -18,7 +18,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from priomon_core.formatting import format_duration, format_names
+from priomon_core.helpers.formatting import format_duration, format_names
 from priomon_monitor.checks.uptime_record import DAYS, Totals
 from priomon_monitor.status import summary
 from priomon_monitor.status.report import Report, Service, State

@@ -12,7 +12,7 @@ from itertools import chain
 from math import floor
 from typing import Literal, NamedTuple
 
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_monitor.alerts.maintenance import Window
 from priomon_monitor.checks.uptime_record import DAY_SECONDS, DAYS, MAX_OUTAGES, Totals
 from priomon_monitor.status.report import Report, Service, State

@@ -16,8 +16,8 @@ from urllib.parse import urlsplit
 import click
 
 from priomon_core.errors import PriomonError, SettingError
+from priomon_core.helpers.text_files import NOT_UNICODE, decode_text
 from priomon_core.state.identity import is_plain_name
-from priomon_core.text_files import NOT_UNICODE, decode_text
 from priomon_node.client.nodes import connect
 from priomon_node.network.tokens import TOKEN_VARIABLES, Permission
 from priomon_node.settings.ambiguities import describe_ambiguity

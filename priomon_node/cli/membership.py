@@ -7,7 +7,7 @@ from urllib.parse import quote
 
 import click
 
-from priomon_core.formatting import format_duration, format_exact_duration, format_names
+from priomon_core.helpers.formatting import format_duration, format_exact_duration, format_names
 from priomon_node.cli import examples
 from priomon_node.cli.common import (
     Duration,

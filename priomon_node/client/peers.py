@@ -10,7 +10,7 @@ from contextlib import closing
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any
 
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_core.shared.status import StatusItem
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.nat_addresses import nat_group_of

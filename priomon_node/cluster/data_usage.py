@@ -2,7 +2,7 @@
 
 The budget covers all datagrams sent and received in a calendar month, including headers, and the
 HTTP requests between agents. The count survives restarts, and starts anew when a machine gets a
-budget. priomon_core/account.py keeps the limit.
+budget. priomon_core/budget/account.py keeps the limit.
 
 When the clock jumps to another month, either the old time or the new time may be wrong. The byte
 count of the old month is therefore kept, and resumes if the clock returns to that month. After a
@@ -17,9 +17,9 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from priomon_core.account import Hold
+from priomon_core.budget.account import Hold
+from priomon_core.budget.data_budget import RESERVE_SHARE, budget_for
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
-from priomon_core.data_budget import RESERVE_SHARE, budget_for
 from priomon_core.state.identity import Address
 from priomon_node.agent import Agent
 from priomon_node.cluster.saving import describe_saving

@@ -14,7 +14,7 @@ from operator import itemgetter
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from priomon_core.errors import PriomonError, SettingError
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_core.shared.entry import Entry
 from priomon_core.shared.store import split_text
 from priomon_node.agent import Agent

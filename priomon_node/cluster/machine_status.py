@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from priomon_core.cluster.acceptances import is_accepted
-from priomon_core.formatting import format_duration, format_quantity
+from priomon_core.helpers.formatting import format_duration, format_quantity
 from priomon_core.shared.busiest import FIELD_BY_METRIC, Busiest, read_busiest
 from priomon_core.shared.facts import Facts, read_facts
 from priomon_core.shared.health import Counts, Health, HealthItem, State, read_health

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from priomon_core.budget.data_budget import RESERVE_SHARE
 from priomon_core.config import SECOND
-from priomon_core.data_budget import RESERVE_SHARE
-from priomon_core.formatting import format_duration, format_names
+from priomon_core.helpers.formatting import format_duration, format_names
 from priomon_core.node import GossipNode
 from priomon_core.relays import NAT_TIMEOUT_NS
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from priomon_core.config import SECOND
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_node.agent import Agent
 from priomon_node.runtime.types import Json
 

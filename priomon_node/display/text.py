@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import ceil, floor
 from typing import Any
 
-from priomon_core.formatting import escape_terminal, format_quantity
+from priomon_core.helpers.formatting import escape_terminal, format_quantity
 from priomon_core.metrics import CHECK_UNIT
 from priomon_node.runtime.types import Json
 

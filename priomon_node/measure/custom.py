@@ -12,7 +12,7 @@ import math
 import os
 from typing import Any
 
-from priomon_core.text_files import decode_text
+from priomon_core.helpers.text_files import decode_text
 from priomon_node.measure import Value
 from priomon_node.measure.checks import LocalCheckRunner
 from priomon_node.platform.files import READ_WITHOUT_BLOCKING

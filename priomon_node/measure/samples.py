@@ -24,7 +24,7 @@ from priomon_core.alarm_checks import MEAN_METRICS, Reading
 from priomon_core.config import SECOND
 from priomon_core.errors import SampleError, SettingError
 from priomon_core.filter import MetricRule
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_core.metrics import BATTERY, BUILT_IN, GPU, STANDARD_METRICS, STORAGE, Metric
 from priomon_core.state.description import STORAGE_PREFIX, standard_metric
 from priomon_node.measure import (

@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from priomon_core.budget.data_budget import ETHERNET_HEADER_BYTES
 from priomon_core.config import SEAL_OVERHEAD
-from priomon_core.data_budget import ETHERNET_HEADER_BYTES
 from priomon_core.purposes import Purpose
 from priomon_core.state.identity import Address
 from priomon_core.traffic_ledger import TrafficLedger

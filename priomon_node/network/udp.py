@@ -21,8 +21,8 @@ from contextlib import suppress
 from errno import EBADF, ECONNREFUSED, EHOSTUNREACH, ENOTSOCK
 from typing import Any, cast
 
+from priomon_core.budget.data_budget import ETHERNET_HEADER_BYTES
 from priomon_core.config import UDP_IPV4_HEADERS
-from priomon_core.data_budget import ETHERNET_HEADER_BYTES
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
 from priomon_node.network import pktinfo

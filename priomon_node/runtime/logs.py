@@ -33,7 +33,7 @@ from priomon_core.events import (
     Stalled,
     Suspected,
 )
-from priomon_core.formatting import escape_terminal, format_names
+from priomon_core.helpers.formatting import escape_terminal, format_names
 from priomon_core.state.identity import Identity, origin_key
 from priomon_core.state.nat_addresses import describe_router, local_address_of
 from priomon_node.runtime.bounded_dict import BoundedDict

@@ -6,7 +6,7 @@ import math
 import re
 
 from priomon_core.errors import SettingError
-from priomon_core.units import SECONDS_BY_UNIT, read_seconds
+from priomon_core.helpers.units import SECONDS_BY_UNIT, read_seconds
 
 _CALENDAR_UNIT = re.compile(r"\d\s*(mo|months?|y|years?)(?![a-z])", re.IGNORECASE)
 

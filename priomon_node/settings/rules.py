@@ -26,7 +26,7 @@ from priomon_core.alerting.episodes import SEVERITY_RANKS as SEVERITY_RANKS
 from priomon_core.alerting.episodes import severity_rank as severity_rank
 from priomon_core.alerting.incidents import DOWN as DOWN
 from priomon_core.errors import FieldError, SettingError
-from priomon_core.formatting import format_exact_duration, format_quantity
+from priomon_core.helpers.formatting import format_exact_duration, format_quantity
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric
 from priomon_core.state.description import STORAGE_PREFIX
 from priomon_core.state.identity import truncate_utf8

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from priomon_core.errors import PriomonError
-from priomon_core.text_files import NOT_UNICODE, decode_text
+from priomon_core.helpers.text_files import NOT_UNICODE, decode_text
 from priomon_node.platform.files import is_on_read_only_mount, is_private_group, permission_bits
 
 KEY_VARIABLES = ("PRIOMON_KEY", "PRIOMON_KEYS")  # synonyms: each can hold one or several keys

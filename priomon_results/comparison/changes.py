@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Any, Literal, NamedTuple
 
-from priomon_core.formatting import format_names
-from priomon_core.units import read_seconds
+from priomon_core.helpers.formatting import format_names
+from priomon_core.helpers.units import read_seconds
 from priomon_results.comparison.live_runs import FOR_LIVE_RUN
 from priomon_results.formatting import format_moment
 from priomon_results.schema import Run, RunHeader

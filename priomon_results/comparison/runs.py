@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_results.comparison.agreement import (
     ComparisonRow,
     compare_groups,

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from statistics import fmean
 from typing import Any, NamedTuple
 
-from priomon_core.data_budget import MONTH, send_interval
+from priomon_core.budget.data_budget import MONTH, send_interval
 from priomon_results.measure.observer import Observer
 from priomon_results.measure.warmup import Traffic, Window
 from priomon_results.stats.quantiles import median

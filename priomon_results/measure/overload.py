@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_results.formatting import format_percent, format_seconds
 
 MAX_LATE_SHARE = 0.05

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Sequence
 
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_results.measure.purposes import MEASURE_PREFIX, NOT_STORED
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.purposes import TITLE, find_height, stack_purposes

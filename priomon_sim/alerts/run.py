@@ -13,8 +13,8 @@ from priomon_core.alerting.delivery import Notification
 from priomon_core.alerting.incidents import Incident
 from priomon_core.alerting.outages import is_majority
 from priomon_core.alerting.receipts import Kind
+from priomon_core.budget.data_budget import send_interval
 from priomon_core.config import SECOND
-from priomon_core.data_budget import send_interval
 from priomon_sim.alerts.agents import AlertingAgent, SavedState
 from priomon_sim.alerts.recipients import SETTLE_NS, Change, Deadlines, Recipients
 from priomon_sim.alerts.sides import find_largest_side

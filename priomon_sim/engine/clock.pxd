@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.arrays cimport prefetch_item
+from priomon_core.helpers.arrays cimport prefetch_item
 from priomon_core.state.table cimport LongRow
 
 cdef class Scheduled:

@@ -24,7 +24,7 @@ except ImportError:
     cython = SimpleNamespace(compiled=False)
 
 if not cython.compiled:
-    from priomon_core.arrays import prefetch_item
+    from priomon_core.helpers.arrays import prefetch_item
 
 AFTER_ALL_EVENTS = 1 << 62  # larger than any time or sequence number
 

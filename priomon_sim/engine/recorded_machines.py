@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, cycle
 
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_sim.faults.targets import numbered_names
 from priomon_sim.inputs.cells import normalise_name
 from priomon_sim.inputs.trace import Trace

@@ -9,7 +9,7 @@ from hashlib import blake2b
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_core.data_budget import ETHERNET_HEADER_BYTES, MONTH
+from priomon_core.budget.data_budget import ETHERNET_HEADER_BYTES, MONTH
 from priomon_core.state.table import LongRow, Row, row_of
 
 TRACE_BUFFER_WORDS = 1 << 12  # 64-bit words that are hashed at a time

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from priomon_core.config import SECOND
-from priomon_core.formatting import format_count
+from priomon_core.helpers.formatting import format_count
 from priomon_core.metrics import Metric
 from priomon_results.formatting import format_duration, format_number
 from priomon_sim.engine.recorded_machines import (

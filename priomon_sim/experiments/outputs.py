@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from priomon_core.yaml_text import Dumper
+from priomon_core.helpers.yaml_text import Dumper
 from priomon_results.files import replace_file
 from priomon_results.protected import is_input
 from priomon_results.store import Store

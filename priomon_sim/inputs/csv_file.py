@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from priomon_core.errors import PriomonError
-from priomon_core.text_files import NOT_UNICODE
+from priomon_core.helpers.text_files import NOT_UNICODE
 from priomon_sim.inputs.cells import POINT_SEPARATORS, SEPARATORS, SPACES, split_records
 from priomon_sim.inputs.copies import choose_decoding, is_stored_input
 from priomon_sim.inputs.progress import report_reading

@@ -11,7 +11,7 @@ from xml.etree.ElementTree import Element, ParseError, fromstring
 
 import networkx as nx
 
-from priomon_core.text_files import NOT_UNICODE
+from priomon_core.helpers.text_files import NOT_UNICODE
 from priomon_sim.inputs.copies import choose_decoding, is_stored_input
 from priomon_sim.inputs.csv_file import LFS_POINTER, LFS_START
 from priomon_sim.inputs.edge_list import parse_edge_list

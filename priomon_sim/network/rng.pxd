@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.arrays cimport exponential, truncate
+from priomon_core.helpers.arrays cimport exponential, truncate
 
 cdef int _CONSTANT, _UNIFORM, _NORMAL, _LOGNORMAL, _LOSS, _LATENCY
 cdef unsigned long long _MASK_64, _GOLDEN_GAMMA, _MIX_1, _MIX_2

@@ -25,7 +25,7 @@ except ImportError:
     cython = SimpleNamespace(compiled=False)
 
 if not cython.compiled:
-    from priomon_core.arrays import exponential, truncate
+    from priomon_core.helpers.arrays import exponential, truncate
 
 SEGMENT_BYTES = 1448  # the payload of a TCP segment on Ethernet: 1,500 minus the headers
 SEGMENT_HEADER_BYTES = 52  # IPv4 20, TCP 20, timestamps 12

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator, Sequence
 from itertools import combinations
 
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_sim.scenario.agent_defaults import find_undelayed_metrics
 from priomon_sim.scenario.groups import are_connected
 from priomon_sim.scenario.model import Scenario

@@ -14,7 +14,7 @@ from priomon_core.alarm_checks import (
     has_own_threshold,
     select_checked,
 )
-from priomon_core.formatting import join_words
+from priomon_core.helpers.formatting import join_words
 from priomon_sim.inputs.row_means import Averaging
 from priomon_sim.scenario.errors import Idle
 from priomon_sim.scenario.model import Scenario

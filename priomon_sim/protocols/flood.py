@@ -14,7 +14,7 @@ from functools import cached_property
 from typing import Any
 
 import priomon_sim as sim
-from priomon_core.subclassing import shadowable
+from priomon_core.helpers.subclassing import shadowable
 from priomon_sim import Protocol, RunEvent
 from priomon_sim.protocols.ledger import BroadcastLedger
 from priomon_sim.protocols.recording import record

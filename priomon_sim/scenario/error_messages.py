@@ -10,7 +10,7 @@ from typing import Any
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
-from priomon_core.formatting import join_words
+from priomon_core.helpers.formatting import join_words
 from priomon_sim.scenario.errors import Problem, ScenarioError, describe_value, unknown_name_message
 from priomon_sim.scenario.examples import TAG_KEYS, correct_kind
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS, MetricSettings

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from priomon_core.formatting import join_words
+from priomon_core.helpers.formatting import join_words
 from priomon_sim.scenario.errors import unknown_name_message
 from priomon_sim.scenario.groups import NodeGroup, are_connected
 from priomon_sim.scenario.model import Scenario

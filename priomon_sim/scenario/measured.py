@@ -14,7 +14,7 @@ from typing import Any
 from pydantic import BaseModel, ValidationError
 
 from priomon_core.errors import SettingError
-from priomon_core.text_files import NOT_UNICODE, decode_text
+from priomon_core.helpers.text_files import NOT_UNICODE, decode_text
 from priomon_results.stored_settings import FORMAT_KEY, convert_as_written
 from priomon_sim.scenario.model import UNHASHED_KEYS, Scenario
 

@@ -24,8 +24,8 @@ from pydantic import (
 from priomon_core.alarm_checks import DEFAULT_ALARM_EVERY_NS
 from priomon_core.config import DETECTORS, FILTERS, SECOND
 from priomon_core.errors import SettingError
+from priomon_core.helpers.subclassing import is_built_in
 from priomon_core.metrics import DEFAULT_FILTER, Metric
-from priomon_core.subclassing import is_built_in
 from priomon_results.measure.fleet import Fleet, Group
 from priomon_results.protected import note_input
 from priomon_results.stored_settings import EARLIER_FORMAT, FORMAT, FORMAT_KEY

@@ -15,7 +15,7 @@ from itertools import islice
 from typing import Any
 
 from priomon_core.errors import PriomonError
-from priomon_core.formatting import did_you_mean
+from priomon_core.helpers.formatting import did_you_mean
 from priomon_results.settings import read_setting
 from priomon_sim.planning.plan import find_idle_settings
 from priomon_sim.scenario.error_messages import list_groups

@@ -21,8 +21,8 @@ from pydantic_core import CoreSchema, core_schema
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
-from priomon_core.formatting import join_words
-from priomon_core.units import (
+from priomon_core.helpers.formatting import join_words
+from priomon_core.helpers.units import (
     BUDGET_PATTERN,
     BYTES_BY_PREFIX,
     DURATION_PATTERN,

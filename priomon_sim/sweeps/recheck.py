@@ -14,7 +14,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from priomon_core.subclassing import is_built_in
+from priomon_core.helpers.subclassing import is_built_in
 from priomon_results.store import Store
 from priomon_results.sweep.store import FILE_HASHES_KEY, Outcome, Point
 from priomon_sim.inputs.copies import hash_file

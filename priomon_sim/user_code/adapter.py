@@ -21,10 +21,10 @@ from typing import Any
 from priomon_core import IS_COMPILED
 from priomon_core.config import NEVER, GossipSettings
 from priomon_core.errors import SettingError
+from priomon_core.helpers.subclassing import accepts, alias, call_override
 from priomon_core.repair import Scuttlebutt
 from priomon_core.state.messages import Message
 from priomon_core.strategy import Outbox, Strategy
-from priomon_core.subclassing import accepts, alias, call_override
 from priomon_sim.user_code.hooks import find_method
 from priomon_sim.user_code.message_checks import check_peer
 

@@ -40,7 +40,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from priomon_core.subclassing import is_built_in
+from priomon_core.helpers.subclassing import is_built_in
 from priomon_sim.user_code.generators import is_generator
 from priomon_sim.user_code.saved import (
     Saved,

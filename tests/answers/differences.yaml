@@ -4,4 +4,4 @@
 # reason: why these answers change
 # changelog: words from the release's entry in CHANGELOG.md
 
-0.15.0: []
+0.15.0:

@@ -10,7 +10,7 @@ from priomon_core import __version__
 from tests.answers.compare import HERE, MISSING, PROGRAMS, collect_answers, find_differences
 from tests.released.make import ROOT, last_release
 
-INTENDED = yaml.safe_load((HERE / "differences.yaml").read_text("utf-8")).get(__version__, [])
+INTENDED = yaml.safe_load((HERE / "differences.yaml").read_text("utf-8")).get(__version__) or []
 
 
 @pytest.mark.answers

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import networkx as nx
 
-from priomon_core.data_budget import RESERVE_SHARE
+from priomon_core.budget.data_budget import RESERVE_SHARE
 from priomon_core.events import Died
 from tests.combinations.story import ALARM_SECONDS, PATIENCE, Outcome, name_nodes
 from tests.support.long_periods import HIGH, LOW, AlarmCluster

@@ -20,8 +20,8 @@ from typing import NamedTuple
 
 import networkx as nx
 
+from priomon_core.budget.data_budget import RESERVE_SHARE, send_interval
 from priomon_core.config import SECOND
-from priomon_core.data_budget import RESERVE_SHARE, send_interval
 from priomon_core.events import Died
 from priomon_core.state.messages import State
 from priomon_sim.invariants.firewalls import SHAPES, build_paths

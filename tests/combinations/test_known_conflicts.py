@@ -6,9 +6,9 @@ import networkx as nx
 import pytest
 
 from benchmarks.gossip.alarm_priority import measure_spending, time_alarms_after_jobs
+from priomon_core.budget.data_budget import MONTH
 from priomon_core.config import SECOND
 from priomon_core.congestion.echoes import Echo
-from priomon_core.data_budget import MONTH
 from priomon_core.events import Died, Suspected
 from priomon_core.tree.links import IDLE_PULSE_PERIODS
 from tests.combinations.alerts import AlertStory

@@ -3,7 +3,7 @@
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_node.display.notices import group_notices
 from tests.support.programs import ALERTS, Cluster
 from tests.support.recorded_cluster import WRITE_SECONDS, RecordedCluster

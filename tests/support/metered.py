@@ -28,7 +28,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 from urllib.request import Request, urlopen
 
-from priomon_core.data_budget import ETHERNET_HEADER_BYTES, RESERVE_SHARE
+from priomon_core.budget.data_budget import ETHERNET_HEADER_BYTES, RESERVE_SHARE
 from priomon_node.network.keys import Key, write_key
 from priomon_node.settings.agent import load
 from tests.support.passwords import reader_headers

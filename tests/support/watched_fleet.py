@@ -3,8 +3,8 @@
 import networkx as nx
 
 import priomon_sim as sim
+from priomon_core.budget.data_budget import MONTH
 from priomon_core.config import SECOND
-from priomon_core.data_budget import MONTH
 from priomon_core.events import Died
 from priomon_core.failure.dropouts import NO_ANSWER
 from priomon_sim.invariants.firewalls import find_blocked_pairs

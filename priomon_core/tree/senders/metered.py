@@ -7,8 +7,8 @@ until they are acknowledged.
 
 from __future__ import annotations
 
+from priomon_core.budget.data_budget import call_interval
 from priomon_core.config import NEVER, SECOND
-from priomon_core.data_budget import call_interval
 from priomon_core.metrics import Priority
 from priomon_core.state.messages import Push
 from priomon_core.state.update_log import INTRODUCED, Entries

@@ -12,7 +12,7 @@ from urllib.parse import quote, urlencode
 from priomon_core.alerting.delivery import Notification
 from priomon_core.alerting.incidents import CUT_OFF, DOWN, Incident, Subject
 from priomon_core.alerting.receipts import Kind, receipt_for
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_core.state.identity import truncate_utf8
 from priomon_monitor.alerts import wording
 from priomon_monitor.alerts.delivery.channel import Message, Part

@@ -19,7 +19,7 @@ from collections.abc import Collection, Mapping
 from priomon_core.alerting.incidents import DOWN, MACHINE, Incident, Subject
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.config import SECOND
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_monitor.alerts.dependencies import Dependencies
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, View
 from priomon_monitor.alerts.wording import Reason

@@ -21,7 +21,7 @@ from priomon_core.alerting.incidents import DOWN, Incident, Subject, rule_of
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.alerting.recorder import Observations
 from priomon_core.config import NEVER, SECOND
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_core.shared.clock import TOLERANCE_NS
 from priomon_core.state.identity import origin_key
 from priomon_monitor.alerts.dependencies import Dependencies

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from priomon_core.alerting.incidents import Incident, Subject
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.config import NEVER, SECOND
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_monitor.alerts.evaluation.sources import Holds, Observation
 from priomon_monitor.alerts.silences import Silence
 

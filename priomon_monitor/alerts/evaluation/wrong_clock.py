@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_monitor.alerts.wording import Statement
 from priomon_node.agent import Agent
 

@@ -12,7 +12,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from priomon_core.errors import FieldError, SettingError
-from priomon_core.formatting import format_duration, format_exact_duration
+from priomon_core.helpers.formatting import format_duration, format_exact_duration
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_monitor.alerts import maintenance, views
 from priomon_monitor.alerts.maintenance import Plan

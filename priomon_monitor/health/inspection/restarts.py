@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_monitor.health.inspection.items import Verdict, failing, warning
 
 MIN_LOOP_RESTARTS = 2

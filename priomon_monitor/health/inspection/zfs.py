@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from priomon_core.formatting import format_names
+from priomon_core.helpers.formatting import format_names
 from priomon_monitor.health.inspection.host import Host, ReadError, list_directory, read_optional
 from priomon_monitor.health.inspection.items import (
     Reading,

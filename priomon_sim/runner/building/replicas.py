@@ -17,7 +17,7 @@ from priomon_core.alarm_checks import select_checked
 from priomon_core.config import UDP_IPV4_HEADERS, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.filter import reload_filters
-from priomon_core.formatting import join_words
+from priomon_core.helpers.formatting import join_words
 from priomon_core.metrics import Metric
 from priomon_core.state.identity import origin_key
 from priomon_core.strategy import create_strategy

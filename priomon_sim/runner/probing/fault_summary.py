@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence, Set
 from typing import Any
 
-from priomon_core.formatting import format_count, format_names
+from priomon_core.helpers.formatting import format_count, format_names
 from priomon_results.measure.detection import StopOutcome
 from priomon_results.measure.joins import JoinTracker
 from priomon_results.measure.observer import Observer

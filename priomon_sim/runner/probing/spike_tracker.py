@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from priomon_core.config import NEVER, SECOND
-from priomon_core.formatting import format_count
+from priomon_core.helpers.formatting import format_count
 from priomon_core.metrics import ABSENT, Metric
 from priomon_results.measure.arrays import Booleans, Integers
 from priomon_results.measure.intervals import (

@@ -5,8 +5,8 @@ from random import Random
 
 import pytest
 
+from priomon_core.budget.data_budget import MONTH, PACKET_OVERHEAD_BYTES
 from priomon_core.config import SECOND, GossipSettings
-from priomon_core.data_budget import MONTH, PACKET_OVERHEAD_BYTES
 from priomon_core.metrics import BUILT_IN
 from priomon_core.shared.entry import FOREVER, Entry
 from priomon_core.shared.ranges import Range

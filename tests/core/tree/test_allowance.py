@@ -5,8 +5,8 @@ from random import Random
 
 import pytest
 
+from priomon_core.budget.data_budget import LINK_ALARM_BURST, REFILL_INTERVALS
 from priomon_core.config import SECOND
-from priomon_core.data_budget import LINK_ALARM_BURST, REFILL_INTERVALS
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Priority
 from priomon_core.state.replica import AgentReplica
 from priomon_core.tree.allowance import RESERVE, Allowance

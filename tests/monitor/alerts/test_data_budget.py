@@ -2,7 +2,7 @@
 
 import pytest
 
-from priomon_core.account import REPAIR
+from priomon_core.budget.account import REPAIR
 from priomon_core.config import NEVER, SECOND
 from priomon_node.client.peers import REQUEST_BYTES
 from tests.monitor.heartbeats.test_service import HeartbeatSite

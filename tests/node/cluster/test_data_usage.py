@@ -11,8 +11,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from priomon_core.account import Account
-from priomon_core.data_budget import send_interval
+from priomon_core.budget.account import Account
+from priomon_core.budget.data_budget import send_interval
 from priomon_node.cluster.data_usage import FILE, DataUsage
 from priomon_node.network.udp import size_on_wire
 from priomon_node.runtime.logs import Log

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from priomon_core.errors import SettingError
-from priomon_core.formatting import format_duration, format_exact_duration
+from priomon_core.helpers.formatting import format_duration, format_exact_duration
 from priomon_node.settings.durations import read_duration
 
 

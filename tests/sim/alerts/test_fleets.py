@@ -3,9 +3,9 @@
 import numpy as np
 import pytest
 
+from priomon_core.budget.data_budget import send_interval
 from priomon_core.cluster.goodbyes import prefer_permanent_peers
 from priomon_core.config import SECOND
-from priomon_core.data_budget import send_interval
 from priomon_core.state.messages import State
 from priomon_sim.alerts.recipients import AlertingResult
 from priomon_sim.engine.generations import Addresses

@@ -16,7 +16,7 @@ from ipaddress import ip_address
 from typing import TYPE_CHECKING
 from urllib.parse import SplitResult, parse_qs, unquote, urlsplit
 
-from priomon_core.formatting import escape_mail_header
+from priomon_core.helpers.formatting import escape_mail_header
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery.answer import Answer
 from priomon_monitor.alerts.delivery.providers import (

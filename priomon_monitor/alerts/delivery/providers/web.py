@@ -17,7 +17,7 @@ from urllib.error import HTTPError, URLError
 from urllib.parse import unquote, urlsplit
 from urllib.request import HTTPHandler, HTTPRedirectHandler, HTTPSHandler, Request, build_opener
 
-from priomon_core.formatting import format_duration
+from priomon_core.helpers.formatting import format_duration
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery.answer import Answer
 from priomon_monitor.alerts.delivery.providers import (

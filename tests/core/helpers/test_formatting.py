@@ -2,7 +2,7 @@
 
 import pytest
 
-from priomon_core.formatting import (
+from priomon_core.helpers.formatting import (
     escape_mail_header,
     escape_spreadsheet,
     escape_terminal_json,

@@ -31,9 +31,14 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from priomon_core.budget.couriers import Courier
+from priomon_core.budget.data_budget import (
+    MAX_LEVEL,
+    PACKET_OVERHEAD_BYTES,
+    RESERVE_SHARE,
+    level_of,
+)
 from priomon_core.config import NEVER, SECOND
-from priomon_core.couriers import Courier
-from priomon_core.data_budget import MAX_LEVEL, PACKET_OVERHEAD_BYTES, RESERVE_SHARE, level_of
 from priomon_core.failure.detection import FailureDetection
 from priomon_core.purposes import Purpose
 from priomon_core.shared.registry import ALERT_STORES, PING_STORE

@@ -4,7 +4,7 @@ from array import array
 
 import pytest
 
-from priomon_core import arrays
+from priomon_core.helpers import arrays
 
 
 @pytest.mark.parametrize(

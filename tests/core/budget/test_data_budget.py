@@ -4,8 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core.config import SECOND
-from priomon_core.data_budget import (
+from priomon_core.budget.data_budget import (
     MAX_LEVEL,
     REFILL_INTERVALS,
     Backoff,
@@ -16,6 +15,7 @@ from priomon_core.data_budget import (
     next_incarnation,
     send_interval,
 )
+from priomon_core.config import SECOND
 
 MB = 1_000_000
 INTERVAL = 100 * SECOND

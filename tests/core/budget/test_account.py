@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from priomon_core.account import ALERTS, REPAIR
+from priomon_core.budget.account import ALERTS, REPAIR
 from priomon_core.config import SECOND
 from priomon_core.events import Suspected
 from priomon_core.shared.registry import ALERT_STORES, PING_STORE

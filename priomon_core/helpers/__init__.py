@@ -1,0 +1,1 @@
+"""General helpers, which know nothing of the protocol. The other packages use them too."""
