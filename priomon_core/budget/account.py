@@ -21,7 +21,7 @@ After an alarm of its own, a node's pings pass until one is answered, except at 
 Nothing but a relay's probe goes to a node behind NAT that waits for its next keepalive (relays.py).
 Since the gate may keep the tree split, alarms also take a direct way; see couriers.py.
 
-Peers of a release before 0.14.0 would take a slower pace for a failure. Beside them, a node
+A peer that announces no release, such as a minimal client, knows no levels. Beside it, a node
 announces nothing. A leaf then rations only itself, and any other node does not save.
 """
 
@@ -130,7 +130,7 @@ class Account:
     """One node's own account, and its gate for itself and for saving peers. Times are in ns.
 
     `neighbours()` returns the keys of the node's neighbours in the tree. Without `detection`, the
-    node cannot announce a level, and saves as it does beside older peers. `alarms()` returns
+    node cannot announce a level, and saves as beside a minimal client. `alarms()` returns
     `Publisher.read_alarms`.
 
     Attributes:
@@ -203,16 +203,16 @@ class Account:
         if self._detection is not None:
             self._announce(self.choose_announced_level(), self._detection, now)
 
-    def list_older_peers(self) -> list[str]:
-        """Return the names of the known nodes whose release keeps this one from slowing down."""
+    def list_minimal_peers(self) -> list[str]:
+        """Return the names of the known nodes that announce no release, and know no levels."""
         replica = self._replica
         known = (slot for slot, version in enumerate(replica.versions) if version)
         peers = map(replica.values.identity, known)
-        return sorted(peer.name for peer in peers if not peer.release.knows_levels)
+        return sorted(peer.name for peer in peers if not peer.release.version)
 
     def choose_announced_level(self) -> int:
         """Return the level that this node will have announced, if its balance stays as it is."""
-        if not self.level or self._detection is None or self.list_older_peers():
+        if not self.level or self._detection is None or self.list_minimal_peers():
             return 0
         pace = self._replica.base_pace(self._replica.key)
         return max(n for n in range(self.level + 1) if not n or pace << n <= MAX_PACE_NS)
@@ -288,7 +288,7 @@ class Account:
         timeout = max(hold.timeout, seconds * SECOND)
         if self._is_on_hold(now):
             return hold._replace(timeout=timeout)
-        only_alerts = self.level and self.list_older_peers() and self._is_carrier(replica.key)
+        only_alerts = self.level and self.list_minimal_peers() and self._is_carrier(replica.key)
         levels = replica.levels | {replica.key: 0 if only_alerts else self.level}
         levels = {key: min(n, MAX_HOLD_LEVEL) for key, n in levels.items() if n >= MIN_HOLD_LEVEL}
         if levels:

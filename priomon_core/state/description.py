@@ -68,12 +68,6 @@ class Release(NamedTuple):
             return 0
         return highest
 
-    @property
-    def knows_levels(self) -> bool:
-        """Whether the release waits for a node that saves data; see account.py."""
-        match = re.match(r"([0-9]{1,9})\.([0-9]{1,9})", self.version)
-        return match is not None and (int(match[1]), int(match[2])) >= (0, 14)
-
 
 UNKNOWN_RELEASE = Release("", 1, 1)
 THIS_RELEASE = Release(__version__, 1, 4)

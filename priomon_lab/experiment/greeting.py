@@ -32,7 +32,6 @@ class Greeting(NamedTuple):
         wildcard: The wildcard address of its gossip socket, unless it has another or --advertise.
         monotonic: The clock on which it runs experiments, in ns.
         unix: Its system clock at the same moment, in ns.
-        can_slow_down: Always true. An orchestrator of 0.13.0 requires it for a `slowdown`.
         measured_host: The result of `identify_host`, or None if it measures its container.
     """
 
@@ -42,7 +41,6 @@ class Greeting(NamedTuple):
     wildcard: str | None
     monotonic: int
     unix: int
-    can_slow_down: bool = False
     measured_host: str | None = None
 
 

@@ -15,7 +15,6 @@ import re
 import unicodedata
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import FieldError, SettingError
@@ -43,10 +42,8 @@ from priomon_node.settings.http_options import HTTP_FIELDS, HttpOptions, reject_
 from priomon_node.settings.target import Target, complete_url, parse_target, quote_target
 from priomon_node.settings.values import (
     RawValue,
-    SettingsError,
     parse_duration,
     parse_text,
-    read_file,
 )
 
 MAX_CHECKS = 100
@@ -213,30 +210,6 @@ def read_definition(name: str | None, entry: RawValue) -> CheckDefinition:
     except FieldError as error:
         problem = f"{entry.location}: {name}: {error}" if entry.location else str(error)
         raise DefinitionError([problem], error.field) from None
-
-
-def read_definitions_file(file: Path) -> list[CheckDefinition]:
-    """Return the checks in a YAML file. Raises a `SettingsError` that lists every mistake."""
-    document = read_file(file)
-    checks = document.pop("checks", None)
-    problems = [
-        f"{raw.location}: expected only the key checks at the top, found {key}"
-        for key, raw in document.items()
-    ]
-    # An empty file is refused, because a failed export leaves one and --prune would trust it.
-    if checks is None or not isinstance(checks.value, dict):
-        location = file if checks is None else checks.location
-        expected = "checks by name, such as 'checks: {shop: {target: https://shop.example}}'"
-        raise SettingsError([*problems, f"{location}: expected {expected}"])
-    definitions = []
-    for name, entry in checks.value.items():
-        try:
-            definitions.append(read_definition(name, entry))
-        except SettingsError as error:
-            problems += error.problems
-    if problems:
-        raise SettingsError(problems)
-    return definitions
 
 
 def _build_definition(name: str | None, values: Mapping[str, Any]) -> CheckDefinition:

@@ -134,8 +134,7 @@ class Returns:
         """Fetch one gap from its machine, or note why that is not possible."""
         agent, url = self._agent, self._client.url_of(peer)
         if (obstacle := self._find_obstacle(peer)) or url is None:
-            is_temporary = self._client.awaits_upgrade(peer)
-            self._postpone(gap, GapState.FAILED if is_temporary else GapState.UNAVAILABLE, obstacle)
+            self._postpone(gap, GapState.UNAVAILABLE, obstacle)
         else:
             since = gap.since - DETECTION_SECONDS - DETECTION_ROUNDS * agent.period / SECOND
             # After a crash, the backfill starts at the newest block, so save the older ones first.

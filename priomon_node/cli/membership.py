@@ -79,17 +79,15 @@ def invite(
 
 def _revoke_invitations(agent: Client, as_json: bool) -> None:
     response = agent.request("DELETE", "/v1/invitations", "ended")
-    outdated = response.get("outdated")
+    outdated = response["outdated"]
     text = f"revoked {response['ended']} of this machine"
-    print_result(
-        as_json, response, f"{text}, and all of other machines" if outdated == [] else text
-    )
+    print_result(as_json, response, text if outdated else f"{text}, and all of other machines")
     if unreachable := response.get("unreachable"):
         print_warnings([f"those of {format_names(unreachable)} end when it is back in the cluster"])
-    if outdated != []:
+    if outdated:
         raise click.ClickException(
-            f"PrioMon on {format_names(outdated or ['this machine'])} is older than 0.14.0, so "
-            "other invitations may be open; run `priomon invite --end` on each machine, or upgrade"
+            f"PrioMon on {format_names(outdated)} is too old, so its invitations may be open; "
+            "run `priomon invite --end` there, or upgrade it"
         )
 
 

@@ -5,8 +5,7 @@ found on this machine is not, because the URL may be a mistake. Its password goe
 that has proved itself, with the cluster's certificate or with one that the system trusts.
 
 This machine's own agent gets the local token instead, which is useless on other machines. If Linux
-says that the right user listens at its port, that needs no TLS, so it is quicker, and also works
-with an agent of 0.13.0.
+says that the right user listens at its port, that needs no TLS, so it is quicker.
 """
 
 from __future__ import annotations

@@ -11,18 +11,15 @@ from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.helpers.formatting import format_duration
-from priomon_core.shared.status import StatusItem
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.nat_addresses import nat_group_of
 
 if TYPE_CHECKING:
     from priomon_node.network.tokens import Tokens
 
-from priomon_node.network.peers import AgentView, predates_0_14
+from priomon_node.network.peers import AgentView
 
 MAX_RESPONSE_BYTES = 16_000_000  # the size limit for an HTTP response from a peer
-TLS_TOPIC, FINGERPRINT_KEY = "tls", "sha256"  # in the status store
-IMPORTANCE = 100
 REQUEST_BYTES = 1300  # the packets and headers around an answer
 TLS_BYTES = 4000  # a handshake with a certificate
 
@@ -53,11 +50,6 @@ class PeerClient:
         """Whether requests are encrypted."""
         return self._has_certificate or bool(self._tokens.keys)
 
-    def publish_fingerprint(self, fingerprint: str | None, now: int) -> None:
-        """Tell the peers of release 0.13.0 which certificate of the user's this agent serves."""
-        items = {FINGERPRINT_KEY: StatusItem(fingerprint, IMPORTANCE)} if fingerprint else {}
-        self._agent.node.stores.status.publish(TLS_TOPIC, items, now)
-
     def find_obstacle(self, peer: Identity) -> str:
         """Return why a peer cannot be asked, or "" if it can."""
         own_group = nat_group_of(self._agent.identity.address.host)
@@ -65,16 +57,10 @@ class PeerClient:
             return f"{self._agent.identity.name} serves no HTTP, and so knows no port to ask"
         if nat_group_of(peer.address.host) not in (None, own_group):
             return f"{peer.name} is behind NAT"
-        if self.awaits_upgrade(peer):
-            return f"{peer.name} runs {peer.release.version}, and needs an upgrade to use TLS"
         host = self._agent.routes.reached_at(peer.address).host
         if not self.uses_tls and ip_address(host).is_global:
             return f"{peer.name} has a public address, and the cluster has no key"
         return ""
-
-    def awaits_upgrade(self, peer: Identity) -> bool:
-        """Return whether a peer's release cannot prove that it has the cluster key."""
-        return bool(self._tokens.keys and predates_0_14(peer))
 
     def url_of(self, peer: Identity, port: int | None = None) -> str | None:
         """Return the base URL of a peer's API, or None if there is an obstacle."""

@@ -228,8 +228,8 @@ class DataUsage:
                 node.stores.start(REJOIN_COMPARISONS)
             self.saving = self._described = None
             return
-        older = account.list_older_peers()
-        facts = account.level, older, replica.key in replica.gateways, replica.roster_size > 1
+        minimal = account.list_minimal_peers()
+        facts = account.level, minimal, replica.key in replica.gateways, replica.roster_size > 1
         if facts == self._described:
             return
         self._described = facts

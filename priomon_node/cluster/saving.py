@@ -28,8 +28,8 @@ def describe_saving(node: GossipNode, budget: int) -> str:
     for name, count in account.troubles.most_common(1):
         if count >= MIN_TROUBLES:
             sentences.append(f"The machine {name} keeps restarting or failing to answer.")
-    if older := account.list_older_peers():
-        sentences.append(f"It can keep the budget only if you upgrade {format_names(older)}.")
+    if minimal := account.list_minimal_peers():
+        sentences.append(f"It can keep the budget only without {format_names(minimal)}.")
     elif node.detection and (level := account.choose_announced_level()):
         usual = CRASH_INTERVALS * replica.base_pace(replica.key) / SECOND
         sentences.append(

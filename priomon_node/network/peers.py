@@ -187,11 +187,6 @@ class AgentView(Protocol):
     def send_nat_probes(self, peers: Sequence[Address]) -> None: ...
 
 
-def predates_0_14(peer: Identity) -> bool:
-    """Return whether a peer's release has no TLS for members, and ignores others' revocations."""
-    return peer.release.version.startswith(tuple(f"0.{minor}." for minor in range(14)))
-
-
 def read_published_host(agent: AgentView, name: str) -> str:
     """Return the IP address that did not fit into a machine's placeholder address, or ""."""
     host = agent.node.stores.status.get(name, HOST_TOPIC).get(HOST_TOPIC, "")

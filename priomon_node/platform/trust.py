@@ -7,12 +7,10 @@ downloaded. On these systems, truststore passes each chain to the system's own v
 from __future__ import annotations
 
 import os
-import re
 import ssl
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from hashlib import sha256
 from pathlib import Path
 
 from priomon_node.platform import IS_WINDOWS
@@ -73,9 +71,3 @@ def _as_file(content: bytes) -> Iterator[Path]:
         with os.fdopen(writing, "wb") as pipe:
             pipe.write(content)
         yield Path(f"/dev/fd/{reading}")
-
-
-def read_fingerprint(file: Path) -> str | None:
-    """Return the SHA-256 hash of the first certificate in a PEM file. Raises `OSError`."""
-    block = re.search(f"{ssl.PEM_HEADER}[^-]+{ssl.PEM_FOOTER}", file.read_text("ascii", "ignore"))
-    return sha256(ssl.PEM_cert_to_DER_cert(block[0])).hexdigest() if block else None

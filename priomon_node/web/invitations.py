@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
+from priomon_node.cluster.releases import list_outdated
 from priomon_node.network.admissions import Admissions
 from priomon_node.network.invitations import Invitations
-from priomon_node.network.peers import live_peers, predates_0_14
+from priomon_node.network.peers import live_peers
 from priomon_node.runtime.types import Json
 from priomon_node.web.access import confirm_admin
 from priomon_node.web.endpoints import endpoint, read_json_body, require_saved
@@ -71,7 +72,7 @@ class InvitationsApi:
         reached = {agent.identity.name, *(peer.name for peer in peers)}
         return {
             "ended": count,
-            "outdated": sorted(peer.name for peer in peers if predates_0_14(peer)),
+            "outdated": list_outdated(peers),
             "unreachable": sorted(agent.registry.members.keys() - reached),
         }
 

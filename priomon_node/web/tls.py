@@ -18,7 +18,6 @@ from pathlib import Path
 from priomon_core.errors import PriomonError
 from priomon_node.network import member_tls
 from priomon_node.network.tokens import Tokens
-from priomon_node.platform.trust import read_fingerprint
 from priomon_node.settings.secrets import check_permissions
 
 TLS_HANDSHAKE_BYTE = b"\x16"
@@ -32,7 +31,6 @@ class Certificate:
     def __init__(self, certificate: Path, key: Path) -> None:
         self._files = certificate, key
         self.context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-        self.fingerprint: str | None = None
         self.warning: str | None = None
         self.load()
 
@@ -48,7 +46,6 @@ class Certificate:
             for context in (ssl.create_default_context(ssl.Purpose.CLIENT_AUTH), self.context):
                 # The empty password stops OpenSSL from prompting for one.
                 context.load_cert_chain(certificate, key, password="")
-            self.fingerprint = read_fingerprint(certificate)
         except ssl.SSLError as error:
             raise PriomonError(
                 f"{certificate} and {key}: expected a certificate and its key without a password, "

@@ -11,7 +11,7 @@ BY_KIND = {
     **dict.fromkeys([0x41, 0x53, 0x54, 0x61], "comparing versions"),
     **dict.fromkeys([0x43, 0x44, 0x45, 0x46], "failure detection"),
     0x51: "acks and keepalives",
-    **dict.fromkeys([0x55, 0x56], "shared state"),
+    0x56: "shared state",
     0x57: "congestion control",
 }
 MERGED = {

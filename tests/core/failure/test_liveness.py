@@ -20,7 +20,7 @@ from priomon_core.events import (
 from priomon_core.failure import liveness as module
 from priomon_core.failure.liveness import FLAP_DECAY_NS, SELF_DOUBT_PERIODS, Membership
 from priomon_core.metrics import BUILT_IN
-from priomon_core.state.description import THIS_RELEASE, format_description
+from priomon_core.state.description import THIS_RELEASE, UNKNOWN_RELEASE, format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import MAX_INCARNATION, Claim, Delta, State
 from priomon_core.state.replica import AgentReplica
@@ -549,10 +549,10 @@ def test_node_that_doubts_itself_shares_its_questions_once_most_nodes_are_back()
     assert membership.doubts_itself and replies == [None, membership.question_death(D)]
 
 
-@pytest.mark.parametrize(("release", "state"), [("0.13.0", ALIVE), ("0.14.0", SUSPECT)])
-def test_peer_refutes_an_older_release_for_a_saving_node_behind_nat(release, state) -> None:
+@pytest.mark.parametrize(("release", "state"), [("", ALIVE), ("0.14.0", SUSPECT)])
+def test_peer_refutes_a_minimal_client_for_a_saving_node_behind_nat(release, state) -> None:
     membership = new_membership(2)
-    replica, about = membership.replica, THIS_RELEASE._replace(version=release)
+    replica, about = membership.replica, THIS_RELEASE if release else UNKNOWN_RELEASE
     accuser = Identity("new", 1, identity(5).address, format_description(BUILT_IN, release=about))
     slot = replica.introduce(accuser)
     replica.versions[slot] = 1

@@ -50,12 +50,12 @@ def test_alert_gives_the_cause_and_the_price_until_the_reserve_recovers(site):
     assert site.titles[1:] == ["Resolved: PrioMon on boat is within its data budget again"]
 
 
-def test_beside_an_older_agent_it_keeps_its_pace_and_names_that_agent(site):
-    site["n1"].claim_release("0.13.0")
+def test_beside_a_minimal_client_it_keeps_its_pace_and_names_that_client(site):
+    site["n1"].claim_release("")
     site.wait(30)
     overspend(site, 0.9)
     site.wait(200)
-    assert read_reason(site).endswith("only if you upgrade n1.")
+    assert read_reason(site).endswith("only without n1.")
     assert not any(agent.replica.levels for agent in site.agents.values())
     assert site.titles == [FIRING]
 
@@ -129,10 +129,10 @@ def test_saving_machine_answers_a_greeting_even_without_tokens():
         site.until(lambda: site["n0"].agent.replica.roster_size == 2, 5)
 
 
-def test_machine_that_only_alerts_beside_an_older_agent_is_never_held_back():
+def test_machine_that_only_alerts_beside_a_minimal_client_is_never_held_back():
     with HeartbeatSite() as site:
         site.start("n0", "boat", data="100MB/month")
-        site["n0"].claim_release("0.13.0")
+        site["n0"].claim_release("")
         overspend(site, 0.95)
         for _ in range(6):
             site.wait(15)

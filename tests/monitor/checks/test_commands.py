@@ -114,7 +114,7 @@ def test_set_changes_and_resets_single_options(cluster):
         "on the status page as Shop",
     ]
     check("set", "shop", "--depends-on", "", "--public", "", "--status", "", "--target", f"{URL}a")
-    exported = json.loads(check("export", "--json"))["checks"]["shop"]
+    exported = cluster.any_service.catalog.get("shop").to_fields()
     assert exported == {"target": f"{URL}a", "every": "30s", "group": "Sales"}
 
 
@@ -130,31 +130,6 @@ def test_headers_are_read_from_a_file_and_changed_one_by_one(cluster, tmp_path, 
     assert not catalog.get("api").options.headers
 
 
-def test_exported_file_restores_all_options_and_keeps_the_password(cluster, tmp_path):
-    options = "--every 5m --timeout 20s --slow 500ms --status 200 --status 401 --probes 2 "
-    options += "--no-follow-redirects --no-verify-tls --nodes n* --name 1.10 "
-    options += "--depends-on n0,n1 --public Shop --group Sales -H X-Key:secret --expect a==1"
-    check("add", "https://me:secret@shop.example/?a=b#c", "--contains", "no: ü #", *options.split())
-    before = dict(cluster.any_service.catalog.definitions)
-    file = tmp_path / "checks.yaml"
-    file.write_text(check("export"), "utf-8")
-    assert "https://me:***@shop.example/?***#c" in file.read_text("utf-8")
-    assert "secret" not in file.read_text("utf-8")
-    assert check("apply", str(file)) == "1 unchanged\n"
-
-    check("pause", "1.10")
-    check("add", URL, "--name", "extra")
-    planned = check("apply", str(file), "--prune", "--dry-run")
-    assert planned == "would change 1.10\nwould remove extra\n"
-    assert check("apply", str(file), "--prune") == "changed 1.10\nremoved extra\n"
-    assert cluster.any_service.catalog.definitions == before
-
-
-def test_export_of_no_checks_can_be_applied(cluster, tmp_path):
-    (tmp_path / "checks.yaml").write_text(check("export"))
-    assert check("apply", str(tmp_path / "checks.yaml")).endswith("lists no checks\n")
-
-
 @pytest.mark.parametrize(
     ("arguments", "problem"),
     [
@@ -164,7 +139,6 @@ def test_export_of_no_checks_can_be_applied(cluster, tmp_path):
         (["add", URL, "-H", "@missing.txt"], "Could not open file 'missing.txt'"),
         (["show", "shop"], "there is no check named 'shop'"),
         (["remove", URL], "expected the name of a check"),
-        (["apply", "missing.yaml"], "missing.yaml: cannot be read"),
         ([URL], "priomon check add TARGET"),
     ],
 )

@@ -2,7 +2,7 @@
 
 import pytest
 
-from priomon_monitor.checks.definitions import parse_definition, read_definitions_file
+from priomon_monitor.checks.definitions import parse_definition
 from priomon_node.settings.http_options import HttpOptions
 from priomon_node.settings.values import SettingsError
 
@@ -108,31 +108,6 @@ def test_path_and_query_may_contain_an_at_sign(target):
 def test_invalid_name_is_rejected(name):
     with pytest.raises(SettingsError, match="name: expected up to 63 bytes"):
         parse_definition({"target": URL}, name)
-
-
-def test_check_in_a_file_may_consist_of_only_its_target(tmp_path):
-    (tmp_path / "checks.yaml").write_text("checks:\n  db: db:5432\n  shop: {target: " + URL + "}")
-    checks = read_definitions_file(tmp_path / "checks.yaml")
-    assert [(check.name, check.kind) for check in checks] == [("db", "tcp"), ("shop", "http")]
-
-
-def test_all_mistakes_in_a_file_are_reported_with_their_lines(tmp_path):
-    file = tmp_path / "checks.yaml"
-    file.write_text("checks:\n  a:\n    target: db:1\n    every: 1s\n  b: {every: 1m}\nc: db:1\n")
-    with pytest.raises(SettingsError) as caught:
-        read_definitions_file(file)
-    assert caught.value.problems == (
-        f"{file}:6: expected only the key checks at the top, found c",
-        f"{file}:4: a: every: expected 10s to 1d, found 1s",
-        f"{file}:5: b: target: expected a target, such as https://example.org/",
-    )
-
-
-@pytest.mark.parametrize("text", ["", "checks:", "checks: [db:5432]"])
-def test_file_without_a_mapping_of_checks_is_rejected(tmp_path, text):
-    (tmp_path / "checks.yaml").write_text(text)
-    with pytest.raises(SettingsError, match="expected checks by name"):
-        read_definitions_file(tmp_path / "checks.yaml")
 
 
 @pytest.mark.parametrize(

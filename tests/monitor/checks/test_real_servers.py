@@ -96,7 +96,7 @@ def test_each_kind_of_failure_is_notified_once_with_its_reason(servers):
 
     checks = {name: fields | {"every": "10s"} for name, fields in CHECKS.items()}
     (servers.folder / "checks.yaml").write_text(json.dumps({"checks": checks}))
-    a.run(f"priomon check apply {servers.folder}/checks.yaml {key_option}")
+    a.run(f"priomon apply {servers.folder}/checks.yaml {key_option}")
 
     def all_pass():
         rows = ask_agent(c, "/v1/checks", "checks")

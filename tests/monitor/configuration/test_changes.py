@@ -30,7 +30,7 @@ ROUTES = {
         {"name": "site", "replace": True} | CHECK | fields,
     ),
     "check set": lambda fields: ("PATCH", "/v1/checks/site", fields),
-    "check apply": lambda fields: (
+    "check definitions": lambda fields: (
         "POST",
         "/v1/check-definitions",
         {"checks": {"site": CHECK | fields}},
@@ -179,7 +179,7 @@ def test_commands_print_the_warnings(cluster, tmp_path):
     for command in (
         "check set site --depends-on typo",
         "check add db.test:2 --nodes 'x*' --depends-on typo",
-        "check apply checks.yaml",
+        "apply checks.yaml",
         "heartbeat add job --every 1d --depends-on typo",
     ):
         result = CliRunner().invoke(main, command)

@@ -13,7 +13,7 @@ STATUS = {
     "gap": None,
     "machine_gaps": [],
 }
-GAP = {"since_unix_seconds": NOW - DAY, "awaited_upgrades": [], "error": "db: timeout"}
+GAP = {"since_unix_seconds": NOW - DAY, "error": "db: timeout"}
 
 
 @pytest.mark.parametrize(

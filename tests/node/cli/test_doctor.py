@@ -253,7 +253,7 @@ def test_doctor_does_not_report_all_machines_alive_if_one_is_missing(
     assert not any("machines are alive" in text for text in results)
 
 
-@pytest.mark.parametrize(("release", "advice"), [("0.12.0", "upgrade it"), ("0.13.0", "different")])
+@pytest.mark.parametrize(("release", "advice"), [("0.13.0", "upgrade it"), ("0.14.0", "different")])
 def test_doctor_names_agents_of_other_releases_but_no_minimal_client(run_doctor, release, advice):
     nodes = [NODES[0], NODES[1] | {"release": None}, NODES[2] | {"release": release}]
     findings = run_doctor({"/v1/overview": {"nodes": nodes, "notices": []}})
