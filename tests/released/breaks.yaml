@@ -5,3 +5,6 @@
 # rewrite:   the upgrade step for the manual's examples and commands, as {old text: new text}
 #
 # The tests fail on a break that is not listed, and on a listed one that breaks nothing.
+- changelog: "`priomon check export` and `check apply` are gone"
+  gone: {commands: ["*check export", "*check apply"]}
+  rewrite: {priomon check export: priomon export, priomon check apply: priomon apply}
