@@ -165,7 +165,7 @@ BUILD = $(BIN)/uv build --quiet --python $(BIN)/python --build-constraint constr
 packages: .venv/demo.stamp compiler
 	rm -rf dist
 	$(BUILD)
-	PATH="$(CURDIR)/$(BIN):$$PATH" deploy/debian/build dist/*.whl
+	PATH="$(CURDIR)/$(BIN):$$PATH" deploy/debian/build dist
 	$(COMPILE)  # shows progress and errors, and the wheel reuses its modules
 	PRIOMON_COMPILE=1 $(BUILD) --wheel dist/*.tar.gz
 

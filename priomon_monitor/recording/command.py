@@ -55,7 +55,7 @@ def export_scenario(agent: Client, folder: Path, seconds: float, as_json: bool) 
     machine = "a machine without a data budget" if cluster.budgets else "a machine"
     text = (
         f"Recorded {export.describe()}. On average, {machine} sent {traffic} of gossip.\n"
-        f"Wrote {path}. Simulate it with:\n\n    python -m priomon_sim {shlex.quote(path)}"
+        f"Wrote {path}. Simulate it with:\n\n    priomon sim {shlex.quote(path)}"
     )
     result = {
         "scenario": path,

@@ -260,6 +260,8 @@ def _select_by_tag(models: list[Schema], data: Mapping[str, Any]) -> Schema:
 
 def _object_schemas(schema: Schema, root: Schema) -> list[Schema]:
     """Return the object schemas that `schema` allows, following references, unions and arrays."""
+    if isinstance(schema, bool):  # any value, as for a user's parameter
+        return []
     if "$ref" in schema:
         return _object_schemas(root["$defs"][schema["$ref"].rpartition("/")[2]], root)
     if options := schema.get("anyOf") or schema.get("oneOf"):

@@ -137,7 +137,7 @@ class Scenario(Settings):
     Default: weighted; unless you set this, memory and storage have bounded, as in agents.
     """
     filter_parameters: FilterParameters = yaml_default({})
-    """The parameters that your filter declares with sim.parameter.
+    """The parameters that your filter declares.
 
     Default: the filter's defaults.
     """

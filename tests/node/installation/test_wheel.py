@@ -61,6 +61,14 @@ def test_installed_and_compiled_wheel_reproduces_itself(checkout, tmp_path, monk
     assert build_wheel(installed) == wheel
 
 
+def test_only_the_whole_wheel_has_the_simulator(checkout):
+    wheel = build_wheel(checkout)
+    write(checkout, ["priomon_sim/__init__.py"])
+    assert build_wheel(checkout) == wheel
+    whole = ZipFile(BytesIO(build_wheel(checkout, is_whole=True)))
+    assert "priomon_sim/__init__.py" in whole.namelist()
+
+
 def test_missing_file_is_named(checkout):
     (checkout / "LICENSE").unlink()
     with pytest.raises(WheelError, match="LICENSE"):

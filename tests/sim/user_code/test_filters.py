@@ -2,12 +2,13 @@
 
 import json
 import sys
+from typing import Literal
 
 import pytest
 
 import priomon_sim as sim
 from priomon import PriomonError
-from priomon.plugins import Filter, Metric
+from priomon.plugins import Filter, Metric, parameter
 from priomon_core.filter import load_filter
 from priomon_lab.experiment.json_fields import from_json, to_json
 from priomon_node.settings.metrics import read_metrics
@@ -64,6 +65,58 @@ def test_agents_get_checked_parameters(read):
         read(filter=name, filter_parameters={"dealy": 1})
     with pytest.raises(PriomonError, match="declares no parameters"):
         read(filter="examples.steady:Steady", filter_parameters={"n": 1})
+
+
+class Plain(Filter):
+    step: int = parameter(1, ge=1)
+    limit: float = parameter(2, gt=0, lt=10)
+    label: str = parameter("")
+    mode: Literal["up", "down"] = parameter("up")
+    windows: list[int] = parameter([1])
+    is_on = parameter(False)
+    unrelated: NotImported  # noqa: F821
+
+
+class Stricter(Plain):
+    limit = 1
+
+
+class BadDefault(Plain):
+    step = 0
+
+
+class WithUnit(Filter):
+    delay: sim.Seconds = parameter("1 s")
+
+
+@pytest.mark.parametrize("read", [read_agent_metric, read_assigned_metric])
+def test_plain_parameters_mean_the_same_to_agents_and_simulations(read):
+    given = {"step": 3, "limit": 4, "label": "1.10", "mode": "Down", "windows": [2], "is_on": True}
+    bound = load_filter(read(filter=f"{__name__}:Plain", filter_parameters=given))
+    assert {name: getattr(bound, name) for name in given} == given | {"mode": "down"}
+    assert type(bound.limit) is float
+    assert (Plain.limit, load_filter(read(filter=f"{__name__}:Stricter")).limit) == (2, 1)
+
+
+@pytest.mark.parametrize("read", [read_agent_metric, read_assigned_metric])
+@pytest.mark.parametrize(
+    ("name", "given", "message"),
+    [
+        ("Plain", {"step": 0}, r"filter_parameters\.step: found 0, expected at least 1"),
+        ("Plain", {"step": 2.5}, "expected a whole number"),
+        ("Plain", {"limit": 10}, "expected less than 10"),
+        ("Plain", {"limit": "nan"}, "number"),
+        ("Plain", {"is_on": 2}, "expected true or false"),
+        ("Plain", {"mode": "both"}, "expected 'up' or 'down'"),
+        ("Plain", {"windows": [1.5]}, "expected a whole number"),
+        ("Plain", {"limti": 1}, "did you mean 'limit'"),
+        ("BadDefault", {}, r"BadDefault\.step: .* invalid"),
+        ("WithUnit", {}, r"other types need sim\.parameter"),
+    ],
+)
+def test_mistakes_in_plain_parameters_are_named(read, name, given, message):
+    with pytest.raises(PriomonError, match=message):
+        load_filter(read(filter=f"{__name__}:{name}", filter_parameters=given))
 
 
 @pytest.mark.parametrize("edit", ["redefine", "assign"])
