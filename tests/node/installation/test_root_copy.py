@@ -29,7 +29,7 @@ def test_copy_has_the_libraries_but_nothing_that_leads_back_to_the_user(tmp_path
 
     (tmp_path / "cached.py").write_text("print('changed')")
     assert {path.lstat().st_mode & 0o777 for path in copy.glob("lib/**/*")} == {0o644, 0o755}
-    program = "import plugin, priomon_core; print(priomon_core.ROOT)"
+    program = "import plugin, priomon_core, priomon_sim; print(priomon_core.ROOT)"
     output = subprocess.check_output([copy / "bin/python", "-I", "-c", program], text=True)
     assert output.startswith(f"plugin\n{copy}/lib")
 
