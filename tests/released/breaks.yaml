@@ -6,5 +6,5 @@
 #
 # The tests fail on a break that is not listed, and on a listed one that breaks nothing.
 - changelog: "`priomon check export` and `check apply` are gone"
-  gone: {commands: ["*check export", "*check apply"]}
+  gone: {verbs: ["* check apply", "* check export"]}
   rewrite: {priomon check export: priomon export, priomon check apply: priomon apply}
