@@ -1,8 +1,8 @@
 """Saves each kind of scenario that a release copies into its results, in copies.tar.gz.
 
-plain/, agent/    the same scenario without and with `defaults: agent`. Each has the output
-                  folders run/, sweep/, tune/, live/, and export/ with a run of exported/
-windows-1252/     a run whose recording is not Unicode
+plain/, agent/    the same scenario with `defaults: simulator` and `defaults: agent`. Each has the
+                  output folders run/, sweep/, tune/, live/, and export/ with a run of exported/
+windows-1252/     a run whose recording is not Unicode; only in the snapshot of 0.13.0
 """
 
 from __future__ import annotations
@@ -11,8 +11,6 @@ import shutil
 import subprocess
 import tarfile
 from typing import TYPE_CHECKING
-
-import yaml
 
 if TYPE_CHECKING:
     from tests.released.make import Release
@@ -32,32 +30,22 @@ sweep:
   grid: {network.loss: [0%, 10%]}
   seeds: 2
 """
-RECORDED = "nodes: 2\nduration: 20 s\nworkload: {kind: trace, path: recorded.csv}\n"
 DRAWN = ("plots", "report.html", "play.html")
 
 
 def save_scenario_copies(release: Release) -> None:
     """Run every command that stores a scenario, and save the output without its pictures."""
     copies = release.place / "copies"
-    for name, defaults in (("plain", {}), ("agent", {"defaults": "agent"})):
+    for name, defaults in (("plain", "simulator"), ("agent", "agent")):
         _run_commands(release, f"copies/{name}", defaults)
-    rows = (
-        f"{at},{host},{(7 * at + 30 * index) % 100},40,{1000 + 90 * at},50\n"
-        for at in range(30)
-        for index, host in enumerate(("Köln", "Besançon"))
-    )
-    table = "time,host,cpu,memory,network,storage\n" + "".join(rows)
-    (release.place / "recorded.csv").write_text(table, "cp1252")
-    (release.place / "recorded.yaml").write_text(RECORDED)
-    release.run("-m", "priomon_sim", "recorded.yaml", "--quiet", "--output", "copies/windows-1252")
     with tarfile.open(release.folder / "copies.tar.gz", "w:gz") as archive:
         for file in sorted(copies.rglob("*")):
             if file.is_file() and not set(DRAWN) & set(file.parts):
                 archive.add(file, file.relative_to(copies))
 
 
-def _run_commands(release: Release, output: str, defaults: dict[str, str]) -> None:
-    (release.place / "copied.yaml").write_text(yaml.safe_dump(defaults | yaml.safe_load(SCENARIO)))
+def _run_commands(release: Release, output: str, defaults: str) -> None:
+    (release.place / "copied.yaml").write_text(f"defaults: {defaults}\n{SCENARIO}")
     to = ["copied.yaml", "--quiet", "--output"]
     release.run("-m", "priomon_sim", "run", *to, f"{output}/run")
     release.run("-m", "priomon_sim", "sweep", *to, f"{output}/sweep")
@@ -68,10 +56,10 @@ def _run_commands(release: Release, output: str, defaults: dict[str, str]) -> No
     subprocess.run(live, cwd=release.place, env=release.environment)
 
     exported = shutil.copytree(release.folder / "exported", release.place / output / "exported")
-    if not defaults:
+    if defaults == "simulator":
         lines = (exported / "scenario.yaml").read_text("utf-8").splitlines(keepends=True)
         kept = "".join(line for line in lines if not line.startswith("defaults:"))
-        (exported / "scenario.yaml").write_text(kept, "utf-8")
+        (exported / "scenario.yaml").write_text(f"{kept}defaults: {defaults}\n", "utf-8")
     release.run(
         "-m", "priomon_sim", exported / "scenario.yaml", "--quiet", "--output", f"{output}/export"
     )
