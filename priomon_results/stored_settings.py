@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 import re
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from priomon_core.alarm_checks import MEAN_METRICS
@@ -43,6 +43,10 @@ RELEASES_WITHOUT_ALARM_CHECKS = tuple(f"0.{minor}." for minor in range(8))
 # A scenario's texts may not contain these characters. Earlier releases accepted them.
 UNPRINTABLE = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ufffe\uffff]")
 AMOUNT = re.compile(r"(\d+(?:\.\d+)?)\s*(%?)(\s+of\s+(.+))?")
+WRONG_SAVING = (
+    "Before 0.14.0, an unfiltered baseline ignored its point's settings of the protocol, and kept "
+    "the filters of single metrics, so the saving is not the filter's own. Run the sweep again."
+)
 
 
 def convert_as_written(settings: Settings) -> None:
@@ -94,6 +98,16 @@ def convert_parameters(connection: sqlite3.Connection) -> None:
             convert_spelled_out(settings, is_sweep=table == "sweep")
             update = f"UPDATE {table} SET parameters = ? WHERE id = ?"
             connection.execute(update, [json.dumps(settings), row])
+
+
+def has_wrong_saving(
+    release: str, paths: Iterable[str], baseline: Mapping[str, Any], has_filtered: bool
+) -> bool:
+    """Return whether `WRONG_SAVING` describes a baseline, in a sweep that varies `paths`."""
+    if not re.match(r"0\.(\d|1[0-3])\.", release) or baseline.get("filter") != "none":
+        return False
+    lacking = [path for path in paths if path not in baseline and "filter" not in path]
+    return has_filtered or bool(lacking and "gossip.strategy" not in baseline)
 
 
 def _spell_out_columns(columns: Settings) -> None:

@@ -8,7 +8,7 @@ from priomon_results.measure.entry import Summary
 
 
 def describe_testbed(summary: Summary) -> list[Section]:
-    """Return the tables for which a run has data. Runs before release 0.8.0 have none."""
+    """Return the tables for which a run has data."""
     sections = [_network_section(summary)] if summary.get("measured_network") else []
     return [*sections, _agents_section(summary)] if summary.get("agents") else sections
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any, Literal
 
@@ -24,6 +24,7 @@ from priomon_results.overview.groups import group_section
 from priomon_results.overview.run import describe_scope, list_warnings
 from priomon_results.overview.tables import metric_section, overview_rows
 from priomon_results.schema import Run
+from priomon_results.stored_summaries import convert_summary
 
 RECORD_FILE = "run.json"
 KEPT_FILES = ("report.html", "play.html")
@@ -80,11 +81,13 @@ def write_record(folder: Path, target: Path, runs: Sequence[Run], comparison: Co
 def read_record(path: Path) -> Record:
     """Read a record file. Raises `RecordError`."""
     try:
-        return TypeAdapter(Record).validate_json(path.read_bytes())
+        record = TypeAdapter(Record).validate_json(path.read_bytes())
     except OSError as error:
         raise RecordError(f"{path}: cannot read the file ({error.strerror})") from None
     except ValidationError:
         raise RecordError(f"{path}: the file is damaged, or is from a later release") from None
+    runs = [replace(run, summary=convert_summary({**run.summary})) for run in record.runs]
+    return replace(record, runs=runs)
 
 
 def weigh_record(record: Record, earlier: Iterable[Record]) -> tuple[Trade | None, list[str]]:

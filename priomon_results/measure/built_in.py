@@ -25,7 +25,6 @@ from priomon_results.measure.names import (
 from priomon_results.measure.pending import has_nothing_to_detect, is_detection_pending, is_pending
 from priomon_results.measure.readers import (
     detection_reader,
-    every_update_once,
     false_positive_reader,
     format_alarms_in_time,
     format_crashes,
@@ -42,6 +41,7 @@ from priomon_results.measure.readers import (
 
 BYTES_KEY = "bytes_per_node_per_second"
 MESSAGES_KEY = "messages_per_node_per_second"
+EVERY_UPDATE_ONCE_KEY = "every_update_once_bytes_per_node_per_second"
 QUANTILE_PARTS = {"p50": " p50", "p99": " p99"}
 MEDIAN_PARTS = {"p50": ""}
 SHARE_PARTS = {"t50": " to 50 %", "t99": " to 99 %", "t100": " to 100 %"}
@@ -145,9 +145,9 @@ COMMON_ENTRIES = (
         "Traffic of the node that sends the most while it runs.",
         needs_metrics=False,
     ),
-    CatalogEntry(every_update_once, "every update once", "B/s"),
+    CatalogEntry(EVERY_UPDATE_ONCE_KEY, "every update once", "B/s"),
     CatalogEntry(
-        lambda s: ratio(s[BYTES_KEY], every_update_once(s)),
+        lambda s: ratio(s[BYTES_KEY], s[EVERY_UPDATE_ONCE_KEY]),
         "bytes over every update once",
         "times",
     ),

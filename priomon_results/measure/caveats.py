@@ -63,8 +63,8 @@ def _has_violation(summary: Summary) -> bool:
 
 
 def count_incomplete_crashes(summary: Summary) -> int | None:
-    """Return how many crashes some node had time to learn of, but did not; None before 0.9.0."""
-    count: int | None = summary["detection"].get("never", {}).get("t100")
+    """Return how many crashes some node had time to learn of, but did not; None if uncounted."""
+    count: int | None = summary["detection"]["never"]["t100"]
     return count and count - count_pending_crashes("t100", summary)
 
 
@@ -76,9 +76,8 @@ def count_unnoticed_crashes(summary: Summary) -> int:
 def _has_unnoticed_crashes(summary: Summary) -> bool:
     if not (detection := summary.get("detection")):
         return False
-    if (count := count_incomplete_crashes(summary)) is not None:
-        return count > 0
-    return bool(detection.get("crashes") and detection.get("missed"))
+    count = count_incomplete_crashes(summary)
+    return bool(detection["missed"]) if count is None else count > 0
 
 
 def _lacks_recovery(summary: Summary) -> bool:
@@ -163,7 +162,7 @@ TOO_SHORT = Caveat(
 MOSTLY_WARMUP = Caveat(
     "mostly warm-up",
     "more than half of the time was left out as warm-up "
-    "(repeat a run from before 0.10.0, or else lower `measure.every`)",
+    "(repeat a run of an earlier release, or else lower `measure.every`)",
     _is_mostly_warmup,
 )
 ROUGH_BUDGET = Caveat(

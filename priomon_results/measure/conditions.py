@@ -77,10 +77,7 @@ TRUE_THRESHOLDS = Condition(
 )
 HEALED_PARTITION = Condition(lambda run: run.get("recovery"), _may_be_cut)
 PARTITION_WITH_DETECTOR = Condition(
-    # Before 0.11.0, only its recovery showed that a run had a partition.
-    lambda run: (
-        run.get("detection") and run["detection"].get("cut_off_deaths", run.get("recovery"))
-    ),
+    lambda run: any(map((run.get("detection") or {}).get, ("cut_off_deaths", "had_partition"))),
     lambda scenario: DETECTOR.to_scenario(scenario) and _may_be_cut(scenario),
 )
 FAULTS = Condition(

@@ -79,7 +79,7 @@ class HeadlineRule:
     is_alarm: bool = False  # if it covers only the alarms
     is_about_faults: bool = False  # a run's summary begins with these
     is_in_sentence: bool = False  # a run's summary gives it with its event, and not in a row
-    is_fallback: bool = False  # only for runs from before 0.7.0, which lack those by metric
+    is_fallback: bool = False  # only for runs that lack the headlines by metric
     is_secondary: bool = False  # tables of all headlines have it, but no view leads with it
     is_shown: Callable[[Summary], object] = lambda _: True
 

@@ -33,7 +33,7 @@ def is_join_pending(summary: Summary) -> bool:
 
 
 def _list_spikes(summary: Summary) -> Sequence[Summary]:
-    # A run without spikes lacks the key. So does any run before 0.10.0, which added the aftermath.
+    # A run without spikes lacks the key. A run that does not follow them also lacks `aftermath`.
     groups: Sequence[Summary] = (
         summary.get("spike_groups", ()) if "aftermath" in summary else summary["spike_groups"]
     )

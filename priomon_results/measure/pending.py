@@ -1,7 +1,7 @@
 """Tells what never happened after a fault from what the run left no time for.
 
 Both have no value. The summary's `aftermath` says which results were still *pending* when the run
-ended. Releases before 0.10.0 did not store it, so their missing values all count as "never".
+ended. Without an `aftermath`, all missing values count as "never".
 """
 
 from __future__ import annotations
@@ -30,6 +30,4 @@ def has_nothing_to_detect(summary: Summary, stage: str = "first") -> bool:
     detection = summary.get("detection") or {}
     if not detection.get("crashes"):
         return bool(detection)
-    stage = stage if "never" in detection else "first"  # before 0.9.0, only that was counted
-    never = detection.get("never", {}).get(stage, detection.get("unnoticed"))
-    return never == 0 and detection["seconds"].get(stage, ()) is None
+    return detection["never"][stage] == 0 and detection["seconds"][stage] is None

@@ -13,9 +13,9 @@ PurposeCounts = Mapping[tuple[int, str], Sequence[int]]
 """By the index of a group and a purpose: messages, bytes, and the headers among those bytes."""
 
 PURPOSES_KEY = "traffic_by_purpose"  # in a summary, and in each of its groups
-NOT_SPLIT = "not split"  # the purpose of all bytes of an agent from before 0.12.0
+NOT_SPLIT = "not split"  # the purpose of all bytes of an agent that did not count by purpose
 UNSENT = "queued or dropped"  # what the kernel's count of an uplink adds to the agent's; negative
-NOT_STORED = "Traffic by purpose was not measured before 0.12.0; run the scenario again for it."
+NOT_STORED = "Traffic by purpose was not stored; run the scenario again for it."
 MEASURE_PREFIX = "traffic for "  # followed by a purpose
 BUILT_IN_PURPOSES = tuple(purpose.label for purpose in Purpose)
 MAX_LOGGED_PROBES = 256
@@ -110,7 +110,7 @@ def purpose_entry(purpose: str) -> CatalogEntry:
 def explain_remainders(purposes: Collection[str]) -> list[str]:
     """Return a sentence for each part of a live run that is not a purpose."""
     notes = {
-        NOT_SPLIT: f'The bytes of agents from before 0.12.0 are "{NOT_SPLIT}".',
+        NOT_SPLIT: f'The bytes of agents that did not count by purpose are "{NOT_SPLIT}".',
         UNSENT: f'"{UNSENT.capitalize()}" corrects the agents\' counts to what left their uplinks.',
     }
     return [note for name, note in notes.items() if name in purposes]

@@ -22,7 +22,6 @@ needs, and one whose updates never arrive has nothing to forward. Their traffic 
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
@@ -58,6 +57,7 @@ from priomon_results.measure.staleness import Publications
 from priomon_results.measure.traffic_cut import Figures, TrafficCut, read_cut
 from priomon_results.schema import Run
 from priomon_results.store import Store
+from priomon_results.stored_summaries import parse_summary
 
 PROTOTYPE_STRATEGY = "demon"
 DIGEST_STRATEGY = "scuttlebutt"
@@ -78,7 +78,7 @@ DOCUMENT_KEYS = (
     "unfiltered",
 )
 HEADINGS = ("step", "sent per node", "saving", "accuracy", "lag p99 (s)", "true error p99 (bounds)")
-# Runs from before 0.7.0 were measured only against the samples.
+# For a run whose summary has no `truth`.
 SAMPLE_HEADINGS = (*HEADINGS[:3], "accuracy against the samples", HEADINGS[4], "error p99 (bounds)")
 TABLE_NOTE = (
     "Each row adds one change to the row above, and the savings multiply. Accuracy is the share "
@@ -381,7 +381,7 @@ def load_saving_runs(
         code_version,
         seed,
     )
-    summaries = [json.loads(text) for (text,) in rows]
+    summaries = [parse_summary(text) for (text,) in rows]
     return {(summary["strategy"], _is_filtered(summary)): summary for summary in summaries}
 
 

@@ -40,7 +40,7 @@ VERBS = {"up": "rose", "down": "fell", None: "went"}
 
 
 def describe_spikes(summary: Summary) -> list[str]:
-    """Return a sentence for each group of spikes. Releases before 0.10.0 stored none."""
+    """Return a sentence for each group of spikes."""
     return [
         _describe_event(group)
         + (f"; {_describe_outcomes(group)}." if spreads_metrics(summary) else ".")

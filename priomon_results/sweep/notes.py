@@ -2,36 +2,21 @@
 
 from __future__ import annotations
 
-import json
-import re
 from collections import defaultdict
-from collections.abc import Mapping
 from itertools import groupby
-from typing import Any
 
 from priomon_results.measure.catalog import find_built_in
 from priomon_results.measure.caveats import CAVEATS, Caveat, find_caveats
 from priomon_results.slowdown import SLOWDOWN, name_slowdown
 from priomon_results.store import Store
-from priomon_results.sweep.store import LIVE, MODE, Sweep
+from priomon_results.stored_summaries import parse_summary
+from priomon_results.sweep.store import LIVE, MODE
 
 MAX_NOTES = 20  # a note that contains a count can differ in every run
-WRONG_SAVING = (
-    "Before 0.14.0, an unfiltered baseline ignored its point's settings of the protocol, and kept "
-    "the filters of single metrics, so the saving is not the filter's own. Run the sweep again."
-)
 _COMPLETE = (
     "sweep = ? AND status = 'complete' AND number IS NOT NULL AND NOT is_baseline"
     f" AND json_extract(axes, '$.{MODE}') IS NOT '{LIVE}'"  # its simulation has the notes of both
 )
-
-
-def has_wrong_saving(sweep: Sweep, baseline: Mapping[str, Any], has_filtered: bool) -> bool:
-    """Return whether a baseline with these axes is one that `WRONG_SAVING` describes."""
-    if not re.match(r"0\.(\d|1[0-3])\.", sweep.code_version) or baseline.get("filter") != "none":
-        return False
-    lacking = [path for path in sweep.units if path not in baseline and "filter" not in path]
-    return has_filtered or bool(lacking and "gossip.strategy" not in baseline)
 
 
 def read_notes(store: Store, sweep: int) -> list[str]:
@@ -59,7 +44,7 @@ def read_caveats(store: Store, sweep: int) -> dict[int, list[Caveat]]:
         " WHERE sweep = ? AND status = 'complete' AND number IS NOT NULL",
         sweep,
     ):
-        found[point].update(find_caveats(json.loads(summary)))
+        found[point].update(find_caveats(parse_summary(summary)))
     return {point: sorted(caveats, key=CAVEATS.index) for point, caveats in found.items()}
 
 
@@ -86,7 +71,7 @@ def read_missing_words(store: Store, sweep: int) -> dict[tuple[int, str], str]:
     query = "SELECT summary FROM point WHERE (sweep, number, status) = (?, ?, 'complete')"
     words: dict[tuple[int, str], str] = {}
     for point, missing in groupby(rows, lambda row: row[0]):
-        summaries = [json.loads(summary) for (summary,) in store.each(query, sweep, point)]
+        summaries = [parse_summary(summary) for (summary,) in store.each(query, sweep, point)]
         for _, name in missing:
             if measure := find_built_in(name):
                 words[point, name] = measure.describe_missing(summaries)

@@ -12,7 +12,7 @@ from priomon_results.values.points import Floats, Points, Span
 
 NO_VALUES = (
     "This run has no values. They are not stored by sweeps, by the extra seeds of a live run, "
-    "or before PrioMon 0.10.0."
+    "or by early releases."
 )
 
 

@@ -174,10 +174,12 @@ def test_summary_sentences_reflect_the_results(make_run: MakeRun) -> None:
 DETECTION = {
     "crashes": 5,
     "unnoticed": 1,
+    "never": {"suspected": 0, "first": 1, "t99": 1, "t100": 1},
     "seconds": {
         "suspected": {"mean": 1.5, "p50": 1.25, "p99": 2.0, "max": 2.0},
         "first": {"mean": 4.5, "p50": 4.0, "p99": None, "max": 5.0},
         "t99": {"mean": 6.5, "p50": 6.25, "p99": None, "max": 7.0},
+        "t100": None,
     },
     "false_suspicions": {"healthy": 0, "parted": 0},
     "false_deaths": {"healthy": 2, "starved subject": 1_000, "parted": 0},
@@ -334,7 +336,12 @@ def test_footnotes_explain_a_saving_below_one(make_run: MakeRun, traffic, is_exp
     assert ("protocol's factor is below 1" in notes) is is_explained
 
 
-CRASHES = {"crashes": 2, "unnoticed": 1, "seconds": {"t99": {"p50": 6.0}}}
+CRASHES = {
+    "crashes": 2,
+    "unnoticed": 1,
+    "never": {"first": 1, "t99": 1, "t100": 1},
+    "seconds": {"t99": {"p50": 6.0}},
+}
 
 
 @pytest.mark.parametrize(
@@ -347,7 +354,15 @@ CRASHES = {"crashes": 2, "unnoticed": 1, "seconds": {"t99": {"p50": 6.0}}}
         ({}, "Traffic cut", "-", "not measured"),
         ({}, "Saving over baseline-demon", "25x", "lag is 1.5 s"),
         ({"queries": {"count": 1, "success": 0.5}}, "Query success", "50%", "1 quorum read "),
-        ({"budget_used": {"max": 80.0}}, "Data budget used max", "80%", "largest"),
+        (
+            {
+                "budget_used": {"max": 80.0},
+                "budget_basis": {"start_bytes": 0, "seconds": 60, "needed_seconds": 60},
+            },
+            "Data budget used max",
+            "80%",
+            "in a month",
+        ),
         (
             {"within_bound": {"share": 0.9, "by_metric": {"cpu": 0.7, "memory": 1.0}}},
             "Accuracy against the samples",

@@ -55,7 +55,8 @@ class Recording {
   #cachedFaults = null;
 
   constructor(header, columns) {
-    Object.assign(this, header);
+    // Recordings of earlier releases have no `stops`, so detectionsOf() counts their verdicts.
+    Object.assign(this, { stops: [] }, header);
     this.columns = columns;
     this.nodeCount = header.nodes;
     this.snapshotTimes = header.looks;
@@ -173,7 +174,7 @@ class Recording {
     const stops = this.faults.filter(({ kind, nodes }) => isStop(kind) && nodes.includes(subject));
     const next = Math.min(...stops.map(({ from }) => from).filter((from) => from > since));
     const name = this.names[subject];
-    const known = this.stops?.find((stop) => stop.name === name && stop.at_seconds === since);
+    const known = this.stops.find((stop) => stop.name === name && stop.at_seconds === since);
     const limit = known ? since + (known.seconds ?? -Infinity) : next;
     const arrivalTimes = new Float32Array(this.nodeCount).fill(Infinity);
     const [ticks, observers, subjects, isDead] = splitIntoFourRows(this.columns.verdicts);
@@ -183,7 +184,6 @@ class Recording {
       arrivalTimes[observers[i]] = Math.min(arrivalTimes[observers[i]], ticks[i] * this.tick);
     }
     const times = arrivalTimes.filter(Number.isFinite).sort();
-    // Releases before 0.14.0 recorded no `stops`.
     const { peers, noticed, seconds } = known ?? {
       peers: this.faultsAt(since).states.filter((state) => !isAbsent(state)).length,
       noticed: times.length,

@@ -206,6 +206,7 @@ def test_detection_is_compared_where_all_runs_have_it(base_run: Run) -> None:
     found = {
         "crashes": 3,
         "unnoticed": 1,
+        "never": dict.fromkeys(times, 1),
         "seconds": never,
         "false_suspicions": counts,
         "false_deaths": counts,

@@ -14,6 +14,7 @@ from priomon_results.measure.detection import (
 )
 from priomon_results.measure.headline_texts import explain_detection
 from priomon_results.measure.pending import has_nothing_to_detect
+from priomon_results.stored_summaries import convert_summary
 
 SECOND = 1_000_000_000
 SUSPICION_LIFETIME = 10 * SECOND
@@ -103,6 +104,7 @@ def test_crash_has_no_time_to_all_if_some_peers_first_hear_of_the_restart() -> N
     assert summary["detection"]["never"]["t100"] == 0  # no peer has failed to learn anything
     assert explain_detection(summary) == "back before 99% of the nodes noticed a crash"
     del summary["detection"]["never"]  # as before 0.9.0, when a missing time meant "never"
+    convert_summary(summary)
     assert not has_nothing_to_detect(summary, "t99")
 
 

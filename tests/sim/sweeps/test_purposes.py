@@ -60,7 +60,7 @@ def test_compare_names_the_parts_or_says_that_a_run_lacks_them(scenario, tmp_pat
 
     with closing(sqlite3.connect(database)) as connection, connection:
         connection.execute("UPDATE run SET summary = json_remove(summary, '$.traffic_by_purpose')")
-    lacking = "Traffic by purpose was not measured before 0.12.0"
+    lacking = "Traffic by purpose was not stored"
     assert lacking in invoke("compare", database).output
     assert json.loads(invoke("compare", database, "--json").stdout)["traffic_by_purpose"] is None
     assert invoke("report", database).exit_code == 0

@@ -133,4 +133,4 @@ def test_only_an_older_run_of_the_tree_says_that_it_lacks_one():
     assert "tree" not in " ".join(list_details(run)).replace("ideal tree", "")
     summary = {key: value for key, value in run.summary.items() if key != "tree"}
     older = replace(run, strategy="tree", summary=summary)
-    assert "The tree was not stored before 0.12.0." in list_details(older)
+    assert "The tree was not stored; run the scenario again for it." in list_details(older)
