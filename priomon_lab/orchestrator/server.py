@@ -54,9 +54,10 @@ from priomon_lab.orchestrator.scenarios import find_scenario, list_scenarios
 from priomon_node.client.http_client import ClientError
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web.access import set_login_cookie
+from priomon_node.web.event_source import EventSource
 from priomon_node.web.responses import accepts_html, static_files
 from priomon_node.web.server import App, build_app, read_body
-from priomon_node.web.streams import EventSource, event_stream
+from priomon_node.web.streams import event_stream
 from priomon_results.files import OutputError
 from priomon_results.plots.colours import PRIORITY_COLOURS
 from priomon_results.recording import drawing_module

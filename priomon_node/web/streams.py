@@ -1,9 +1,5 @@
 """Server-sent events for clients that may stall or vanish. Browsers get them compressed.
 
-The publisher never waits for a client. Each client has a bounded queue and is disconnected when the
-queue is full: holding events back would delay the other clients, and skipping some would give a
-false picture.
-
 At the limit on streams, a new stream replaces the oldest one. The affected page reconnects, so
 every viewer gets updates at least part of the time.
 """
@@ -21,76 +17,16 @@ from starlette.datastructures import Headers
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
+from priomon_node.web.event_source import EventSource
 from priomon_node.web.server import SHUTDOWN_GRACE_SECONDS, connection_limit, wait_for_turn
-
-Event = tuple[int, str, str]  # sequence number, name, fields as JSON
 
 KEEPALIVE_SECONDS = 10.0  # an idle stream sends a comment this often, or ends if it was revoked
 UPDATE_INTERVAL_SECONDS = 1.0
-MAX_UNREAD_EVENTS = 256  # per stream
 GZIP_OPTIONS = (1, zlib.DEFLATED, 16 + 12, 5)  # fast, and only 32 kB per client
 
 
 OPEN_STREAMS: list[Stream] = []
 """All open streams of this process, oldest first."""
-
-
-class Subscription(asyncio.Queue[Event]):
-    """The queue of events for one client.
-
-    `ended` is set when no more events will come, because the source was closed or the client was
-    too slow.
-    """
-
-    def __init__(self, limit: int, ended: asyncio.Event | None) -> None:
-        super().__init__(limit)
-        self.ended = ended or asyncio.Event()
-
-
-class EventSource:
-    """Publishes events to subscriptions, each of which queues up to `limit` events."""
-
-    def __init__(self, limit: int = MAX_UNREAD_EVENTS) -> None:
-        self._limit = limit
-        self._subscriptions: set[Subscription] = set()
-        self._published = 0
-        self._dropped = 0
-
-    def publish(self, kind: str, /, **fields: Any) -> None:
-        """Queue an event for all subscribers. Fields that JSON cannot represent become strings."""
-        self._published += 1
-        if not self._subscriptions:
-            return
-        event = (self._published, kind, json.dumps(fields, default=str))
-        for subscription in list(self._subscriptions):
-            if subscription.full():
-                self._dropped += 1
-                self.unsubscribe(subscription)
-            else:
-                subscription.put_nowait(event)
-
-    def subscribe(self, ended: asyncio.Event | None = None) -> Subscription:
-        """Return a subscription to all future events."""
-        subscription = Subscription(self._limit, ended)
-        self._subscriptions.add(subscription)
-        return subscription
-
-    def unsubscribe(self, subscription: Subscription) -> None:
-        """End a subscription. Ending it again has no effect."""
-        self._subscriptions.discard(subscription)
-        subscription.ended.set()
-
-    def close(self) -> None:
-        """End all subscriptions."""
-        for subscription in list(self._subscriptions):
-            self.unsubscribe(subscription)
-
-    def counters(self) -> dict[str, int]:
-        """Return the number of queued events, and of subscribers dropped for being too slow."""
-        return {
-            "events_waiting": sum(subscription.qsize() for subscription in self._subscriptions),
-            "event_readers_dropped": self._dropped,
-        }
 
 
 class Stream(Response):

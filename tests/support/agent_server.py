@@ -13,8 +13,8 @@ from click.testing import CliRunner, Result
 from priomon_core.state.identity import Address
 from priomon_node.cli import main
 from priomon_node.network.tokens import Permission, Tokens
+from priomon_node.web.event_source import EventSource, Subscription
 from priomon_node.web.server import serve
-from priomon_node.web.streams import EventSource, Subscription
 from priomon_node.web.tls import Certificate
 from tests.support.fake_agent import fake_app, fake_program
 from tests.support.waiting import WAIT_SECONDS

@@ -14,9 +14,10 @@ from starlette.routing import Route
 from priomon_core.state.identity import Address
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web import server as http_server
+from priomon_node.web.event_source import EventSource
 from priomon_node.web.responses import json_error
 from priomon_node.web.server import App, serve
-from priomon_node.web.streams import EventSource, event_stream
+from priomon_node.web.streams import event_stream
 from priomon_node.web.tls import Certificate
 from tests.support.waiting import WAIT_SECONDS
 

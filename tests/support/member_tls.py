@@ -14,9 +14,9 @@ from priomon_node.client.headers import LOCAL_TOKEN_HEADER
 from priomon_node.client.peers import PeerClient
 from priomon_node.network.keys import Keyring
 from priomon_node.network.tokens import Permission, Tokens
+from priomon_node.web.event_source import EventSource
 from priomon_node.web.responses import json_error
 from priomon_node.web.server import build_app, serve
-from priomon_node.web.streams import EventSource
 from tests.support.waiting import WAIT_SECONDS
 
 

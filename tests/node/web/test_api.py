@@ -23,8 +23,8 @@ from priomon_node.features import installed_features
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web import access, prometheus, streams
 from priomon_node.web import server as http_server
+from priomon_node.web.event_source import EventSource
 from priomon_node.web.server import App, serve
-from priomon_node.web.streams import EventSource
 from tests.support.app_client import call_app
 from tests.support.asgi_requests import ask, scope
 from tests.support.fake_agent import MACHINE, fake_app, fake_program

@@ -3,7 +3,7 @@
 import asyncio
 import json
 
-from priomon_node.web.streams import EventSource
+from priomon_node.web.event_source import EventSource
 
 
 def test_subscribers_get_all_events_in_order() -> None:
