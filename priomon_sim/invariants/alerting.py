@@ -26,6 +26,7 @@ from priomon_sim.alerts.recipients import FALSE_DEATHS, SETTLE_NS, AlertingResul
 from priomon_sim.alerts.run import AlertingRun
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
+from priomon_sim.engine.node_facts import NodeFacts
 from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
@@ -263,7 +264,7 @@ def _build_cluster(seed: int) -> Driver:
         SECOND,
         seed,
         detection=DetectionSettings(),
-        generations=[GENERATIONS_PER_NODE] * NODES,
+        facts=NodeFacts(generations=[GENERATIONS_PER_NODE] * NODES),
     )
     driver.introduce_all()
     return driver

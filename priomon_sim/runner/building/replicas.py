@@ -28,6 +28,7 @@ from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.fleet_workload import create_fleet_rows, draw_fleet_phases
 from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.lifecycle import EventDriver
+from priomon_sim.engine.node_facts import NodeFacts
 from priomon_sim.engine.queries import QueryLoad
 from priomon_sim.engine.row_starts import ReadingPlan
 from priomon_sim.engine.true_values import TrueValues
@@ -79,7 +80,7 @@ class ClusterPlan(Plan):
     averagings: list[Averaging | None]
     spikes: list[tuple[int, Spike]]  # each with one of its nodes
     workload_summary: dict[str, Any] = field(default_factory=dict)  # see `WorkloadRows`
-    legacy_nodes: frozenset[int]  # see `Driver`
+    legacy_nodes: frozenset[int]  # see `NodeFacts`
     budgets: list[int]  # by node: its data budget in bytes per month, or 0
     seed_node: int | None = None  # with `start: seed`
     history_bytes: int = 0  # the memory that grows with the duration of the run
@@ -113,6 +114,21 @@ class ClusterPlan(Plan):
             origin_key(identities[node].name, generation)
             for node, generation in self.timeline.removals
             if node != self.seed_node
+        )
+
+    def collect_node_facts(self) -> NodeFacts:
+        """Return how the nodes differ, for the `Driver`."""
+        return NodeFacts(
+            names=self.names,
+            group_of=self.fleet.group_of.tolist(),
+            metrics=[*map(self.fleet.metrics_of, range(len(self.peers)))],
+            budgets=self.budgets,
+            generations=self.timeline.generations,
+            nat_groups=self.network.nat_groups,
+            legacy_nodes=self.legacy_nodes,
+            absent=self.timeline.joins,
+            guest_keys=self.guest_keys,
+            find_strangers=self.find_strangers,
         )
 
     def create_workload(self) -> TrueValues | None:
@@ -264,19 +280,10 @@ def build_replicas(scenario: Scenario, plan: ClusterPlan) -> ReplicaSimulation:
         scenario.together,
         overhead=plan.overhead,
         detection=scenario.detection.settings(),
-        generations=plan.timeline.generations,
         reads=scenario.queries is not None,
-        nat_groups=plan.network.nat_groups,
         tcp=scenario.network.tcp,
-        legacy_nodes=plan.legacy_nodes,
-        budgets=plan.budgets,
-        names=plan.names,
-        metrics_by_node=[*map(plan.fleet.metrics_of, range(scenario.nodes))],
-        absent=plan.timeline.joins,
-        find_strangers=plan.find_strangers,
-        guest_keys=plan.guest_keys,
-        group_of=plan.fleet.group_of.tolist(),
         alarm_every=plan.alarm_every,
+        facts=plan.collect_node_facts(),
     )
     schedule_faults(driver, plan.timeline)
     if scenario.start == "known":

@@ -27,6 +27,7 @@ from priomon_node.agent import Agent
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.generations import Generations, node_identities
+from priomon_sim.engine.node_facts import NodeFacts
 from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.faults.actions import (
     Action,
@@ -565,7 +566,7 @@ def test_faults_match_the_simulator(virtual_loop: Any) -> None:
         PERIOD,
         1,
         detection=DETECTION,
-        generations=timeline.generations,
+        facts=NodeFacts(generations=timeline.generations),
     )
     schedule_faults(driver, timeline)
     driver.clock.run_to(duration)

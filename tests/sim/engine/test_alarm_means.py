@@ -17,6 +17,7 @@ from benchmarks.gossip.alarm_means import (
 from priomon_core.config import SECOND
 from priomon_core.metrics import CPU
 from priomon_results.stats.quantiles import median
+from priomon_sim.engine.node_facts import NodeFacts
 
 SEEDS = range(200, 206)
 WATCHED = replace(CPU, alarm=80.0)
@@ -62,7 +63,7 @@ def test_mean_of_a_regular_job_stays_within_the_bound(period, load):
 @pytest.mark.parametrize(("budgets", "jobs"), [([10**7, 0], 12), ([0, 10**7], 30)], ids=str)
 def test_follow_ups_leave_tokens_of_a_data_budget_to_the_alarms(budgets, jobs):
     load = repeat_job((100, 5), *[(3, 100), (3, 10), (3, 60), (3, 10)] * jobs)
-    driver = build_cluster(load, 10, seed=1, nodes=2, budgets=budgets)
+    driver = build_cluster(load, 10, seed=1, nodes=2, facts=NodeFacts(budgets=budgets))
     slot, peer = driver.slots
 
     def view_at(seconds):
