@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 from itertools import count, repeat
 from typing import Any, NamedTuple
 
 import numpy as np
 
-from priomon_results.measure.arrays import Floats, to_cells
+from priomon_results.measure.arrays import Floats, Integers, to_cells
 from priomon_results.measure.fleet import Fleet
 from priomon_results.measure.intervals import ClusterSnapshot
 from priomon_results.measure.staleness import Staleness, Views, count_known
@@ -40,12 +41,12 @@ class ProbeBatch:
     """Consecutive `probes`, at which the same generations of the same nodes are live.
 
     The rows come from generators, so they cost nothing in a sweep, which discards them.
+    The constructor reads only what a spot check has too, since a probe may serve as one.
 
     Attributes:
         times: The time (ns) of each probe.
         staleness: The measures of the `live` nodes' views of each other.
         versions: [probes, nodes, nodes]; see `ClusterSnapshot`.
-        believed_alive: [probes, live nodes]; see `ClusterSnapshot`.
     """
 
     def __init__(self, probes: Sequence[Probe], fleet: Fleet) -> None:
@@ -54,9 +55,6 @@ class ProbeBatch:
         self.probes = probes
         self.live = live = np.flatnonzero(last.live)
         self.times = np.array([each.now for each in snapshots])
-        self.believed_alive = None
-        if last.believed_alive is not None:
-            self.believed_alive = np.array([each.believed_alive for each in snapshots])[:, live]
         self._metrics = fleet.metrics
         self._seconds = (self.times / 1e9).tolist()
 
@@ -72,6 +70,12 @@ class ProbeBatch:
         views = Views(self.times, versions, newest[:, live], samples[:, live])
         priorities = fleet.priorities[fleet.group_of[live]]
         self.staleness = Staleness(views, publications, fleet.metrics, priorities)
+
+    @cached_property
+    def believed_alive(self) -> Integers | None:
+        """The counts of `ClusterSnapshot`, as [probes, live nodes]. A spot check takes none."""
+        counts = [probe.snapshot.believed_alive for probe in self.probes]
+        return None if counts[-1] is None else np.array(counts)[:, self.live]
 
     def sample_rows(self) -> Iterator[Row]:
         """Yield the rows of the table `sample`."""
