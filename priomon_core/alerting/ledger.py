@@ -3,15 +3,13 @@
     episode:INCIDENT           an `Episode`
     sent:INCIDENT<tab>CHANNEL  a `Receipt`
     moved:CHANNEL              the channel got a new address, and kept its receipts
-    SCOPEtold INCIDENT         a record, "STATE TIMES SEVERITY SINCE NODE"; also with "told:"
 
 The ledger follows the store's changes, and keeps only the open episodes parsed, so resolved
 incidents cost no time and no further memory. Episodes and receipts can arrive in either order. A
 receipt that is ahead of its episode proves that the episode has advanced, so the ledger then
 reports the receipt's phase.
 
-Records are stored data from before 0.4.0. An open one stands in for the receipts of all channels of
-its scope, so an upgrade repeats no notification and loses no resolution.
+The store may also hold an earlier format, which records.py reads as receipts.
 """
 
 from __future__ import annotations
@@ -20,8 +18,9 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from priomon_core.alerting.episodes import Episode
-from priomon_core.alerting.incidents import CLUSTER, CUT_OFF, MACHINES
+from priomon_core.alerting.incidents import CLUSTER, MACHINES
 from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
+from priomon_core.alerting.records import OpenRecords, convert_to_episode, record_age
 from priomon_core.config import SECOND
 from priomon_core.shared.entry import FOREVER, MAX_ENTRY_BYTES, MAX_LIFE_SECONDS, Entry
 from priomon_core.shared.kinds import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
@@ -31,8 +30,6 @@ EPISODE, RECEIPT, MOVED = "episode:", "sent:", "moved:"
 SKIPPED = " skipped"  # follows a channel's name in the receipts of what its filter has rejected
 UNDELIVERED = "undelivered"  # stands for a channel in the receipt that marks a failed delivery
 RESOLVED_TTL_NS = MAX_INCIDENT_DOWNTIME_SECONDS * SECOND
-OLDER_RULE_VERSION = "older"  # a record does not say which version of its rule has fired
-_SENT_STATES = ("firing", "handed-on")  # of a record
 
 
 class Stamp(NamedTuple):
@@ -59,23 +56,6 @@ def _incident_of(key: str) -> str:
     return key.removeprefix(EPISODE) if key.startswith(EPISODE) else ""
 
 
-def read_record(entry: Entry) -> tuple[str, str, Receipt | None]:
-    """Return a record's scope, incident and receipt. The incident is "" for any other entry."""
-    scope = CLUSTER if entry.key.startswith(CLUSTER) else MACHINES
-    name = entry.key.removeprefix(scope)
-    if not name.startswith(("told ", "told:")):
-        return scope, "", None
-    incident = name[len("told ") :]
-    state, _, severity, since, node = [*entry.text.split(" ", 4), "", "", "", ""][:5]
-    if state == "over":
-        return scope, incident, None
-    if incident == CUT_OFF:  # its key named no machine
-        incident = f"{CUT_OFF} {node}".rstrip()
-    if state not in _SENT_STATES:
-        severity = UNCONFIRMED
-    return scope, incident, Receipt(1, severity, int(since) if since.isdecimal() else 0)
-
-
 class Ledger:
     """The episodes and receipts in `store`, by incident key. Call `refresh` before reading."""
 
@@ -86,16 +66,14 @@ class Ledger:
         self._changed_keys = store.watch()
         self._now = 0  # of the last refresh
         self._channels: dict[str, set[str]] = {}  # the result of `watch`, by channel
-        # The open records: their incidents by key, and the reverse.
-        self._old_incidents: dict[str, str] = {}
-        self._old_keys: dict[str, set[str]] = {}
+        self._records = OpenRecords(store)
 
     def watch(self, channel: str) -> set[str]:
         """Return a set of all incidents, to which the ledger adds every one that changes.
 
         `channel` is the channel that needs it. Call `unwatch` when that channel is removed.
         """
-        incidents = {*map(_incident_of, self.store.all_keys()), *self._old_keys} - {""}
+        incidents = {*map(_incident_of, self.store.all_keys()), *self._records.keys} - {""}
         self._channels[channel] = incidents
         return incidents
 
@@ -111,7 +89,7 @@ class Ledger:
         incidents = set()
         for key in self._changed_keys:
             incident = _incident_of(key)
-            incidents.update([incident] if incident else self._read_old_record(key))
+            incidents.update([incident] if incident else self._records.refresh(key, now))
         incidents.discard("")
         self._changed_keys.clear()
         for incident in sorted(incidents):
@@ -123,30 +101,14 @@ class Ledger:
         for watcher in self._channels.values():
             watcher |= incidents
 
-    def _read_old_record(self, key: str) -> list[str]:
-        """Index an entry if it is an open record, and return its incidents before and after."""
-        if before := self._old_incidents.pop(key, ""):
-            self._old_keys[before].remove(key)
-            if not self._old_keys[before]:
-                del self._old_keys[before]
-        entry = self.store.get(key, self._now)
-        _, incident, receipt = ("", "", None) if entry is None else read_record(entry)
-        if incident and receipt is not None:
-            self._old_incidents[key] = incident
-            self._old_keys.setdefault(incident, set()).add(key)
-        return [before, incident]
-
     def _receipts(self, incident: str) -> dict[str, tuple[Receipt, Stamp]]:
-        """Return an incident's receipts, by channel or, for an old record, by scope."""
+        """Return an incident's receipts, by channel or, for a record, by scope."""
         now, receipts = self._now, {}
         for entry in self.store.find(receipt_key(incident, ""), now):
             if receipt := Receipt.from_text(entry.text):
                 receipts[entry.key.rpartition("\t")[2]] = receipt, _stamp(entry, now)
-        for key in sorted(self._old_keys.get(incident, ())):
-            if record := self.store.get(key, now):
-                scope, _, receipt = read_record(record)
-                if receipt is not None:
-                    receipts[scope] = receipt, _stamp(record, now)
+        for scope, receipt, entry in self._records.read(incident, now):
+            receipts[scope] = receipt, _stamp(entry, now)
         return receipts
 
     def episode(self, incident: str) -> Episode:
@@ -158,9 +120,7 @@ class Ledger:
             if receipt.phase <= episode.phase or stamp.counter <= counter:
                 continue
             if channel in (CLUSTER, MACHINES):
-                episode = Episode(
-                    receipt.phase, receipt.severity, receipt.since, rule_version=OLDER_RULE_VERSION
-                )
+                episode = convert_to_episode(receipt)
             # The receipt of a removed channel stays open after its episode has expired.
             elif channel in self._channels or self._now - stamp.at < RESOLVED_TTL_NS // 2:
                 episode = Episode(receipt.phase, receipt.severity, receipt.since)
@@ -247,8 +207,4 @@ def firing_age(store: IncidentStore, incident: str, now: int) -> int | None:
     if entry is not None:
         episode = Episode.from_text(entry.text)
         return entry.age * SECOND if episode is not None and episode.is_firing else None
-    for scope in (CLUSTER, MACHINES):
-        entry = store.get(f"{scope}told {incident}", now)
-        if entry is not None and read_record(entry)[2] is not None:
-            return entry.age * SECOND
-    return None
+    return record_age(store, incident, now)

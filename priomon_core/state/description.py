@@ -3,7 +3,7 @@
 The description is part of the node's identity, which is sent to each peer that does not know the
 node yet. Other nodes forward it unchanged. Each line has tab-separated fields:
 
-    v  0.2.0  2                the release, its highest wire format, and the lowest unless it is 1
+    v  0.15.0  2               the release, its highest wire format, and the lowest unless it is 1
     t  role  db                a tag
     b                          the built-in metrics
     m  queue  jobs  5  1  a90  a metric: name, unit, bound, priority, and options

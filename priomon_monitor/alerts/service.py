@@ -2,48 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Callable, Sequence
+from typing import Any
 
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.delivery.links import PageLinks
 from priomon_monitor.alerts.evaluation import wrong_clock
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_monitor.alerts.evaluation.forecasts import SeriesReader
-from priomon_monitor.alerts.evaluation.lifecycle import SavedAlerts, dump_alerts, parse_alerts
+from priomon_monitor.alerts.evaluation.lifecycle import SavedAlerts
 from priomon_monitor.alerts.own_problems import OwnProblems
 from priomon_monitor.alerts.shared_config import SharedConfig
+from priomon_monitor.alerts.state_file import ALERTS_FILE, dump_state
 from priomon_monitor.alerts.watchdog import Watchdog
 from priomon_node.agent import Agent
 from priomon_node.network.keys import Keyring
 from priomon_node.runtime.logs import Log
-from priomon_node.runtime.unicode import repair_json
 from priomon_node.settings.channels import Channel
 from priomon_node.settings.rules import CLOCK_WRONG, Rule
-from priomon_node.state.directory import SavedFile, Stored, unchanged
+from priomon_node.state.directory import SavedFile
 
 # The interval between saves while an alert is pending. After a crash the saved state is then recent
 # enough for the alert's wait time to continue instead of restarting.
 PENDING_SAVE_SECONDS = 30
-
-Backlogs = dict[str, list[str]]  # the incidents that each channel has missed, by its address's hash
-
-
-class SavedState(NamedTuple):
-    """The content of alerts.json."""
-
-    alerts: SavedAlerts
-    backlogs: Backlogs  # only in files of 0.3.0
-
-
-def _parse_state(content: Mapping[str, Any]) -> SavedState:
-    backlogs = {str(channel): list(map(str, keys)) for channel, keys in content["owed"].items()}
-    saved = repair_json(content["alerts"])  # before 0.5.0, a rule's advice could be invalid text
-    alerts = SavedAlerts(float(content["unix_seconds"]), parse_alerts(saved))
-    return SavedState(alerts, backlogs)
-
-
-ALERTS_FILE = Stored("alerts.json", _parse_state, (unchanged,))
 
 
 class Alerting:
@@ -77,16 +58,15 @@ class Alerting:
         # The first evaluation must not mistake a shared rule for a removed one.
         self.shared_config.apply()
 
-    def restore(self, saved: SavedState | None) -> None:
+    def restore(self, saved: SavedAlerts | None) -> None:
         """Restore the alerts that were saved before a restart."""
         if saved is not None:
-            self.evaluator.alerts = saved.alerts.on_agent_clock(
+            self.evaluator.alerts = saved.on_agent_clock(
                 self._agent.now_ns(), self._agent.store_time()
             )
 
     def _content(self) -> dict[str, Any]:
-        alerts = dump_alerts(self.evaluator.alerts, self._agent.now_ns())
-        return {"unix_seconds": self._agent.store_time(), "alerts": alerts, "owed": {}}
+        return dump_state(self.evaluator, self._agent)
 
     def _change_mark(self) -> object:
         """Return a value that changes whenever the state file alerts.json needs to be written."""

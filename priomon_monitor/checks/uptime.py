@@ -10,22 +10,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from datetime import date
 from typing import Any
 
+from priomon_monitor.checks.uptime_file import UPTIME_FILE
 from priomon_monitor.checks.uptime_record import Interval, Record, Summary
 from priomon_monitor.checks.uptime_renames import CheckKey as CheckKey
 from priomon_monitor.checks.uptime_renames import Records, Renames
 from priomon_monitor.checks.views import CheckView
-from priomon_node.state.directory import SavedFile, Stored, unchanged
+from priomon_node.state.directory import SavedFile
 
 # This includes the machines' own checks, and removed checks until their room is needed.
 MAX_CHECKS = 1000
 MAX_STEP_SECONDS = 30.0  # a longer time between two calls is a suspend or a change of the clock
 SAVE_SECONDS = 900  # the file is also saved within a minute after a check went up or down
 SUMMARY_SECONDS = 60  # how long the summary of a check that is up is reused
-_HOUR_SECONDS = 3600
-_EPOCH_ORDINAL = date(1970, 1, 1).toordinal()
 
 
 def availability_of(row: CheckView) -> float | None:
@@ -36,38 +34,6 @@ def availability_of(row: CheckView) -> float | None:
         # A machine's own check is down after each failed run, which has been counted already.
         return 1.0 if row["node"] is not None else 1 - row["failure_rate"]
     return 0.0 if row["state"] == "down" else None
-
-
-def parse_records(content: Mapping[str, Any]) -> Records:
-    """Parse the content of uptime.json, or the result of `UptimeLog.export`."""
-    records = Records()
-    for node, name, *lists in content["checks"]:
-        records[str(node), str(name)] = Record.from_json(*lists)
-    if content.get("followed_renames") is not None:
-        records.followed = [*map(str, content["followed_renames"])]
-    return records
-
-
-def _convert_hourly_counters(content: dict[str, Any]) -> dict[str, Any]:
-    """Convert version 1, which has a counter for each hour and for each local calendar day.
-
-    An hour becomes an interval that begins with the hour, and a day keeps its date.
-    """
-    checks = []
-    for node, name, hours, days in content["checks"]:
-        intervals = []
-        for hour, up, down in sorted(hours):
-            if seconds := min(up + down, _HOUR_SECONDS):
-                start = hour * _HOUR_SECONDS
-                intervals.append([start, start + seconds, up / (up + down)])
-        counters = [[day - _EPOCH_ORDINAL, up, down] for day, up, down in days]
-        checks.append([node, name, intervals, counters])
-    return {"checks": checks}
-
-
-UPTIME_FILE = Stored(
-    "uptime.json", parse_records, (unchanged, _convert_hourly_counters), durable=True
-)
 
 
 class UptimeLog:

@@ -24,7 +24,11 @@ class Records(dict[CheckKey, Record]):
     """The uptime of all checks, as one agent has it."""
 
     followed: Sequence[str] | None = None
-    """The keys of the renamings that it reflects. Releases before 0.13.0 do not record them."""
+    """The keys of the renamings that it reflects, or None until `list_followed` has been asked."""
+
+    def list_followed(self, renames: Sequence[Rename]) -> Iterable[str]:
+        """Return the keys of those renamings that it reflected from the start."""
+        return ()
 
 
 class Renames(NamedTuple):
@@ -37,7 +41,7 @@ class Renames(NamedTuple):
         """Follow the renamings that `records` do not reflect yet. Return whether there were any."""
         renames = [each for each in self.recorded if each.old.partition(":")[0] in KINDS]
         if records.followed is None:
-            records.followed = list(_guess_followed(renames))
+            records.followed = list(records.list_followed(renames))
         followed = set(records.followed)
         pending = [each for each in renames if each.key not in followed]
         names = self._find_names(records) if pending else {}
@@ -61,14 +65,3 @@ class Renames(NamedTuple):
         known = {*self.current_names, *(name for _, name in records)}
         known |= {name + REMOVED_SUFFIX for name in known}
         return {subject_key(kind, name): name for kind in KINDS for name in known}
-
-
-def _guess_followed(renames: Sequence[Rename]) -> Iterable[str]:
-    """Yield the renamings that an earlier release has followed, and that must not be repeated.
-
-    Repeating one does harm only if its old name has since received the past of another check.
-    """
-    for index, rename in enumerate(renames):
-        is_refilled = any(later.new == rename.old for later in renames[index + 1 :])
-        if is_refilled and not rename.new.endswith(REMOVED_SUFFIX):
-            yield rename.key

@@ -8,8 +8,8 @@ from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_monitor.checks.instruments import local_check_instrument
 from priomon_monitor.checks.recording import CheckRecorder
 from priomon_monitor.checks.service import CheckService
-from priomon_monitor.checks.uptime import UPTIME_FILE
 from priomon_monitor.checks.uptime_backfill import UptimeBackfill
+from priomon_monitor.checks.uptime_file import UPTIME_FILE
 from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.run import Program
 from priomon_node.settings.agent import AgentSettings

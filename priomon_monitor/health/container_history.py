@@ -6,8 +6,8 @@ There is one file per day (UTC). It has a header, and one line of JSON for every
     [UNIX_TIME, {NAME: [RUNNING, MEAN_CPU, MAX_CPU, MEAN_MEMORY, MAX_MEMORY], ...}]
 
 RUNNING is the percentage of the checks in which the container ran. The files are only appended to
-or deleted, so a power cut or a full disk can damage one line at most, which is then skipped. Files
-of release 0.4.0 have no header. A file of a later version is neither read nor appended to.
+or deleted, so a power cut or a full disk can damage one line at most, which is then skipped. The
+header may be empty. A file of a later version is neither read nor appended to.
 """
 
 from __future__ import annotations
@@ -172,6 +172,6 @@ class ContainerHistory:
 
 def _require_known_version(header: bytes) -> None:
     """Raise `OSError` if a file's first line says that a later release wrote it."""
-    with suppress(*DECODE_ERRORS):  # the line is damaged, or empty as in release 0.4.0
+    with suppress(*DECODE_ERRORS):  # the line is damaged or empty
         if (version := json.loads(header)["version"]) > FORMAT_VERSION:
             raise OSError(errno.EINVAL, f"a later release wrote it in format version {version}")

@@ -18,7 +18,8 @@ from priomon_monitor.health.inspection import systemd
 from priomon_monitor.health.inspection.host import Host
 from priomon_monitor.health.inspection.inspector import Inspector
 from priomon_monitor.health.inspection.items import Item, Reading, make_item, unreadable
-from priomon_monitor.health.inspection.runner import SOURCES, parse_readings, upgrade_readings
+from priomon_monitor.health.inspection.readings_file import parse_readings, upgrade_readings
+from priomon_monitor.health.inspection.runner import SOURCES
 from priomon_monitor.health.inspection.snapshot import INTERVAL_SECONDS, Snapshot
 from priomon_monitor.health.required import RequiredItems
 from priomon_monitor.health.tracker import Memory, Tracker

@@ -253,6 +253,15 @@ class HistoryEvent(NamedTuple):
     kind: str
     text: str
 
+    @property
+    def text_without_node(self) -> str:
+        """The text without the node's name, which events from before 0.3.0 have in every alert."""
+        # These phrases are part of that stored format, so do not update their wording.
+        name, text = self.node, self.text
+        if text.removeprefix("over: ").startswith(f"{name} "):
+            return text.replace(f"{name} ", "", 1)
+        return text.replace(f" of {name}", "", 1).replace(f", as {name} finds", "", 1)
+
 
 class Span(NamedTuple):
     """The history of all nodes, as blocks and events, for the period that begins at `start`."""

@@ -20,7 +20,7 @@ A second row follows if the incident had a cause, or was silenced throughout.
     text   maintenance|unplanned CAUSE
 
 Pairing the events "fired" and "resolved" instead would have to parse their text, and each agent has
-its own times for them. Incidents from before 0.4.0 have no episode, and so no duration.
+its own times for them.
 """
 
 from __future__ import annotations

@@ -204,7 +204,7 @@ def _group(events: Iterable[HistoryEvent]) -> list[dict[str, Any]]:
             subject = {"kind": kind, "name": name}
             entries.append(_entry(event, event.text) | {"nodes": [], "subject": subject})
             continue
-        text = _text_without_node_name(event)
+        text = event.text_without_node
         plural = text if text in RESTART_TEXTS.values() else PLURAL_TEXTS.get(event.kind, text)
         entry = newest_by_text.get(plural)
         if (
@@ -221,15 +221,3 @@ def _group(events: Iterable[HistoryEvent]) -> list[dict[str, Any]]:
             entries.append(entry)
         listed_at[event.node] = entry["unix_seconds"]
     return entries
-
-
-def _text_without_node_name(event: HistoryEvent) -> str:
-    """Return an event's text without the machine's name, which the timeline shows separately.
-
-    Events from before 0.3.0 have it in every alert. The phrases below are part of that stored
-    format, so do not update them to the current wording.
-    """
-    name, text = event.node, event.text
-    if text.removeprefix("over: ").startswith(f"{name} "):
-        return text.replace(f"{name} ", "", 1)
-    return text.replace(f" of {name}", "", 1).replace(f", as {name} finds", "", 1)

@@ -37,7 +37,7 @@ from priomon_node.cli.up import (
     start_agent,
 )
 from priomon_node.network.errors import LIKELY_CAUSES, error_name
-from priomon_node.network.invitations import FILE as INVITATIONS
+from priomon_node.network.invitations_file import FILE as INVITATIONS
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.udp import MAX_DATAGRAM_BYTES, bind_towards, to_sockaddr
 from priomon_node.platform.processes import hide_from_process_list

@@ -61,7 +61,7 @@ from priomon_node.cli.services import (
 )
 from priomon_node.cli.systemd import command_line
 from priomon_node.network.errors import REJOIN_ADVICE
-from priomon_node.network.invitations import FILE as INVITATIONS
+from priomon_node.network.invitations_file import FILE as INVITATIONS
 from priomon_node.network.keys import Key, write_key
 from priomon_node.platform import IS_WINDOWS
 from priomon_node.platform.files import sudo_user_home

@@ -16,12 +16,12 @@ from priomon_core.errors import SettingError
 from priomon_core.shared.entry import Entry
 from priomon_node.agent import Agent
 from priomon_node.cluster.data_keys import DATA_KEYS_FILE, DataKeys
+from priomon_node.cluster.notes_file import NOTES
 from priomon_node.features import installed_features, load
 from priomon_node.network.keys import Keyring
 from priomon_node.runtime.logs import Log
 from priomon_node.state.directory import (
     MEMBERS,
-    NOTES,
     PEERS,
     STORES,
     StateDirectory,

@@ -13,7 +13,8 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from priomon_core.state.identity import Address
-from priomon_node.network.invitations import FILE, FindObstacle, Invitations
+from priomon_node.network.invitations import FindObstacle, Invitations
+from priomon_node.network.invitations_file import FILE
 from priomon_node.state.directory import StateDirectory
 
 MAX_WAITING_REQUESTS = 256

@@ -19,7 +19,6 @@ from __future__ import annotations
 import hmac
 import time
 from collections.abc import Callable, Iterable
-from dataclasses import asdict, dataclass, field
 from os import urandom
 from shlex import quote
 from typing import Any
@@ -27,16 +26,20 @@ from typing import Any
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import nat_group_of
+from priomon_node.network.invitations_file import (
+    FILE,
+    Invitation,
+    add_missing_keys,
+    dump_invitations,
+)
 from priomon_node.network.keys import Keyring
 from priomon_node.network.peers import AgentView, find_local_address, live_peers
 from priomon_node.settings.values import GOSSIP_PORT, is_loopback
-from priomon_node.state.directory import SavedFile, Stored
+from priomon_node.state.directory import SavedFile
 
 MAX_INVITATIONS = 32  # older ones are forgotten
 MAX_USES = 1000
 MAX_LIFETIME_SECONDS = 30 * 86_400
-# A machine may repeat its join request for this long, in case the response was lost.
-RETRY_WINDOW_SECONDS = 60
 # A response must fit into one datagram.
 MAX_KEYS = 12
 MAX_SEEDS = 8
@@ -47,62 +50,7 @@ class InvitationError(PriomonError):
     """An invitation could not be created. The message says what to do."""
 
 
-@dataclass(slots=True)
-class Invitation:
-    """An invitation that lets up to `uses` machines join until the Unix time `ends`.
-
-    `secret` is in hexadecimal. `joined` maps the public key of each machine that has joined to its
-    join time and address. `keys` has the names of the cluster keys that it hands out.
-    """
-
-    secret: str
-    uses: int
-    ends: float
-    joined: dict[str, tuple[float, str]] = field(default_factory=dict)
-    keys: list[str] | None = None  # None in the files of releases before 0.4.0
-    marker: str = ""
-
-    @property
-    def download_token(self) -> str:
-        """The part of the wheel's URL that proves the invitation. It does not reveal the secret."""
-        return hmac.digest(bytes.fromhex(self.secret), b"download", "sha256")[:8].hex()
-
-    def refusal_reason(self, public_key: str, now: float) -> str | None:
-        """Return why the machine with this public key may not join, or None if it may."""
-        if now >= self.ends:
-            return "it has expired or was revoked"
-        if public_key in self.joined:
-            joined_at, _ = self.joined[public_key]
-            is_exhausted = now - joined_at > RETRY_WINDOW_SECONDS
-        else:
-            is_exhausted = len(self.joined) >= self.uses
-        return "it has reached its limit of machines" if is_exhausted else None
-
-
 FindObstacle = Callable[[Invitation], str | None]
-
-
-def _parse_invitations(content: Any) -> list[Invitation]:
-    keys, markers = content.get("keys", {}), content.get("markers", {})
-    return [
-        Invitation(**fields, keys=keys.get(str(index)), marker=markers.get(str(index), ""))
-        for index, fields in enumerate(content["invitations"])
-    ]
-
-
-def _dump_invitations(invitations: Iterable[Invitation]) -> dict[str, Any]:
-    rows = list(map(asdict, invitations))
-    keys = {str(index): row.pop("keys") for index, row in enumerate(rows)}
-    markers = {str(index): row.pop("marker") for index, row in enumerate(rows)}
-    return {"invitations": rows, "keys": keys, "markers": markers}
-
-
-FILE = Stored(
-    "invitations.json",
-    _parse_invitations,
-    (lambda invitations: {"invitations": invitations},),
-    durable=True,
-)
 
 
 class Invitations:
@@ -129,14 +77,12 @@ class Invitations:
         self._clock = clock
         self._is_behind = is_behind
         self._restored = {invitation.secret for invitation in self._invitations}
-        for invitation in self._invitations:
-            if invitation.keys is None:
-                invitation.keys = self._key_names()
+        add_missing_keys(self._invitations, self._key_names)
 
     @property
     def saved_file(self) -> SavedFile:
         """The state file that keeps invitations across restarts. It contains their secrets."""
-        return SavedFile(FILE, lambda: _dump_invitations(self._apply_marker()))
+        return SavedFile(FILE, lambda: dump_invitations(self._apply_marker()))
 
     def invite(self, seconds: float, uses: int) -> dict[str, Any]:
         """Create an invitation and return {line, download_token, uses, seconds}.

@@ -30,7 +30,7 @@ def assign_replays(
 ) -> tuple[Trace, list[int]]:
     """Return the trace with the replayed machines first, and the number of each node's replay.
 
-    Numbered nodes take their turn by number, or `by_index`, as in runs stored up to 0.13.0.
+    Numbered nodes take their turn by number, or else `by_index`.
     """
     turns = [*range(len(names))]
     if sorted(names) == numbered_names(len(names)):

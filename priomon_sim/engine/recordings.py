@@ -6,12 +6,10 @@ import sys
 from collections.abc import Hashable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import PriomonError
-from priomon_sim.inputs.copies import hash_file
-from priomon_sim.inputs.folders import list_data_files
+from priomon_sim.inputs.copies import hash_file, limit_recording
 from priomon_sim.inputs.trace import Trace, read_trace
 from priomon_sim.inputs.trace_columns import Columns
 from priomon_sim.scenario.model import Scenario
@@ -19,9 +17,6 @@ from priomon_sim.scenario.workload import AS_RECORDED
 from priomon_sim.scenario.workload import Trace as TraceSettings
 
 CACHED_TRACES = 8
-# With `whole_file: false`, releases up to 0.13.0 read only these lines of a larger recording.
-LARGE_FILE_BYTES, LARGE_FILE_MAX_LINES = 50_000_000, 100_000
-GZIP_RATIO = 5  # which they assumed
 # The peak memory for a recording: for each row of its longest machine, and for each machine.
 ROW_BYTES, MACHINE_BYTES = 35, 2000
 
@@ -37,16 +32,17 @@ def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:
         name: Columns(each.columns or (), each.scale or scale, each.counter)
         for name, each in given.items()
     }
-    is_cut = scenario.is_earlier_copy and not workload.whole_file and _is_large(path)
+    is_cut = scenario.conventions.cuts_recordings and not workload.whole_file
+    max_lines, cut_note = limit_recording(path) if is_cut else (None, "")
     options: dict[str, Any] = {
         "time": "time_s" if columns is None else columns.time,
         "node": None if columns is None else columns.node,
         "gaps": workload.gaps,
-        "max_lines": LARGE_FILE_MAX_LINES if is_cut else None,
+        "max_lines": max_lines,
         "needs_times": workload.every in (None, AS_RECORDED),
         "separator": workload.separator,
         "join_files": workload.join_files,
-        "may_guess": scenario.is_earlier_copy,
+        "may_guess": scenario.conventions.guesses_in_recordings,
     }
     units = {metric.name: metric.unit for metric in scenario.enabled_metrics()}
     wanted = {metric: sources.get(metric) for metric in units}
@@ -55,11 +51,7 @@ def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:
     _parsed[key] = trace
     for oldest in [*_parsed][:-CACHED_TRACES]:
         _parsed.pop(oldest, None)
-    if not is_cut:
-        return trace
-    part = "lines of each file" if path.is_dir() else f"{LARGE_FILE_MAX_LINES:,} lines"
-    note = f"as in the stored run, only the first {part} were read"
-    return replace(trace, notes=[*trace.notes, note])
+    return replace(trace, notes=[*trace.notes, cut_note]) if cut_note else trace
 
 
 def load_traces(scenario: Scenario) -> list[Trace]:
@@ -92,9 +84,3 @@ def estimate_recording_memory(scenario: Scenario) -> int:
     """Estimate the bytes that reading and aligning a scenario's recordings take at their peak."""
     lengths = [len(rows) for trace in load_traces(scenario) for rows in trace.series]
     return ROW_BYTES * max(lengths, default=0) + MACHINE_BYTES * len(lengths)
-
-
-def _is_large(path: Path) -> bool:
-    files = list_data_files(path) if path.is_dir() else [path]
-    sizes = (file.stat().st_size * (GZIP_RATIO if file.suffix == ".gz" else 1) for file in files)
-    return sum(sizes) > LARGE_FILE_BYTES

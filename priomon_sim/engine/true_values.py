@@ -86,7 +86,7 @@ class TrueValues:
             self.spikes_of(node).add(spike)
 
     def keep_rows_on_grid(self) -> None:
-        """Let the rows begin on their grid, as in the runs of releases before 0.12.0."""
+        """Let the rows begin on their grid, as if there were no `readings`."""
         self.row_starts.clear()
 
     def spikes_of(self, node: int) -> Spikes:

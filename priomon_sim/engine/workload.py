@@ -94,7 +94,7 @@ def create_rows(
     elif named:
         trace, replays = assign_group_replays(trace, names, named)
     else:
-        trace, replays = assign_replays(trace, names, scenario.is_earlier_copy)
+        trace, replays = assign_replays(trace, names, scenario.conventions.replays_by_index)
     trace = close_pauses(trace, nodes)
     if workload.align == "time":
         trace = align_machines(trace, nodes)

@@ -1,19 +1,31 @@
-"""The copies of input files in a results folder: their names, and the encodings that they have."""
+"""The copies of input files in a results folder: their names, and how they are read.
+
+Releases up to 0.13.0 accepted more than today's, and read some files differently. A copy is
+therefore exempt from today's limits, and is read as in the run that stored it.
+"""
 
 from __future__ import annotations
 
 import re
 from codecs import getincrementaldecoder
+from collections.abc import Mapping
 from functools import lru_cache, partial
 from hashlib import blake2b, file_digest
 from json import detect_encoding
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from priomon_core.errors import SettingError
 from priomon_sim.inputs.folders import list_data_files
+from priomon_sim.network.topology import EDGE_ROWS
+
+if TYPE_CHECKING:
+    import networkx as nx
 
 INPUTS_FOLDER = "inputs"
 LARGE_FILE_BYTES = 10_000_000  # the hash of a larger file is kept until the file changes
+CUT_FILE_BYTES, CUT_FILE_LINES = 50_000_000, 100_000
+GZIP_RATIO = 5  # as those releases assumed
 
 
 def hash_file(path: Path, digest_size: int = 6) -> str:
@@ -59,6 +71,29 @@ def choose_decoding(path: Path, start: bytes) -> tuple[str, str]:
         if encoding.startswith("utf-8"):
             return "cp1252", "replace"
     return encoding, "replace"
+
+
+def limit_recording(path: Path) -> tuple[int | None, str]:
+    """Return how many lines runs up to 0.13.0 read without `whole_file`, and a note if not all."""
+    files = list_data_files(path) if path.is_dir() else [path]
+    sizes = (file.stat().st_size * (GZIP_RATIO if file.suffix == ".gz" else 1) for file in files)
+    if sum(sizes) <= CUT_FILE_BYTES:
+        return None, ""
+    part = "lines of each file" if path.is_dir() else f"{CUT_FILE_LINES:,} lines"
+    return CUT_FILE_LINES, f"as in the stored run, only the first {part} were read"
+
+
+def convert_graph(graph: nx.Graph, attributes: Mapping[str, str]) -> dict[str, str]:
+    """Keep the values of edges that runs up to 0.13.0 used, and return the attributes they read.
+
+    The first of parallel edges counted, and the last of an edge list's rows. No attribute with a
+    similar name stood in for a missing one.
+    """
+    edges = [(a, b, data) for a, b, data in graph.edges(data=True) if a != b]
+    first = {(a, b): data for a, b, data in reversed(edges)}
+    graph.graph[EDGE_ROWS] = [(*pair, data) for pair, data in first.items()]
+    present = {str(name) for _, _, data in edges for name in data}
+    return {key: text for key, text in attributes.items() if text != key or text in present}
 
 
 def is_stored_input(path: Path) -> bool:

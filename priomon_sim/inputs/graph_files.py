@@ -89,7 +89,7 @@ def _parse_graphml(path: Path, content: bytes) -> nx.Graph:
         raise TopologyError(f"{path}: not GraphML; expected node and edge elements") from error
     for number, edge in enumerate(root.iterfind(".//{*}edge"), 1):
         has_ends = edge.get("source", "").strip() and edge.get("target", "").strip()
-        if not (has_ends or is_stored_input(path)):  # up to 0.13.0, such an end became a machine
+        if not (has_ends or is_stored_input(path)):
             raise TopologyError(f"{path}: edge {number} has an empty end; {NAME_BOTH_ENDS}")
     return graph
 

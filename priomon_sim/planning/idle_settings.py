@@ -33,6 +33,7 @@ Finding = Idle | str  # a string is a note that never refuses a scenario
 def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> list[Finding]:
     """Return notes on the settings that have no effect, or less than they seem to."""
     return [
+        *scenario.file_notes,
         *network.notes,
         *note_metered_gateways(scenario, network.names),
         *_note_replaced_conditions(scenario, network),
@@ -49,8 +50,8 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
 def _note_stopped_routers(scenario: Scenario, network: NetworkPlan) -> Iterator[str]:
     kinds = {"crash", "leave", "churn", "join", "partition"}
     stops = any(fault.kind in kinds and fault.nodes for fault in scenario.faults)
-    if scenario.is_earlier_copy and stops and network.routers:
-        yield "a node that is down or cut off forwards nothing, unlike when this file was stored"
+    if stops and network.routers:
+        yield from scenario.conventions.notes_on_stopped_routers
 
 
 def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Iterator[Finding]:

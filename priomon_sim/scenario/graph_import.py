@@ -14,6 +14,7 @@ import numpy as np
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import numbered_names
 from priomon_sim.inputs.cells import split_unit
+from priomon_sim.inputs.copies import convert_graph
 from priomon_sim.network.topology import EDGE_ROWS, Edge, Graph, Positions, TopologyError
 from priomon_sim.scenario.units import DURATION, RATE, SHARE
 from priomon_sim.scenario.vertex_attributes import VertexAttributes, excuse_default, read_line_rates
@@ -65,8 +66,8 @@ def import_graph(
 
     `attributes` maps latency, loss and bandwidth to an edge attribute with an optional unit, such
     as "delay ms". If it is None, attributes and directions are ignored. `bandwidths` is the setting
-    `vertex_attributes`. Without `is_strict`, doubtful values are read as up to 0.13.0, which stored
-    scenarios rely on: the first of parallel edges counts, and the last of an edge list's rows.
+    `vertex_attributes`. Without `is_strict`, the graph goes through `convert_graph`, and its
+    numbers need no unit.
     """
     vertices = list(source)
     if {str(vertex) for vertex in vertices} == {str(number) for number in range(nodes)}:
@@ -91,25 +92,24 @@ def import_graph(
     if attributes is None:
         return replace(graph, names=names, notes=notes)
 
+    if not is_strict:
+        attributes = convert_graph(source, attributes)
     present = {str(name) for _, _, data in edges for name in data} - {"id", "key"}
     columns = {key: _split_unit(text, present) for key, text in attributes.items()}
-    if is_strict:
-        columns = {key: _find_with_unit(*column, present) for key, column in columns.items()}
+    columns = {key: _find_with_unit(*column, present) for key, column in columns.items()}
     used = {name for name, _ in columns.values()}
     if missing := used - present - {*QUANTITIES}:
         raise TopologyError(
             f"{where}: no edge has the attribute {min(missing)!r}, "
             "which is listed in topology.edge_attributes"
         )
-    if is_strict and attributes is DEFAULT_ATTRIBUTES:
+    if attributes is DEFAULT_ATTRIBUTES:
         _refuse_similar_names(present, columns, where)
     if unused := sorted(present - used):
         notes.append(f"edge attributes are not used: {', '.join(unused)} (see edge_attributes)")
     conditions: dict[Edge, dict[str, float]] = {(a, b): {} for a, b, _ in edges}
-    if is_strict and EDGE_ROWS in source.graph:  # only the rows say which end is the source
+    if EDGE_ROWS in source.graph:  # only the rows say which end is the source
         edges = [(numbers[a], numbers[b], data) for a, b, data in source.graph[EDGE_ROWS] if a != b]
-    elif not is_strict:
-        edges = [(*pair, data) for pair, data in {(a, b): d for a, b, d in edges[::-1]}.items()]
     for a, b, data in edges:
         place = f"{where}: edge from {names[a]} to {names[b]}"
         defaults = source.graph.get("edge_default", {})

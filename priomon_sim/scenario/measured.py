@@ -22,7 +22,7 @@ VERSION = 1
 
 
 class _Header(BaseModel, defer_build=True):
-    version: int = 1  # release 0.6.0 wrote none
+    version: int = 1
 
 
 class MeasuredCluster(BaseModel, allow_inf_nan=False, defer_build=True):

@@ -61,6 +61,7 @@ from priomon_sim.scenario.gossip import (
 from priomon_sim.scenario.groups import Groups, count_members, deal_members
 from priomon_sim.scenario.network import Network
 from priomon_sim.scenario.plots import Plot, PlotName
+from priomon_sim.scenario.stored_copies import CONVENTIONS, Conventions
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.topology import Complete, ImportedTopology, Topology
 from priomon_sim.scenario.units import DURATION, PositiveDuration
@@ -299,7 +300,7 @@ class Scenario(Settings):
     @model_validator(mode="after")
     def _accept_stored_graph(self) -> Scenario:
         if isinstance(self.topology, ImportedTopology):
-            self.topology._is_strict = not self.is_earlier_copy
+            self.topology._is_strict = self.conventions.has_strict_graphs
         return self
 
     def _set_origin(self, source: Source, folder: Path) -> None:
@@ -313,9 +314,14 @@ class Scenario(Settings):
         return FORMAT_KEY in self.model_fields_set
 
     @property
-    def is_earlier_copy(self) -> bool:
-        """Whether a release up to 0.13.0 stored this scenario, or the one that it is a copy of."""
-        return self.stored_format == EARLIER_FORMAT
+    def conventions(self) -> Conventions:
+        """What the format of a stored scenario implies, beyond its settings."""
+        return CONVENTIONS[self.stored_format]
+
+    @property
+    def file_notes(self) -> Sequence[str]:
+        """The notes on how the scenario's file was understood."""
+        return self._origin.source.notes
 
     @property
     def level(self) -> Level:
@@ -446,7 +452,9 @@ class Scenario(Settings):
         if self._origin.fields | fixed == vars(self):
             source = self._origin.source  # its copy is not `written`, as it has passed its checks
             data = deepcopy(source.data) | fixed
-            return Source(data, dict(source.keys), dict(source.values), None, source.is_accepted)
+            return Source(
+                data, dict(source.keys), dict(source.values), None, source.is_accepted, source.notes
+            )
         # `model_copy` has changed some fields, so the original source is out of date.
         return Source(self.dump(), {}, {(): Location("settings")})
 

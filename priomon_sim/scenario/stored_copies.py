@@ -7,11 +7,16 @@ from __future__ import annotations
 
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
+import yaml
+
+from priomon_core.helpers.text_files import decode_text
+from priomon_core.helpers.yaml_text import Dumper
 from priomon_results.store import Store
 from priomon_results.stored_settings import (
     EARLIER_FORMAT,
+    FORMAT,
     FORMAT_KEY,
     convert_as_written,
     convert_spelled_out,
@@ -25,6 +30,45 @@ from priomon_sim.scenario.yaml_source import Source, read_yaml
 SPELLED_OUT = {"enabled", "unit", "bound", "priority", "scale", "floor", "silence", "alarm"}
 SWEEP_SUFFIXES = ("-sweep", "-sim-sweep", "-lab-sweep")
 SWEEP_DATABASES = ("-sweep.db", "-lab-sweep.db", ".db")
+TAKEN_FOR_COPY = (
+    "{} looks like the copy of a sweep from PrioMon 0.13.0 or earlier, so it runs with the "
+    "defaults of that time; if you wrote it yourself, rename it"
+)
+MAY_BE_COPY = (
+    "{} runs with today's defaults; if it is the copy of a sweep from PrioMon 0.13.0 or earlier, "
+    "put it beside its database to repeat that sweep, and otherwise rename it"
+)
+
+
+class Conventions(NamedTuple):
+    """The ways of running a scenario that its format implies, and that no setting can express."""
+
+    has_strict_graphs: bool = True  # see `import_graph`
+    cuts_recordings: bool = False  # see `limit_recording`
+    guesses_in_recordings: bool = False  # see `read_trace`
+    replays_by_index: bool = False  # see `assign_replays`
+    has_defaults_by_point: bool = True  # for the axes to which a sweep's point gives no value
+    # These say what cannot be repeated.
+    notes_on_stopped_routers: tuple[str, ...] = ()
+    notes_on_unfiltered_baseline: tuple[str, ...] = ()
+
+
+CONVENTIONS = {
+    FORMAT: Conventions(),
+    EARLIER_FORMAT: Conventions(
+        has_strict_graphs=False,
+        cuts_recordings=True,
+        guesses_in_recordings=True,
+        replays_by_index=True,
+        has_defaults_by_point=False,
+        notes_on_stopped_routers=(
+            "a node that is down or cut off forwards nothing, unlike when this file was stored",
+        ),
+        notes_on_unfiltered_baseline=(
+            "the baseline now drops each point's filters, so the saving may change",
+        ),
+    ),
+}
 
 
 def read_scenario(path: Path) -> Source:
@@ -34,17 +78,18 @@ def read_scenario(path: Path) -> Source:
     """
     source = read_yaml(path)
     if FORMAT_KEY not in source.data:
-        _convert_earlier_copy(source.data, path)
+        _convert_earlier_copy(source, path)
     source.mark_as_written(is_accepted=FORMAT_KEY in source.data)
     return source
 
 
-def _convert_earlier_copy(settings: dict[str, Any], path: Path) -> None:
+def _convert_earlier_copy(source: Source, path: Path) -> None:
+    settings = source.data
     # If an edit has made the copy invalid, validation says where.
     with suppress(AttributeError, LookupError, TypeError, ValueError):
         if _is_spelled_out(settings):
             convert_spelled_out(settings)
-        elif _is_generated(settings, path) or _is_earlier_sweep(path, settings.get("name")):
+        elif _is_generated(settings, path) or _is_earlier_sweep(source, path):
             expand_bare_words(settings)
             convert_as_written(settings)
             _convert_ranges(settings.get("sweep", {}), settings)
@@ -65,17 +110,26 @@ def _is_generated(settings: dict[str, Any], path: Path) -> bool:
     return is_measured or (is_described_so and settings.get("start") == "known")
 
 
-def _is_earlier_sweep(path: Path, name: object) -> bool:
-    """Return whether a file is the copy beside the database of an earlier release's sweep."""
+def _is_earlier_sweep(source: Source, path: Path) -> bool:
+    """Return whether a file is the copy of an earlier release's sweep, and note any doubt."""
+    name = source.data.get("name")
     if path.stem not in (f"{name}{suffix}" for suffix in SWEEP_SUFFIXES):
         return False
+    candidates = (path.with_name(f"{name}{suffix}") for suffix in SWEEP_DATABASES)
     is_earlier = f"json_extract(parameters, '$.{FORMAT_KEY}') = {EARLIER_FORMAT}"
-    for suffix in SWEEP_DATABASES:
-        if (database := path.with_name(f"{name}{suffix}")).is_file():
-            with Store(database, readonly=True) as store:
-                if store.select("sweep", is_earlier):
-                    return True
-    return False
+    has_sweeps = False
+    for database in filter(Path.is_file, candidates):
+        with Store(database, readonly=True) as store:
+            if store.select("sweep", is_earlier):
+                return True
+            has_sweeps = has_sweeps or bool(store.select("sweep", "1"))
+    if has_sweeps:
+        return False
+    # Without the database, only the layout tells a copy from a user's file.
+    dumped = yaml.dump(source.data, Dumper=Dumper, sort_keys=False, allow_unicode=True)
+    is_copy = decode_text(path.read_bytes()).split() == dumped.split()
+    source.notes = ((TAKEN_FOR_COPY if is_copy else MAY_BE_COPY).format(path.name),)
+    return is_copy
 
 
 def _convert_ranges(space: dict[str, Any], settings: dict[str, Any]) -> None:

@@ -8,8 +8,8 @@ from contextlib import ExitStack
 import pytest
 import yaml
 
+from priomon_monitor.health.inspection.readings_file import READINGS
 from priomon_monitor.health.inspection.root_service import READINGS_PATH
-from priomon_monitor.health.inspection.runner import READINGS
 from priomon_node.cli.saved_options import load_options
 from priomon_node.settings.default_paths import AgentPaths
 from tests.released.alerting import CHANNEL_HOST, OPEN_INCIDENTS, reported

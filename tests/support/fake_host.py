@@ -4,7 +4,8 @@ from pathlib import Path
 
 from priomon_monitor.health.inspection.host import Host, NotFoundError
 from priomon_monitor.health.inspection.items import Activity, Item, State
-from priomon_monitor.health.inspection.runner import READINGS, inspect_host
+from priomon_monitor.health.inspection.readings_file import READINGS
+from priomon_monitor.health.inspection.runner import inspect_host
 
 BOOTED = 1_800_000_000.0
 

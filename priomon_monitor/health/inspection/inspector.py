@@ -7,9 +7,9 @@ from collections.abc import Collection, Mapping
 from priomon_monitor.health.inspection import containers, systemd, zfs
 from priomon_monitor.health.inspection.host import Host, ReadError
 from priomon_monitor.health.inspection.items import Reading, Report, State, make_item, unreadable
+from priomon_monitor.health.inspection.readings_file import SEEN
 from priomon_monitor.health.inspection.runner import (
     KINDS,
-    SEEN,
     SERVICE_KINDS,
     SOURCES,
     combine_reports,

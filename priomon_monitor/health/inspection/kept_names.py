@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from priomon_monitor.health.inspection.items import Item, Report, State
-from priomon_monitor.health.inspection.presence import MISSING_CAUSE, PROBLEM_STATES, Sighting
+from priomon_monitor.health.inspection.presence import MISSING_CAUSE, PROBLEM_STATES
 
 KEPT_SECONDS = 3600.0  # after a recovery, which is longer than an acceptance outlasts it
 
@@ -23,19 +23,12 @@ class KeptName(NamedTuple):
     ok_since: float | None = None  # Unix seconds
 
 
-def keep_names(
-    report: Report, seen: Mapping[str, Any], names: Mapping[str, Any], now: float
-) -> Report:
+def keep_names(report: Report, names: Mapping[str, Any], now: float) -> Report:
     """Return `report` with the names that its items keep.
 
-    `seen` and `names` are the fields of those names in the previous result.
+    `names` is the field of that name in the previous result.
     """
     before = {identity: KeptName(*fields) for identity, fields in names.items()}
-    for identity, fields in seen.items():  # releases before 0.13.0 saved no `names`
-        last = Sighting(*fields)
-        if last.state in PROBLEM_STATES and last.missing_since is None:
-            before.setdefault(identity, KeptName(last.name))
-
     kept = {} if report.is_complete else dict(before)
     for item in report.items:
         if item.identity in before:

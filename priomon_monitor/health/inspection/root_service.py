@@ -13,7 +13,7 @@ from typing import NoReturn
 from priomon_monitor.health.inspection.host import Host
 from priomon_monitor.health.inspection.inspector import Inspector
 from priomon_monitor.health.inspection.items import Reading
-from priomon_monitor.health.inspection.runner import READINGS
+from priomon_monitor.health.inspection.readings_file import READINGS
 from priomon_monitor.health.inspection.snapshot import INTERVAL_SECONDS, write_snapshot
 from priomon_node.platform.sd_notify import notify_systemd
 from priomon_node.state.file import NewerVersionError, StoredError, replace_file

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from priomon_monitor.health.inspection import btrfs, containers, md, smart, systemd, zfs
 from priomon_monitor.health.inspection.host import Host, ReadError
@@ -17,8 +17,8 @@ from priomon_monitor.health.inspection.items import (
 )
 from priomon_monitor.health.inspection.kept_names import keep_names
 from priomon_monitor.health.inspection.presence import add_missing
+from priomon_monitor.health.inspection.readings_file import NAMES_SUFFIX, SEEN
 from priomon_node.platform import IS_LINUX
-from priomon_node.state.file import Stored, unchanged
 
 
 class Source(NamedTuple):
@@ -39,35 +39,6 @@ SOURCES = (
 )
 KINDS = tuple(source.kind for source in SOURCES)
 SERVICE_KINDS = (containers.KIND, systemd.KIND)  # all other kinds are storage
-SEEN = "seen"  # the key of the readings that hold `Report.seen` by kind
-NAMES_SUFFIX = " names"  # after a kind in those readings, for `Report.names`
-
-
-def parse_readings(content: Any) -> dict[str, Reading]:
-    """Return the counters in a state file, by kind."""
-    return {kind: dict(reading) for kind, reading in content["readings"].items()}
-
-
-def upgrade_readings(content: Any) -> Any:
-    """Convert a state file with the key "readings" from version 1 to version 2."""
-    readings = content["readings"]
-    # Version 1 remembered only disks, among their counters.
-    disks = {
-        identity: [disk["name"], disk["verdict"][0], disk["is_usb"]]
-        for identity, disk in readings.get("disk", {}).items()
-        if "verdict" in disk
-    }
-    if disks:
-        readings["seen"] = {"disk": disks}
-    # Its units have too few properties, so they must be read again.
-    if units := readings.get("unit"):
-        units["changed_at"] = None
-        for unit in units["units"].values():
-            unit["version"] = None
-    return content
-
-
-READINGS = Stored("readings.json", parse_readings, (unchanged, upgrade_readings))
 
 
 class Inspection(NamedTuple):
@@ -127,7 +98,7 @@ def run_collector(source: Source, host: Host, readings: Mapping[str, Reading]) -
     try:
         saved, now = readings.get(SEEN, {}), host.unix_time()
         seen, names = saved.get(source.kind, {}), saved.get(source.kind + NAMES_SUFFIX, {})
-        return keep_names(add_missing(source.kind, report, seen, now), seen, names, now)
+        return keep_names(add_missing(source.kind, report, seen, now), names, now)
     except (TypeError, AttributeError) as error:  # the saved record is corrupt
         return _unreadable_report(source, error, report.reading)
 

@@ -10,8 +10,8 @@ import pytest
 from priomon_core.alerting.incidents import CLUSTER, FILESYSTEM, MACHINES, Incident, Subject
 from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
 from priomon_monitor.alerts import ChannelError
-from priomon_monitor.alerts.service import ALERTS_FILE
 from priomon_monitor.alerts.silences import Silence, start_silence
+from priomon_monitor.alerts.state_file import ALERTS_FILE
 from priomon_node.measure.system import Memory
 from tests.monitor.alerts.site import NAMES, QUICK, Site
 from tests.support.overview import build_overview

@@ -6,7 +6,8 @@ from datetime import UTC, date, datetime
 import pytest
 
 from priomon_monitor.checks import uptime as uptime_module
-from priomon_monitor.checks.uptime import UPTIME_FILE, UptimeLog
+from priomon_monitor.checks.uptime import UptimeLog
+from priomon_monitor.checks.uptime_file import UPTIME_FILE
 from priomon_monitor.checks.uptime_record import DAYS, MAX_INTERVALS, Interval, Record
 from priomon_monitor.checks.views import check_view
 

@@ -9,7 +9,8 @@ from priomon_monitor.alerts.silences import Silence, start_silence
 from priomon_monitor.health import accepting
 from priomon_monitor.health.inspection.host import Output
 from priomon_monitor.health.inspection.kept_names import KEPT_SECONDS
-from priomon_monitor.health.inspection.runner import SEEN, inspect_host
+from priomon_monitor.health.inspection.readings_file import SEEN, parse_readings
+from priomon_monitor.health.inspection.runner import inspect_host
 from tests.monitor.health.inspection.test_smart import smart
 from tests.support.fake_host import FakeHost
 
@@ -71,7 +72,7 @@ def test_name_is_given_up_a_while_after_the_recovery(host):
 def test_record_of_the_previous_release_is_enough(host):
     attach(host, "BA")
     seen = {"X A": ["nvme0", "ok", False, None], "X B": ["nvme1", "failing", False, None]}
-    result = inspect_host(host, {SEEN: {"disk": seen}})
+    result = inspect_host(host, parse_readings({"readings": {SEEN: {"disk": seen}}}))
     assert (result.items[0].name, result.items[0].state) == ("nvme1", "failing")
     assert {len(fields) for fields in result.readings[SEEN]["disk"].values()} == {4}
 

@@ -15,13 +15,12 @@ from hypothesis import strategies as st
 from priomon_core.state.identity import Address, Identity
 from priomon_node.network.handshake import REQUEST_LENGTH, Request, decode_code
 from priomon_node.network.invitations import (
-    FILE,
     MAX_INVITATIONS,
     MAX_KEYS,
-    RETRY_WINDOW_SECONDS,
     InvitationError,
     Invitations,
 )
+from priomon_node.network.invitations_file import FILE, RETRY_WINDOW_SECONDS
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.runtime.logs import Log
 from priomon_node.settings.values import MAX_CLUSTER_NAME_BYTES

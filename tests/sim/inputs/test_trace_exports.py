@@ -5,7 +5,7 @@ from datetime import datetime, timedelta
 import pytest
 
 import priomon_sim as sim
-from priomon_sim.engine import recordings
+from priomon_sim.inputs import copies
 from priomon_sim.inputs.trace import TraceError, read_trace
 from priomon_sim.runner.building.replicas import plan_cluster
 
@@ -98,8 +98,8 @@ def test_unreadable_export_is_rejected_with_the_cause(tmp_path, metric, text, ca
 def test_large_recording_is_cut_only_in_a_copy_that_an_earlier_release_stored(
     tmp_path, monkeypatch
 ):
-    monkeypatch.setattr(recordings, "LARGE_FILE_BYTES", 10)
-    monkeypatch.setattr(recordings, "LARGE_FILE_MAX_LINES", 3)
+    monkeypatch.setattr(copies, "CUT_FILE_BYTES", 10)
+    monkeypatch.setattr(copies, "CUT_FILE_LINES", 3)
     path = tmp_path / "large.csv"
     path.write_text(
         "time,cpu,memory,network,storage\n"

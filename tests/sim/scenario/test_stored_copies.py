@@ -11,6 +11,7 @@ import priomon_sim as sim
 from priomon_results.comparison.changes import find_changes
 from priomon_results.store import Store
 from priomon_results.stored_settings import convert_as_written, convert_spelled_out
+from priomon_sim.experiments.outputs import write_settings
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.sweeps.inputs import save_inputs
 from priomon_sim.sweeps.plan import load_plan
@@ -152,3 +153,18 @@ def test_earlier_copy_opens_without_its_control_characters(tmp_path):
     (file := tmp_path / "it.yaml").write_text(json.dumps(as_earlier_release(settings)))
     scenario = sim.load(file)
     assert scenario.description == scenario.plots["p"].title == "a b"
+
+
+@pytest.mark.parametrize(
+    ("comment", "defaults", "note"),
+    [("", "simulator", "the defaults of that time"), ("# mine\n", "agent", "today's defaults")],
+)
+def test_earlier_copy_of_a_sweep_is_known_by_its_layout_without_its_database(
+    tmp_path, capsys, comment, defaults, note
+):
+    settings = SMALL | {"sweep": {"grid": {"nodes": [2]}, "seeds": 1}, "name": "it"}
+    write_settings(settings, copy := tmp_path / "it-sweep.yaml")
+    copy.write_text(comment + copy.read_text(), newline="\r\n")
+    assert sim.load(copy).defaults == defaults
+    sim.sweep(copy, folder=tmp_path / "again", jobs=1)
+    assert note in " ".join(capsys.readouterr().err.split())

@@ -5,7 +5,8 @@ import shutil
 
 import pytest
 
-from priomon_monitor.health.inspection.runner import READINGS, inspect_host
+from priomon_monitor.health.inspection.readings_file import READINGS
+from priomon_monitor.health.inspection.runner import inspect_host
 from tests.monitor.health.inspection.test_btrfs import write_mirror
 from tests.monitor.health.inspection.test_smart import add_disk, respond, smart
 

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from priomon_core.alerting.freshness import Standing
-from priomon_monitor.alerts import old_records
+from priomon_monitor.alerts import state_file
 
 
 @pytest.mark.parametrize(
@@ -16,10 +16,10 @@ from priomon_monitor.alerts import old_records
     ],
 )
 def test_records_are_checked_after_each_change(monkeypatch, standing, counts):
-    monkeypatch.setattr(old_records, "expire_records", expire := Mock())
+    monkeypatch.setattr(state_file, "expire_records", expire := Mock())
     evaluator = Mock()
     evaluator.freshness.standing.return_value = standing
-    converter = old_records.OldRecords(Mock(), evaluator, Mock(), {})
+    converter = state_file.OldRecords(Mock(), evaluator, Mock(), {})
     for changes, count in zip((1, 1, 2), counts, strict=True):
         evaluator.ledger.store.changes = changes
         converter.poll()

@@ -1,22 +1,47 @@
-"""Takes over the notifications that a release before 0.4.0 has stored as sent or owed."""
+"""The format of alerts.json, and the notifications that releases before 0.4.0 left in it."""
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Mapping
 from hashlib import blake2b
+from typing import Any, NamedTuple
 
 from priomon_core.alerting.freshness import Standing
-from priomon_core.alerting.incidents import CLUSTER, CUT_OFF, MACHINES
-from priomon_core.alerting.ledger import read_record
+from priomon_core.alerting.incidents import CUT_OFF
 from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
-from priomon_core.shared.entry import FOREVER
-from priomon_core.shared.kinds import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
-from priomon_core.shared.store import Change
+from priomon_core.alerting.records import expire_records
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
-from priomon_monitor.alerts.service import Backlogs
+from priomon_monitor.alerts.evaluation.lifecycle import SavedAlerts, dump_alerts, parse_alerts
 from priomon_node.agent import Agent
+from priomon_node.runtime.unicode import repair_json
 from priomon_node.settings.channels import Channel
+from priomon_node.state.file import Stored, unchanged
+
+Backlogs = dict[str, list[str]]  # the incidents that each channel has missed, by its address's hash
+
+
+class SavedState(NamedTuple):
+    """The content of alerts.json."""
+
+    alerts: SavedAlerts
+    backlogs: Backlogs  # only in files of 0.3.0
+
+
+def _parse_state(content: Mapping[str, Any]) -> SavedState:
+    backlogs = {str(channel): list(map(str, keys)) for channel, keys in content["owed"].items()}
+    saved = repair_json(content["alerts"])  # before 0.5.0, a rule's advice could be invalid text
+    alerts = SavedAlerts(float(content["unix_seconds"]), parse_alerts(saved))
+    return SavedState(alerts, backlogs)
+
+
+ALERTS_FILE = Stored("alerts.json", _parse_state, (unchanged,))
+
+
+def dump_state(evaluator: AlertEvaluator, agent: Agent) -> dict[str, Any]:
+    """Return the content of alerts.json."""
+    alerts = dump_alerts(evaluator.alerts, agent.now_ns())
+    return {"unix_seconds": agent.store_time(), "alerts": alerts, "owed": {}}
 
 
 class OldRecords:
@@ -53,17 +78,3 @@ class OldRecords:
 def _fingerprint(channel: Channel) -> str:
     address = f"{channel.name}:{channel.target}".encode(errors="backslashreplace")
     return blake2b(address, digest_size=8).hexdigest()
-
-
-def expire_records(store: IncidentStore, firing: Container[str], now: int) -> None:
-    """Let the open records of resolved incidents expire.
-
-    They expire before the episodes and receipts that replace them.
-    """
-    changes = [
-        Change(entry.key, entry.text, MAX_INCIDENT_DOWNTIME_SECONDS // 2)
-        for scope in (CLUSTER, MACHINES)
-        for entry in store.find(f"{scope}told", now)
-        if entry.life == FOREVER and read_record(entry)[1] not in firing
-    ]
-    store.write(changes, now)
