@@ -35,6 +35,7 @@ CASES = {
         "--set=gossip={strategy: 'examples.epidemics:PushSumNode'}",
     ],
     "loss20": ["scenarios/loss20.yaml"],
+    "loss20-calm": [str(ROOT / "scenarios/loss20-calm.yaml")],
     "ten-thousand": [
         "scenarios/quick.yaml",
         "--set=nodes=10000",

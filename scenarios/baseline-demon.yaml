@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
-# loss20 with the baseline protocol: every second, each node sends all version counters as JSON over HTTP to
+# loss20-calm with the baseline protocol: every second, each node sends all version counters as JSON over HTTP to
 # three peers, and every sample is published. Nodes, topology, network, workload and seed are the same as in
-# loss20.yaml, so only the protocol differs.
+# loss20-calm.yaml, so only the protocol differs.
 description: The workload of loss20 with the baseline protocol.
 defaults: simulator   # the published protocol, without an agent's additions
 seed: 1

@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=schema.json
-# The main benchmark: 1,000 nodes share their CPU, memory, network and storage with 20% packet loss.
-description: 1,000 nodes with 20% packet loss, replaying a recorded machine.
+# The demo: 1,000 nodes share their CPU, memory, network and storage with 20% packet loss.
+# Memory fills up on twelve of them, and later five crash.
+description: 1,000 nodes with 20% packet loss, an alarm and a crash.
 seed: 1
 nodes: 1000
 duration: 60 s
@@ -9,10 +10,8 @@ duration: 60 s
 # A low-priority metric that goes back and forth may also wait for up to a minute.
 filter: weighted
 
-# An update that crosses an alarm threshold is critical. The recorded machine uses at most 11% of its
-# memory, and only briefly more than 5%, so about two of the nodes cross this threshold per second.
 metrics:
-  memory: {alarm: 5}
+  memory: {alarm: 90}     # an update that crosses this threshold is critical, and is sent at once
 
 # The agents' defaults: updates travel up and down a tree once per period, and SWIM detects failures.
 gossip:
@@ -37,5 +36,10 @@ workload:
   path: traces/workstation.csv.gz
   every: 1 s              # how often the values change, whatever the gossip period
 
+# For a run of 40 s or less, use loss20-calm.yaml, which has no faults.
+faults:
+  - {kind: spike, at: 30 s, lasts: 5 s, nodes: 12, metric: memory, value: 95}
+  - {kind: crash, at: 40 s, nodes: 5}
+
 measure:
-  spread_origins: 128     # follow the updates of enough nodes to see some rare, critical ones
+  spread_origins: 128     # measure reaction time and accuracy on the values of this many nodes

@@ -21,7 +21,7 @@ from priomon_core.wire import Codec
 SIZES = (500, 2000, 5000)
 CHILD_LINKS = range(1, 8)
 ROUNDS = 5
-PUBLISHING_SHARE = 0.45  # of the machines in each round, as in scenarios/loss20.yaml
+PUBLISHING_SHARE = 0.45  # of the machines in each round, as in scenarios/loss20-calm.yaml
 CODEC = Codec("benchmark")
 
 

@@ -19,7 +19,7 @@ class RefreshesOnly(Filter):
         return False
 
 
-SCENARIO = Path(__file__).parents[2] / "scenarios/loss20.yaml"
+SCENARIO = Path(__file__).parents[2] / "scenarios/loss20-calm.yaml"
 COMMON: dict[str, Any] = {
     "nodes": 200,
     "start": "known",

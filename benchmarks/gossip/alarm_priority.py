@@ -120,7 +120,7 @@ def measure_spending(seed: int, has_nat: bool) -> list[float]:
 
 def time_alarms_under_loss(seed: int) -> float:
     """Return the median reaction time to the demo's alarms."""
-    run = sim.run(Path(__file__).parents[2] / "scenarios/loss20.yaml", seed=seed, quiet=True)
+    run = sim.run(Path(__file__).parents[2] / "scenarios/loss20-calm.yaml", seed=seed, quiet=True)
     return float(run.summary["truth"]["alarms"]["reaction_seconds"]["p50"])
 
 

@@ -1,4 +1,4 @@
-"""Measure the convergence time of scenarios/loss20.yaml: after a cold start, and for a new node.
+"""Measure the convergence time of loss20-calm.yaml: after a cold start, and for a new node.
 
 python -m benchmarks.gossip.convergence
 """
@@ -15,7 +15,7 @@ from priomon_sim.engine.driver import Driver
 from priomon_sim.runner.building.replicas import build_simulation
 from priomon_sim.scenario.document import load
 
-SCENARIO = Path(__file__).parents[2] / "scenarios/loss20.yaml"
+SCENARIO = Path(__file__).parents[2] / "scenarios/loss20-calm.yaml"
 SEEDS = (1, 2, 3)
 NEWCOMERS = range(0, 1000, 83)
 SETTLED = 30  # seconds

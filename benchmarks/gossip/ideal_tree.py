@@ -23,7 +23,7 @@ SCENARIOS = Path(__file__).parents[2] / "scenarios"
 SEEDS = (701, 702, 703)
 PATHS = 100_000
 
-# As in loss20.yaml
+# As in loss20-calm.yaml
 NODES = 1000
 DEGREE = 8
 LOSS = 0.2
@@ -75,7 +75,9 @@ def ideal_row(name: str, copies: int) -> list[str]:
 def simulated_row(priority: str) -> list[str]:
     """Return the medians of the demo, with this priority for CPU."""
     metrics = {"cpu": {"priority": priority}}
-    runs = [sim.run(SCENARIOS / "loss20.yaml", seed=s, metrics=metrics, quiet=True) for s in SEEDS]
+    runs = [
+        sim.run(SCENARIOS / "loss20-calm.yaml", seed=s, metrics=metrics, quiet=True) for s in SEEDS
+    ]
     return [
         f"PrioMon, CPU at {priority} priority",
         f"{median([run.truth['metrics']['cpu']['accuracy'] for run in runs]):.1%}",

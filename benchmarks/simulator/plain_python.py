@@ -3,7 +3,7 @@
     python -m benchmarks.simulator.plain_python         30, 100 and 300 nodes; about a minute
     python -m benchmarks.simulator.plain_python 1000    other sizes; this one takes several minutes
 
-Each run is the first 20 s of loss20.yaml. The last column is the estimate that the simulator
+Each run is the first 20 s of loss20-calm.yaml. The last column is the estimate that the simulator
 prints before a long run as plain Python.
 """
 
@@ -22,7 +22,7 @@ PROGRAM = """
 import sys, time
 from priomon_sim import load
 from priomon_sim import run
-scenario = load("scenarios/loss20.yaml", nodes=int(sys.argv[1]), duration="20 s")
+scenario = load("scenarios/loss20-calm.yaml", nodes=int(sys.argv[1]), duration="20 s")
 started = time.process_time()
 run(scenario, quiet=True)
 print(time.process_time() - started)

@@ -38,7 +38,7 @@ def test_run_validate_and_sweep(clone):
             picture = Path(re.search(r"plot: (\S+)", output)[1]).with_suffix(".svg")
             assert words in picture.read_text("utf-8")
 
-        summary = run(commands.take("loss20") + " --set nodes=20 --set duration=30s")
+        summary = run(commands.take("loss20") + " --set nodes=20")
         assert "20% packet loss" in summary
         assert 0 < float(re.search(r"Convergence time ([\d.]+) s", summary)[1]) < 30
         assert float(re.search(r"Delivery rate ([\d.]+)%", summary)[1]) > 90

@@ -16,7 +16,7 @@ def high_and_medium(**settings):
     """Run a small demo twice, and measure after the nodes have had time to measure the loss."""
     return [
         sim.run(
-            "scenarios/loss20.yaml",
+            "scenarios/loss20-calm.yaml",
             nodes=24,
             duration="130 s",
             measure={"after": "70 s"},
@@ -87,7 +87,7 @@ def test_demo_with_200_nodes_is_fresh_and_cheap():
     """The lag of single seeds ranges from 1.5 to 2 s, so the limits are for means."""
     settings = {"nodes": 200, "duration": "47 s", "gossip": {"sealed": False}, "quiet": True}
     settings["measure"] = {"after": "20 s", "spread_origins": 32}
-    runs = [sim.run("scenarios/loss20.yaml", seed=seed, **settings) for seed in range(1, 9)]
+    runs = [sim.run("scenarios/loss20-calm.yaml", seed=seed, **settings) for seed in range(1, 9)]
     assert mean(run.within_bound["by_metric"]["cpu"] for run in runs) >= 0.80
     assert mean(run.delivery["p50"] for run in runs) <= 0.65
     assert mean(run.lag_seconds["p99"] for run in runs) <= 1.7

@@ -13,7 +13,7 @@ from priomon_sim.runner.building.replicas import build_simulation
 
 pytestmark = pytest.mark.verify
 
-DEMO = Path(__file__).parents[3] / "scenarios" / "loss20.yaml"
+DEMO = Path(__file__).parents[3] / "scenarios" / "loss20-calm.yaml"
 
 
 def run_demo(nodes, network, seeds):

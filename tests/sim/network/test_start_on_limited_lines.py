@@ -9,7 +9,7 @@ import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_sim.runner.building.replicas import build_simulation
 
-DEMO = Path(__file__).parents[3] / "scenarios" / "loss20.yaml"
+DEMO = Path(__file__).parents[3] / "scenarios" / "loss20-calm.yaml"
 
 
 @pytest.mark.essential

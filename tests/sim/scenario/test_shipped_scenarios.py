@@ -64,7 +64,7 @@ def test_first_scenarios_have_the_defaults_of_agents(name: str) -> None:
 
 
 def test_baseline_differs_from_loss20_only_in_the_protocol() -> None:
-    loss20, baseline = load(SHIPPED / "loss20.yaml"), load(SHIPPED / "baseline-demon.yaml")
+    loss20, baseline = load(SHIPPED / "loss20-calm.yaml"), load(SHIPPED / "baseline-demon.yaml")
     for name in (
         "seed",
         "nodes",
@@ -83,6 +83,13 @@ def test_baseline_differs_from_loss20_only_in_the_protocol() -> None:
         3,
         "none",
     )
+
+
+def test_demo_is_the_benchmark_with_a_real_alarm_and_faults() -> None:
+    demo = load(SHIPPED / "loss20.yaml")
+    assert [fault.kind for fault in demo.faults] == ["spike", "crash"]
+    calm = load(SHIPPED / "loss20.yaml", [("metrics.memory.alarm", "5"), ("faults", "[]")])
+    assert calm.hash == load(SHIPPED / "loss20-calm.yaml").hash
 
 
 def test_index_lists_every_scenario_once() -> None:
