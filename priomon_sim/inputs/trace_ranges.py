@@ -74,14 +74,14 @@ def check_units(machines: Collection[MachineRows], ranges: Ranges, reading: Read
 def describe_columns(ranges: Ranges, reading: Reading) -> Iterator[str]:
     """Yield notes on each metric's source and range, and on the columns that no metric uses."""
     parts = []
-    is_recorded = True  # PrioMon's own recordings leave nothing to guess, and so nothing to check
+    found = {*reading.unused}
     for index, (metric, unit) in enumerate(reading.units.items()):
         source = list_names([*dict.fromkeys(str(each[metric]) for each in reading.sources)])
-        is_recorded &= source == RECORDED_COLUMNS.get(metric)
+        found.add(source)
         low, high = map(format_number, ranges.span(index))
         suffix = unit if unit in ("", "%") else f" {unit}"
         parts.append(f"{metric} = {source} ({low} to {high}{suffix})")
-    if not is_recorded:
+    if found != {*RECORDED_COLUMNS.values()}:  # PrioMon's own recordings leave nothing to check
         yield "columns: " + ", ".join(parts)
     if names := [name for name in dict.fromkeys(reading.unused) if name]:
         yield f"unused columns: {list_names(names)}"

@@ -73,15 +73,12 @@ def test_summary_shows_conditions_traffic_cut_and_accuracy(tmp_path):
     assert order == sorted(order)
 
 
-def test_notes_take_three_lines_and_details_has_the_rest(tmp_path):
+def test_no_note_is_cut_from_the_summary(tmp_path):
     text = SMALL + "\nfilter_parameters: {n: 1}\nalarm_every: 100 ms\nsample_every: 2 min\n"
     text += "stored_format: 2\n"
-    *notes, _ = run(tmp_path, text).rpartition("\n\n")[2].splitlines()
-    first = next(index for index, line in enumerate(notes) if line.startswith("note: "))
-    assert len(notes[first:]) <= 3 and notes[-1].endswith("measures and notes.")
-    details = " ".join(run(tmp_path, text, "--details").split())
+    screen = " ".join(run(tmp_path, text).split())
     stored = sim.reopen(tmp_path / "it.db")._rows.run.notes
-    assert len(stored) > 1 and all(note in details for note in stored)
+    assert len(stored) > 1 and all(note in screen for note in stored)
 
 
 def test_changes_that_the_filter_holds_at_the_end_are_counted(tmp_path):
