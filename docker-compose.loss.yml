@@ -19,5 +19,5 @@ services:
 
   # With `--network real`, the agents measure the loss, and the simulation gets that.
   orchestrator:
-    command: [orchestrate, scenarios/live10.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --all-agents, --network, real, --strict, --token-file, /etc/priomon/orchestrator.token]
+    command: [orchestrate, scenarios/live10.yaml, --http, "0.0.0.0:4000", --agents, "node:7947", --all-agents, --network, real, --strict, --token-file, /etc/priomon/orchestrator.token]
     environment: {PRIOMON_LAB_SLOWDOWN: 1}  # a real network cannot be slowed

@@ -1,5 +1,5 @@
-# `docker compose up` builds the image, starts ten agents and an orchestrator, runs scenarios/live-alarms.yaml, and shows it at
-# http://localhost:4000. The results are written to ./results. See docs/getting-started/live.md.
+# `docker compose up` builds the image, starts ten agents and an orchestrator, runs scenarios/live-alarms.yaml, and prints a link
+# to its page. The results are written to ./results. See docs/getting-started/live.md.
 #
 # Lines in a file .env beside this one change the defaults for all commands:
 #   AGENTS=12           the number of agents
@@ -43,7 +43,7 @@ services:
       PRIOMON_LOG_LEVEL: warning  # so that the orchestrator's link to the results is the last line
       PRIOMON_SEEDS: node
       PRIOMON_TAGS: guest=yes  # no alert when an agent is removed
-    deploy: {replicas: "${AGENTS:-10}"}  # the next `up` or `run` would undo a `--scale`
+    deploy: {mode: replicated, replicas: "${AGENTS:-10}"}  # the next `up` or `run` would undo a `--scale`; podman-compose needs the mode
     cpus: ${AGENT_CPUS:-0}
     mem_limit: ${AGENT_MEMORY:-0}
     healthcheck: {disable: true}  # ten checks at once would delay the timers that a run measures
@@ -63,7 +63,7 @@ services:
       - -c
       - &as-owner exec setpriv --reuid "$$(stat -c %u results)" --regid "$$(stat -c %g results)" --clear-groups python -m "$$0" "$$@"
       - priomon_lab
-    command: [orchestrate, scenarios/live-alarms.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --all-agents, --strict, --token-file, /etc/priomon/orchestrator.token]
+    command: [orchestrate, scenarios/live-alarms.yaml, --http, "0.0.0.0:4000", --agents, "node:7947", --all-agents, --strict, --token-file, /etc/priomon/orchestrator.token]
     environment:
       PRIOMON_LAB_SLOWDOWN: ${SLOWDOWN:-1}
       PRIOMON_LAB_SWEEP: scenarios/live-grid.yaml

@@ -32,8 +32,7 @@ def main() -> None:
     ):
         visitor.driver.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
         visitor.emulate("light", width=1280, height=1140, deviceScaleFactor=1.5, mobile=False)
-        visitor.site = f"http://127.0.0.1:{process.port}"
-        visitor.open("/")
+        process.log_in(visitor)
         until(lambda: "all peers knew" in visitor.read("#stops"))
         until(lambda: visitor.evaluate(IS_READY_SCRIPT))
         visitor.driver.save_screenshot(PICTURES / "orchestrator.png")

@@ -12,6 +12,7 @@ from starlette.responses import HTMLResponse, Response
 from priomon_node.web.responses import accepts_html, json_error
 from priomon_sim.host.provenance import code_version
 
+WANTED_COOKIE, WANTED_SECONDS = "orchestrator-page", 600  # the page to open after the login
 TEMPLATES = Environment(
     loader=PackageLoader("priomon_lab.orchestrator", "page"),
     autoescape=True,
@@ -32,6 +33,10 @@ def render_error(request: Request, status: int, reason: str) -> Response:
     if not accepts_html(request):
         return json_error(request, status, reason)
     if status == 401:
-        return render_page("login", 401, problem=None)
+        response = render_page("login", 401, problem=None)
+        if request.method == "GET" and request.url.path != "/":
+            wanted = f"{request.url.path}?{request.url.query}".rstrip("?")
+            response.set_cookie(WANTED_COOKIE, wanted, WANTED_SECONDS, httponly=True)
+        return response
     title = HTTPStatus(status).phrase.capitalize()
     return render_page("message", status, title=title, reason=reason)

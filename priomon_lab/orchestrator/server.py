@@ -6,7 +6,7 @@
     POST /repeat              start the latest run again
     POST /stop                stop the run
     POST /act                 act on a node of the run; the fields are action and node
-    GET  /login               the login form
+    GET  /login               the login form; ?token= from the printed link skips it
     POST /login               log in with the token
     GET  /runs                all results
     GET  /runs/{name}         the results in one directory
@@ -47,13 +47,13 @@ from priomon_lab.orchestrator import form
 from priomon_lab.orchestrator.agents import AgentError
 from priomon_lab.orchestrator.archive import Archive, NotFoundError
 from priomon_lab.orchestrator.controls import ActionError
+from priomon_lab.orchestrator.login import log_in
 from priomon_lab.orchestrator.pages import render_error, render_page
 from priomon_lab.orchestrator.pool import Capacity
 from priomon_lab.orchestrator.runs import ConflictError, RunManager
 from priomon_lab.orchestrator.scenarios import find_scenario, list_scenarios
 from priomon_node.client.http_client import ClientError
 from priomon_node.network.tokens import Permission, Tokens
-from priomon_node.web.access import set_login_cookie
 from priomon_node.web.event_source import EventSource
 from priomon_node.web.responses import accepts_html, static_files
 from priomon_node.web.server import App, build_app, read_body
@@ -249,15 +249,13 @@ class Site:
         )
 
     async def login_form(self, request: Request) -> Response:
+        if "token" in request.query_params:
+            return log_in(request, self._tokens, request.query_params["token"])
         return render_page("login", problem=None)
 
     async def login(self, request: Request) -> Response:
         token = str((await _read_fields(request)).get("token", "")).strip()
-        if not token.isascii() or self._tokens.permission_of(token) is None:
-            return render_page("login", 401, problem="Incorrect token.")
-        response = RedirectResponse("/", 303)
-        set_login_cookie(request, response, token)
-        return response
+        return log_in(request, self._tokens, token)
 
 
 def _acknowledge(request: Request, document: dict[str, Any]) -> Response:
@@ -298,7 +296,7 @@ async def publish_progress(
 def create_app(
     runs: RunManager, scenarios: Path, results: Path, events: EventSource, tokens: Tokens
 ) -> App:
-    """Create the web application. Without `tokens`, it only accepts local clients."""
+    """Create the web application, for clients that have one of the `tokens`."""
     site = Site(runs, scenarios, results, events, tokens)
     routes = [
         Route("/", site.live),
@@ -320,4 +318,4 @@ def create_app(
         static_files(STATIC),
     ]
 
-    return build_app(routes, events, tokens, Permission.COMMAND, render_error, ERROR_STATUS)
+    return build_app(routes, events, tokens, Permission.READ, render_error, ERROR_STATUS)

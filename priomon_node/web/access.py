@@ -363,8 +363,10 @@ def is_cross_site(method: str, path: str, headers: Mapping[str, str], needs_toke
     # Browsers omit Sec-Fetch-Site over plain HTTP. Our own page behind a proxy then looks like a
     # page on another port of this host. That is safe to allow if an API change is sent as JSON,
     # which browsers do not let another origin do.
-    hostname = _hostname(host)
-    may_be_proxied = needs_token and (_hostname(origin_host) == hostname or is_loopback(hostname))
+    hostname, page = _hostname(host), _hostname(origin_host)
+    if not page or is_loopback(page):  # for these, our own page would have sent Sec-Fetch-Site
+        return True
+    may_be_proxied = needs_token and (page == hostname or is_loopback(hostname))
     is_api_post = method == "POST" and path.startswith(API_PREFIXES)
     is_forgeable = is_api_post and headers.get("content-type") != "application/json"
     return is_forgeable or not may_be_proxied

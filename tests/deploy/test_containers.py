@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Mapping
+from functools import cache
 from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
@@ -29,7 +30,7 @@ from tests.support.start_form import fill_in
 pytestmark = pytest.mark.containers
 
 ROOT = Path(__file__).parents[2]
-ORCHESTRATOR_URL = "http://127.0.0.1:4000"
+ORCHESTRATOR_URL = "http://localhost:4000"
 SWEEP_RUNS = "results/live-grid/live-grid-lab-runs.db"
 OWNER = 12345  # the user id that owns the results when the test runs as root
 TIMEOUT_SECONDS = 240.0
@@ -121,6 +122,7 @@ def project(tmp_path: Path) -> Iterator[Project]:
     ):
         pytest.fail("these tests need a Docker engine that runs, docker-compose and the plugin")
     made = Project(tmp_path)
+    authorization.cache_clear()
     try:
         yield made
     finally:
@@ -128,8 +130,19 @@ def project(tmp_path: Path) -> Iterator[Project]:
         made.compose("down", "--volumes", "--timeout", "5")
 
 
+@cache
+def authorization() -> dict[str, str]:
+    """Return the header for the token in the log. Raises `OSError` until that has a link."""
+    labels = ["project=priomon-test", "service=orchestrator"]
+    filters = [f"--filter=label=com.docker.compose.{label}" for label in labels]
+    log = run("sh", "-c", f"docker logs $(docker ps --quiet {' '.join(filters)}) 2>&1 || true")
+    if not (found := re.search(r"/login\?token=(\w+)", log)):
+        raise OSError(log)
+    return {"Authorization": f"Bearer {found[1]}"}
+
+
 def state() -> dict[str, Any]:
-    with urlopen(f"{ORCHESTRATOR_URL}/api/state") as answer:
+    with urlopen(Request(f"{ORCHESTRATOR_URL}/api/state", headers=authorization())) as answer:
         found: dict[str, Any] = json.load(answer)
     return found
 
@@ -153,7 +166,7 @@ def start(seed: int, *settings: str) -> int:
             Request(
                 f"{ORCHESTRATOR_URL}/start",
                 json.dumps(request).encode(),
-                {"Content-Type": "application/json"},
+                {"Content-Type": "application/json"} | authorization(),
             )
         ) as answer:
             return int(answer.status)
@@ -174,6 +187,7 @@ def test_compose_from_up_to_down(project: Project, visitor: Visitor) -> None:
     (project.folder / ".env").write_text("AGENTS=4\n")
     project.type(commands.take("up") + " --detach")
     check_the_first_run(project)
+    log_in(project, visitor)
     ask_for_too_many_nodes(visitor)
     (project.folder / ".env").write_text("AGENTS=6\n")
     project.type(commands.take("--no-recreate"))
@@ -186,6 +200,10 @@ def test_compose_from_up_to_down(project: Project, visitor: Visitor) -> None:
     plot(project, commands.take("plot"))
     check_that_agents_gossip_between_runs(project)
     kill_the_orchestrator(project)
+    project.compose("start", "orchestrator")
+    until(is_listening)
+    visitor.open("/runs")
+    assert visitor.read("h1") == "Results"  # still logged in
     commands.leave_out("docker exec|docker compose up --detach node")  # they have their own test
     assert commands.remaining == ["docker compose down --volumes"]  # the fixture does this
 
@@ -258,7 +276,7 @@ def sweep_and_stop(project: Project, agents: int) -> Mapping[str, Any]:
 
 def check_the_first_run(project: Project) -> None:
     results = project.results
-    until(lambda: project.healthy("orchestrator"))
+    until(lambda: project.healthy("orchestrator") and is_listening())
     first = until(ended)
     assert (first["phase"], first["node_count"], first["coverage"]) == ("complete", 4, 1.0), first[
         "log"
@@ -278,8 +296,18 @@ def check_the_first_run(project: Project) -> None:
     }
 
 
-def ask_for_too_many_nodes(visitor: Visitor) -> None:
+def log_in(project: Project, visitor: Visitor) -> None:
     visitor.open("/start")
+    visitor.keep("compose-login")
+    (complaint,) = visitor.complaints()
+    assert "status of 401" in complaint
+    command = visitor.read("main code")
+    link = until(lambda: re.search(r"comparison at (\S+)\s*\Z", project.type(command)))[1]
+    visitor.driver.get(link)
+    assert visitor.read("h1") == "Start a run"
+
+
+def ask_for_too_many_nodes(visitor: Visitor) -> None:
     fill_in(visitor, {"nodes": "6"})
     visitor.press("Start")
     assert visitor.read("[role=alert] code") == "AGENTS=6"

@@ -33,7 +33,7 @@ def test_tutorial(clone, kernel_network):
 def watch_a_run(commands, laptop):
     orchestrator = laptop.start(commands.take("orchestrate scenarios/"))
     link = read_until(orchestrator, r"see the comparison at (\S+:4000/\S+)")[1]
-    assert "traffic (B/s)" in laptop.run(f"curl --fail {link}")
+    assert "traffic (B/s)" in laptop.run(f"curl --fail --location --cookie '' '{link}'")
     orchestrator.send_signal(signal.SIGINT)
     assert orchestrator.wait(WAIT_SECONDS) == 0
 

@@ -8,3 +8,5 @@
 - changelog: "`priomon check export` and `check apply` are gone"
   gone: {verbs: ["* check apply", "* check export"]}
   rewrite: {priomon check export: priomon export, priomon check apply: priomon apply}
+- changelog: "`orchestrate --open` is gone"
+  gone: {options: ["*orchestrate --open"]}

@@ -15,7 +15,7 @@ from tests.support.waiting import WAIT_SECONDS
 
 
 class OrchestratorProcess(subprocess.Popen[str]):
-    """An `orchestrate` process that listens on `port`."""
+    """An `orchestrate` process that listens on `port`, and accepts the `token` of its link."""
 
     def __init__(self, folder: Path, *arguments: str) -> None:
         command = [
@@ -29,7 +29,13 @@ class OrchestratorProcess(subprocess.Popen[str]):
         ]
         environment = {**os.environ, "PYTHONPATH": str(Path(__file__).parents[2])}
         super().__init__(command, cwd=folder, env=environment, stderr=subprocess.PIPE, text=True)
-        self.port = int(self.until(r"^pages at http://127\.0\.0\.1:(\d+)$")[1])
+        link = self.until(r"^log in at http://127\.0\.0\.1:(\d+)/login\?token=(\w+)$")
+        self.port, self.token = int(link[1]), link[2]
+        self.headers = {"Authorization": f"Bearer {self.token}"}
+
+    def log_in(self, visitor) -> None:
+        visitor.site = f"http://127.0.0.1:{self.port}"
+        visitor.open(f"/login?token={self.token}")
 
     def until(self, pattern: str) -> re.Match[str]:
         return read_until(self, pattern)

@@ -48,8 +48,8 @@ def test_signal_stops_the_server_and_stores_the_run_as_interrupted(
         orchestrating(folder, "scenarios/two.yaml") as process,
         closing(HTTPConnection("127.0.0.1", process.port)) as listener,
     ):
-        listener.request("GET", "/api/events")  # an open stream must not delay shutdown
-        assert listener.getresponse().status == 200
+        listener.request("GET", "/api/events", headers=process.headers)
+        assert listener.getresponse().status == 200  # an open stream must not delay shutdown
         process.until("all nodes know each other")
         process.send_signal(signal_number)
         assert process.wait(WAIT_SECONDS) == 0
@@ -63,8 +63,10 @@ def test_server_starts_with_an_empty_scenarios_folder(orchestrating, tmp_path):
         orchestrating(tmp_path) as process,
         closing(HTTPConnection("127.0.0.1", process.port)) as client,
     ):
-        client.request("GET", "/start", headers={"Accept": "text/html"})
+        client.request("GET", "/start", headers=process.headers | {"Accept": "text/html"})
         assert b"There is no scenario in <code>scenarios</code>" in client.getresponse().read()
+        client.request("GET", "/start")
+        assert client.getresponse().status == 401  # also without a token file
         process.send_signal(signal.SIGTERM)
         assert process.wait(WAIT_SECONDS) == 0
 
@@ -90,11 +92,6 @@ def test_token_file_protects_the_api(orchestrating: Orchestrating, folder: Path)
     ("arguments", "code", "message"),
     [
         (["--agents", "node"], 2, "set --token-file"),
-        (
-            ["--http", "0.0.0.0:4000"],
-            2,
-            "is reachable from other machines and needs a token",
-        ),
         (["--scenarios", "nowhere"], 2, "'nowhere' does not exist"),
         (["--http", "localhost:http"], 2, "expected host:port"),
         (["--agents", "a:b:c", "--token-file", "x"], 2, "expected host:port"),

@@ -75,7 +75,7 @@ def pages(orchestrating: Orchestrating, folder: Path) -> Iterator[Any]:
 
 @pytest.fixture
 def user(visitor: Visitor, pages: Any) -> Visitor:
-    visitor.site = f"http://127.0.0.1:{pages.port}"
+    pages.log_in(visitor)
     return visitor
 
 
@@ -85,7 +85,7 @@ def finished(pages: Any) -> None:
     request = Request(
         f"http://127.0.0.1:{pages.port}/start", json.dumps({"scenario": "four", "seed": 7}).encode()
     )
-    request.add_header("Content-Type", "application/json")
+    request.headers |= pages.headers | {"Content-Type": "application/json"}
     with urlopen(request):
         pages.until("comparison finished")
 
@@ -139,7 +139,7 @@ def test_slow_response_does_not_hide_the_end_of_a_run(user: Visitor) -> None:
     user.press("Start")
     user.until("#phase", "Running the scenario on real agents")
     until(lambda: user.evaluate("return Boolean(window.releaseResponse)"))
-    urlopen(Request(f"{user.site}/stop", method="POST")).close()  # the button would reload the page
+    user.evaluate("fetch('/stop', {method: 'POST'})")  # the button would reload the page
     user.until("#phase", "Stopped")
     user.driver.execute_script("releaseResponse()")
     user.until("#connection", "connected")  # the page has handled the response
@@ -235,7 +235,7 @@ def test_dead_agent_and_lost_connection_are_shown(
     orchestrating: Orchestrating, folder: Path, visitor: Visitor
 ) -> None:
     with orchestrating(folder, "--results", "deadly") as process:
-        visitor.site = f"http://127.0.0.1:{process.port}"
+        process.log_in(visitor)
         visitor.open("/start")
         fill_in(visitor, LONG_RUN)
         visitor.press("Start")
