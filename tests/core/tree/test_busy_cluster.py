@@ -65,6 +65,17 @@ def test_lossy_link_needs_no_acks_while_pulses_arrive():
     assert [(push.entries.count, push.asks) for push in pushes(node)] == [(1, False)] * 5
 
 
+def test_alarm_asks_for_an_ack_only_if_no_other_follows_soon_to_reveal_its_loss():
+    node = busy_child(metrics=(Metric("cpu", "%", 1.0, Priority.LOW, alarm=50),))
+    node.now += 900 * MS
+    for level in (600, 0, 600):
+        node.replica.publish([(0, level)], node.now)
+        node.tree.published(node.now)
+        node.now += MS
+    originals = [push for _, push in node.tree.outbox if not push.sent_as]
+    assert [push.asks for push in originals] == [True, False, False]
+
+
 def test_push_that_the_pulse_does_not_confirm_is_resent_at_the_next_turn():
     node = busy_child(is_lossy=False)
     link = node.tree.links[PARENT]
