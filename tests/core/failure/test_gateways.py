@@ -2,7 +2,12 @@
 
 import pytest
 
+from priomon_core.config import SECOND, GossipSettings
+from priomon_core.failure.strangers import MAX_REPEATS, Strangers
+from priomon_core.repair import Scuttlebutt
+from priomon_core.state.identity import Address
 from tests.combinations.fleets import FleetCase, FleetStory
+from tests.support.lone_node import Prober
 from tests.support.watched_fleet import WatchedFleet, group, shops, site
 
 
@@ -108,3 +113,14 @@ def test_one_shop_is_enough_to_join_servers_that_cannot_reach_each_other():
     assert len(list_gateways(fleet)) > 1
     assert fleet.seconds_until(lambda: len(list_gateways(fleet)) == 1, 600) < 600
     assert not any(fleet.is_gone(node, office) for node in fleet.awake())
+
+
+@pytest.mark.parametrize(("budget", "greetings"), [(0, 1), (200_000_000, 1 + MAX_REPEATS)])
+def test_node_with_a_budget_repeats_a_lost_greeting_as_the_stranger_spares_it(budget, greetings):
+    node = Prober(budget=budget)
+    strategy = Scuttlebutt(node.replica, GossipSettings())
+    strangers = Strangers(node.membership, strategy, node.replica)
+    strangers.greet(Address("10.9.9.9", 7946), 0)
+    for second in range(60):
+        strangers.repeat(second * SECOND)
+    assert len(strategy.outbox) == greetings
