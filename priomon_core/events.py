@@ -64,7 +64,7 @@ class Forgotten(Event):
 
 @dataclass(frozen=True, slots=True)
 class Flapping(Event):
-    """The node died and came back `times` times recently, so its suspicions now last longer."""
+    """The node died and came back `times` times recently."""
 
     times: int
 

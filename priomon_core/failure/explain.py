@@ -158,7 +158,7 @@ def format_explanation(explanation: Explanation) -> list[str]:
         lines.append(f"it counts as down in {remaining} at the latest, unless it answers")
     if "returns" in explanation:
         times = "once" if explanation["returns"] == 1 else f"{explanation['returns']} times"
-        lines.append(f"it was down {times} recently, so it gets more time to answer")
+        lines.append(f"it was down {times} recently")
     return [*lines, _protocol_line(explanation)]
 
 

@@ -91,9 +91,7 @@ def test_explanation_mentions_that_a_node_recovered_after_being_declared_dead(
         and explanation["returns"] == 1
         and explanation["rule"] == "reported by the node itself"
     )
-    assert "it was down once recently, so it gets more time to answer" in format_explanation(
-        explanation
-    )
+    assert "it was down once recently" in format_explanation(explanation)
 
 
 def test_explanation_names_the_node_that_relayed_an_indirect_probe(cluster: CoreCluster) -> None:

@@ -396,28 +396,57 @@ def test_new_generation_clears_the_state_of_the_old_one() -> None:
     assert node.departed == {}
 
 
-def test_flapping_is_counted_and_lengthens_the_suspicion_timeout() -> None:
+def test_flapping_is_counted_and_the_count_decays() -> None:
     node = new_membership()
-    lasted = []
-    for i in range(8):
-        node.suspect(A, 0, "silent")
-        suspicion = node.peer_state(A).suspicion
-        assert suspicion is not None
-        lasted.append(suspicion.min_timeout // SECOND)
-        node.apply_claim(Claim(A, DEAD, i, B), 0)
-        node.apply_claim(Claim(A, ALIVE, i + 1), 0)
-    assert lasted == [3, 6, 9, 12, 15, 18, 18, 18]
-    assert [event.times for event in node.events if isinstance(event, Flapping)] == [
-        2,
-        3,
-        4,
-        5,
-        6,
-        7,
-        8,
-    ]
-    node.suspect(A, 6 * FLAP_DECAY_NS, "silent")
-    assert node.peer_state(A).suspicion.min_timeout == (1 + 2) * 3 * SECOND
+    for i, now in enumerate([0, 0, 0, 0, 2 * FLAP_DECAY_NS]):
+        node.apply_claim(Claim(A, DEAD, i, B), now)
+        node.apply_claim(Claim(A, ALIVE, i + 1), now)
+    assert [event.times for event in node.events if isinstance(event, Flapping)] == [2, 3, 4, 3]
+
+
+def refute_after(node: Membership, at: float, seconds: float) -> float:
+    """Suspect A at a time, let it refute later, and return the suspicion's extra seconds."""
+    node.suspect(A, round(at * SECOND), "silent")
+    peer = node.peer_state(A)
+    extra = (peer.suspicion.deadline - peer.suspicion.began) / SECOND - 18
+    node.expire(round((at + seconds) * SECOND))
+    node.apply_claim(Claim(A, ALIVE, peer.incarnation + 1), round((at + seconds) * SECOND))
+    return extra
+
+
+@pytest.mark.parametrize(
+    ("refutations", "extra"),
+    [
+        ([1] * 20, 0),  # as on a healthy line
+        ([1.5], 2),
+        ([1.5, 0.1, 1.25], 2),  # the slowest counts
+        ([3], 3),  # each adds at most one timeout
+        ([3] * 20, 8),
+        ([15] * 20, 30),  # ten timeouts
+    ],
+)
+def test_suspect_gets_extra_time_for_its_slowest_refutation(refutations, extra) -> None:
+    node = new_membership()
+    for i, seconds in enumerate(refutations):
+        refute_after(node, 30 * i, seconds)
+    assert refute_after(node, 30 * len(refutations), 0) == pytest.approx(extra, rel=0.005)
+    node.suspect(B, 1000 * SECOND, "silent")
+    assert node.peer_state(B).suspicion.deadline == 1018 * SECOND
+
+
+def test_extra_time_halves_in_six_hours_whatever_quick_refutations_follow() -> None:
+    node = new_membership()
+    refute_after(node, 0, 5)
+    extra = [refute_after(node, 5 + hours * 3600, 0) for hours in (6, 12)]
+    assert extra == pytest.approx([1.5, 0.75])
+
+
+def test_one_long_outage_adds_one_timeout_even_if_it_takes_several_refutations() -> None:
+    node = new_membership()
+    refute_after(node, 0, 90)
+    assert [event.was_dead for event in node.events if isinstance(event, Refuted)] == [True]
+    refute_after(node, 91, 4)
+    assert refute_after(node, 100, 0) == pytest.approx(3, rel=0.005)
 
 
 def test_postpone_delays_the_suspicion_timeout() -> None:
