@@ -17,7 +17,8 @@ from priomon_core.alarm_checks import MEAN_METRICS
 
 FORMAT_KEY = "stored_format"
 EARLIER_FORMAT: Final = 1
-FORMAT: Final = 2
+HOP_ROUTES_FORMAT: Final = 2  # of 0.14.0
+FORMAT: Final = 3
 
 Settings = dict[str, Any]
 

@@ -87,8 +87,8 @@ class DegradeLinks:
 class DegradeEdges:
     """Change one or both directions of an edge until a `RestoreLinks` with the ID `change`.
 
-    If `conditions` is None, the edge drops everything. Only traffic between the two `sides` can
-    cross the edge, and a single direction leads from the first side to the second.
+    If `conditions` is None, the edge drops everything. The two `sides` have the nodes that are
+    nearer to each end, and a single direction leads from the first side to the second.
     """
 
     change: int

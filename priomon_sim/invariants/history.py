@@ -175,8 +175,8 @@ class FaultState:
     The public attributes have the same meaning as the `Snapshot` fields of the same names.
 
     `nat_groups` gives each node's NAT group, or 0 for a public node. Nodes in different groups
-    reach each other only through public nodes. In an underlay, `hops` returns the length of the
-    path between two nodes, and `routers` forward traffic only while they run.
+    reach each other only through public nodes. In an underlay, `cost` returns the cost of the
+    route between two nodes, and `routers` forward traffic only while they run.
     """
 
     def __init__(
@@ -184,14 +184,14 @@ class FaultState:
         actions: Sequence[TimedAction],
         generations: Generations,
         nat_groups: Sequence[int] | None = None,
-        hops: Callable[[int, int], int] | None = None,
+        cost: Callable[[int, int], int] | None = None,
         routers: Mapping[int, Set[tuple[int, int]]] | None = None,
     ) -> None:
         count = len(generations.slots)
         self._routers = routers or {}
-        self._hops: NDArray[np.int64] | None = None
-        if hops is not None:
-            self._hops = np.array([[hops(a, b) for b in range(count)] for a in range(count)])
+        self._costs: NDArray[np.int64] | None = None
+        if cost is not None:
+            self._costs = np.array([[cost(a, b) for b in range(count)] for a in range(count)])
         group = np.array(nat_groups or [0] * count)
         self._is_public = group == 0
         self._needs_relay = (group[:, None] != group) & (group[:, None] > 0) & (group > 0)
@@ -274,15 +274,15 @@ class FaultState:
         for nodes in (self._paused, *(change.nodes for change in self._degradations.values())):
             down[list(nodes)] = True
         pairs = down[:, None] | down
-        if self._hops is not None:  # a node's edges also carry the traffic that it only forwards
+        if self._costs is not None:  # a node's edges also carry the traffic that it only forwards
             degraded = {node for change in self._degradations.values() for node in change.nodes}
             for node in degraded | self._find_stopped_routers():
-                pairs |= self._hops[:, node, None] + self._hops[node] == self._hops
+                pairs |= self._costs[:, node, None] + self._costs[node] == self._costs
         for cut in self._cuts.values():
             pairs[np.ix_(list(cut.sources), list(cut.targets))] = True
-            if self._hops is not None:
+            if (costs := self._costs) is not None:
                 for a, b in find_cut_edges(self._routers, cut.sources, cut.targets):
-                    pairs |= self._hops[:, a, None] + 1 + self._hops[b] == self._hops
+                    pairs |= costs[:, a, None] + costs[a, b] + costs[b] == costs
         if pairs[self._is_public].any():
             pairs |= self._needs_relay
         return pairs | pairs.T

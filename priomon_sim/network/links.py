@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from typing import TYPE_CHECKING
 
 from priomon_core.errors import SettingError
 from priomon_core.state.table import LongRow
@@ -43,6 +44,9 @@ from priomon_sim.network.rng import (
     uniform,
 )
 from priomon_sim.network.routes import ActiveFault, Hop, Pair, Routes
+
+if TYPE_CHECKING:
+    from priomon_sim.network.route_table import RouteTable
 
 MAX_NODES = 1 << 16  # with replicas
 MAX_LEAN_NODES = 1 << 24  # without replicas
@@ -118,7 +122,7 @@ class Links:
     - `nat_groups[i]`: the NAT router that node i is behind, or 0. Nodes behind the same router
       reach each other, but from outside only replies get in.
     - `lines`: the models of individual uplinks (key `node`) and downlinks (key `~node`).
-    - `neighbours`: the graph of an underlay. With it, `overrides` has the models of edges.
+    - `table`: the routes of an underlay. It replaces `hops`, and `overrides` has models of edges.
     - `paths`: the end-to-end rules between nodes of an underlay that are not neighbours.
     - `regions`: the models that replace `default` between the regions of an overlay. They
       differ from it only in latency and independent loss.
@@ -144,13 +148,14 @@ class Links:
         hops: Callable[[int, int], int] | None = None,
         nat_groups: Sequence[int] | None = None,
         lines: Mapping[int, LinkModel] | None = None,
-        neighbours: Sequence[Sequence[int]] | None = None,
+        table: RouteTable | None = None,
         paths: Mapping[Pair, LinkChange] | None = None,
         regions: RegionMap | None = None,
     ) -> None:
         if not 0 < nodes <= MAX_LEAN_NODES:
             raise SettingError(f"a network must have 1 to {MAX_LEAN_NODES} nodes, got {nodes}")
         overrides = overrides or {}
+        hops = table.hops if table else hops
         for source, target in overrides:
             if not (0 <= source < nodes and 0 <= target < nodes):
                 raise SettingError(
@@ -167,7 +172,7 @@ class Links:
         self._latency = tuple(map(float, default.latency))  # floats are faster in compiled code
         self._loss = default.loss.usual
         self.routes = Routes(
-            self._seed, default, overrides, lines or {}, paths or {}, regions, hops, neighbours
+            self._seed, default, overrides, lines or {}, paths or {}, regions, hops, table
         )
         self._is_flat = hops is None and nat_groups is None
         self._nat_groups = nat_groups

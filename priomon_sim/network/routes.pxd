@@ -15,9 +15,9 @@ cdef class Routes:
     cdef readonly bint is_uniform, has_exceptions, limited
     cdef bint _has_bandwidth
     cdef unsigned long long _state
-    cdef object _default, _overrides, _lines, _paths, _regions, _hops, _neighbours
+    cdef object _default, _overrides, _lines, _paths, _regions, _hops, _table, _detours
     cdef list _planned
-    cdef dict _faults, _cached_hops, _cached_models
+    cdef dict _faults, _cached_hops, _cached_paths, _cached_models
     cpdef int distance(self, long long source, long long target) except -1
     cpdef line_model(self, long long line)
     cpdef Hop next_hop(self, long long source, long long target, long long position)

@@ -1,7 +1,7 @@
 """Finds the next hop of a packet, and the conditions that currently apply to that hop.
 
 In an overlay, a packet crosses its source's uplink and its target's downlink, or a queue that
-belongs to its link alone. In an underlay, it follows a shortest path, and each edge has a queue.
+belongs to its link alone. In an underlay, it follows route_table.py, and each edge has a queue.
 
 A packet's *position* is the node that it has reached, or one of two places between nodes: `~target`
 is in front of the target's downlink, and `~source` is behind an end-to-end rule in an underlay.
@@ -9,10 +9,11 @@ is in front of the target's downlink, and `~source` is behind an end-to-end rule
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Mapping, Set
 from dataclasses import replace
+from itertools import pairwise
 from operator import attrgetter
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from priomon_sim.network.conditions import (
     CABLE,
@@ -26,6 +27,9 @@ from priomon_sim.network.conditions import (
 )
 from priomon_sim.network.lines import LineChange
 from priomon_sim.network.rng import ROUTES, child_state, link_id
+
+if TYPE_CHECKING:  # most agents of the lab need no numpy
+    from priomon_sim.network.route_table import Detours, RouteTable
 
 MAX_CACHED_HOPS = 100_000
 BANDWIDTH_KEY = frozenset({"bandwidth"})
@@ -88,7 +92,7 @@ class Routes:
         paths: Mapping[Pair, LinkChange],
         regions: RegionMap | None,
         hops: Callable[[int, int], int] | None,
-        neighbours: Sequence[Sequence[int]] | None,
+        table: RouteTable | None,
     ) -> None:
         self._state = child_state(seed, ROUTES)
         self._default = default
@@ -97,13 +101,15 @@ class Routes:
         self._paths = paths
         self._regions = regions
         self._hops = hops
-        self._neighbours = neighbours
+        self._table = table
+        self._detours: Detours | None = None  # for the active faults, once a packet needs them
         self._has_bandwidth = any(
             model.bandwidth for model in (default, *lines.values(), *overrides.values())
         )
         self._faults: dict[int, ActiveFault] = {}
         self._planned: list[tuple[int, int, ActiveFault | None]] = []
         self._cached_hops: dict[tuple[int, int, int], Hop] = {}
+        self._cached_paths: dict[Pair, list[int]] = {}
         self._cached_models: dict[tuple[int, int], tuple[LinkModel, LinkModel]] = {}
         self._refresh()
 
@@ -147,7 +153,9 @@ class Routes:
         return changes
 
     def _refresh(self) -> None:
+        self._detours = None
         self._cached_hops.clear()
+        self._cached_paths.clear()
         self._cached_models.clear()
         self.has_exceptions = bool(self._overrides or self._lines or self._paths or self._faults)
         self.is_uniform = not (self.has_exceptions or self._regions)
@@ -155,11 +163,11 @@ class Routes:
         self.limited = (
             self._has_bandwidth
             or any(change.apply(IDEAL_LINK).bandwidth for change in changes)
-            or (self._neighbours is not None and not self.is_uniform)
+            or (self._table is not None and not self.is_uniform)
         )
 
     def distance(self, source: int, target: int) -> int:
-        """Return the number of edges between two nodes."""
+        """Return the number of edges of the usual route between two nodes."""
         return 1 if self._hops is None else self._hops(source, target)
 
     def link_model(self, source: int, target: int) -> LinkModel:
@@ -179,13 +187,14 @@ class Routes:
         """Return the next step of a packet. There must be a path from `source` to `target`."""
         if position == ~target:
             return Hop(position, self.line_model(position), IDEAL_LINK, (source, target), target)
-        if self._neighbours is None or (position == source and not self.limited):
+        if self._table is None or (position == source and not self.limited):
             return self._direct_hop(source, target)
         key = source, target, position
         hop = self._cached_hops.get(key)
         if hop is None:
             if len(self._cached_hops) >= MAX_CACHED_HOPS:
-                self._refresh()
+                self._cached_hops.clear()
+                self._cached_paths.clear()
             hop = self._cached_hops[key] = self._underlay_hop(source, target, position)
         return hop
 
@@ -214,17 +223,22 @@ class Routes:
 
     def _underlay_hop(self, source: int, target: int, position: int) -> Hop:
         pair = source, target
-        length = self.distance(source, target)
-        if not length:
+        if source == target:
             return Hop(source, IDEAL_LINK, IDEAL_LINK, pair, target)
+        if pair not in self._cached_paths:
+            self._cached_paths[pair] = self._find_path(pair, source)
+        path = self._cached_paths[pair]
         if position == source and pair in self._paths:
             model = replace(self._rule_model(pair), duplicate=0.0)
             hop = Hop(CABLE | link_id(source, target), model, model, pair, ~source)
-            hop.index = length  # no edge has this index
+            hop.index = len(path) - 1  # no edge has this index
             return hop
 
         node = source if position < 0 else position
-        next_node = self._next_node(pair, node)
+        ahead = path
+        if node not in path or self._find_detours().is_broken(path):
+            ahead = self._find_path(pair, node)  # the route may have changed under the packet
+        next_node = ahead[ahead.index(node) + 1]
         edge = node, next_node
         model = self._edge_model(pair, edge)
         # The network's default bursts and reordering apply once per packet, and those of an edge
@@ -233,7 +247,7 @@ class Routes:
         ends = pair if model.loss == default.loss else edge
         if model.loss.apart and model.loss == default.loss and node != source:
             model = replace(model, loss=Loss(model.loss.usual))
-        duplicate = self._highest_duplication(pair) if next_node == target else 0.0
+        duplicate = self._highest_duplication(pair, path) if next_node == target else 0.0
         reorder = model.reorder
         if next_node != target and (reorder, model.reorder_delay) == (
             default.reorder,
@@ -244,21 +258,29 @@ class Routes:
             model = replace(model, duplicate=duplicate, reorder=reorder)
 
         hop = Hop(CABLE | link_id(node, next_node), model, model, ends, next_node)
-        hop.index = length - self.distance(node, target)
+        hop.index = path.index(node) if node in path else len(path) + len(ahead)
         hop.is_cut = self.is_cut(edge)
         return hop
 
-    def _next_node(self, pair: Pair, node: int) -> int:
-        """Return the node after `node`. Of several shortest paths, a pair always takes the same."""
-        assert self._neighbours is not None
+    def _find_path(self, pair: Pair, node: int) -> list[int]:
+        """Return the nodes from `node` to the target. Of equal paths, a pair always takes one."""
         source, target = pair
-        remaining = self.distance(node, target)
-        if remaining == 1:
-            return target
-        nearer = [
-            other for other in self._neighbours[node] if self.distance(other, target) < remaining
-        ]
-        return nearer[child_state(self._state, link_id(source, target)) % len(nearer)]
+        draw = child_state(self._state, link_id(source, target))
+        return self._find_detours().find_path(node, target, draw)
+
+    def _find_detours(self) -> Detours:
+        assert self._table is not None
+        if self._detours is None:
+            failed: list[Iterable[Pair]] = []
+            for nodes, edges, change in self._faults.values():
+                if change is None:
+                    failed.append(edges)
+                elif "loss" in change.keys and change.values.loss.usual == 1:
+                    # A later fault may have replaced that loss.
+                    changed = [*edges, *self._table.list_edges_at(nodes)]
+                    failed.append([e for e in changed if self.link_model(*e).loss.usual == 1])
+            self._detours = self._table.without(failed)
+        return self._detours
 
     def _rule_model(self, pair: Pair) -> LinkModel:
         """Return the conditions of the end-to-end rule for a pair."""
@@ -274,15 +296,12 @@ class Routes:
             model = LinkChange(IDEAL_LINK, self._paths[pair].keys - QUEUE_KEYS).apply(model)
         return self._apply_faults(model, edge)
 
-    def _highest_duplication(self, pair: Pair) -> float:
+    def _highest_duplication(self, pair: Pair, path: list[int]) -> float:
         if self.is_uniform:
             return self._default.duplicate
         highest = self._rule_model(pair).duplicate if pair in self._paths else 0.0
-        node, target = pair
-        while node != target:
-            next_node = self._next_node(pair, node)
-            highest = max(highest, self._edge_model(pair, (node, next_node)).duplicate)
-            node = next_node
+        for edge in pairwise(path):
+            highest = max(highest, self._edge_model(pair, edge).duplicate)
         return highest
 
     def _apply_faults(self, model: LinkModel, edge: Pair) -> LinkModel:

@@ -10,7 +10,7 @@ from itertools import chain
 from priomon_core.config import DETECTORS, DETECTORS_WITH_TICKS, FILTERS, LONG_PERIOD_NS
 from priomon_core.strategy import needs_streams
 from priomon_core.tree import Tree
-from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
+from priomon_sim.faults.actions import DegradeEdges, DegradeLinks, drops_everything
 from priomon_sim.faults.targets import parse_targets
 from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkModel
 from priomon_sim.network.links import UNREACHABLE
@@ -43,15 +43,23 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *note_frequent_refreshes(scenario),
         *_note_missing_ticks(scenario),
         *note_idle_faults(scenario, network.names, timeline),
-        *_note_stopped_routers(scenario, network),
+        *_note_new_routes(scenario, network, timeline),
     ]
 
 
-def _note_stopped_routers(scenario: Scenario, network: NetworkPlan) -> Iterator[str]:
+def _note_new_routes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> Iterator[str]:
+    """Note what an underlay did differently in the release that stored a scenario."""
     kinds = {"crash", "leave", "churn", "join", "partition"}
     stops = any(fault.kind in kinds and fault.nodes for fault in scenario.faults)
     if stops and network.routers:
         yield from scenario.conventions.notes_on_stopped_routers
+    if (notes := scenario.conventions.notes_on_routes) and (table := network.table):
+        has_failures = stops or any(
+            isinstance(action, DegradeLinks | DegradeEdges) and drops_everything(action)
+            for _, action in timeline.actions
+        )
+        if table.follows_latencies or (has_failures and not table.is_tree):
+            yield from notes
 
 
 def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Iterator[Finding]:
@@ -119,7 +127,7 @@ def _covers_all(places: Set[Pair | int], key: str, network: NetworkPlan) -> bool
 def _find_missing_traffic(rule: Rule, network: NetworkPlan) -> str | None:
     if not rule.change.keys:
         return "has no effect, because it sets no condition"
-    hops = network.hops if rule.paths else None
+    hops = network.table.hops if network.table and rule.paths else None
     links = [pair for pair in rule.links if network.allows(*pair)]
     if not links and not (hops and any(hops(*pair) != UNREACHABLE for pair in rule.paths)):
         return "matches no traffic, because no link leads from one of its ends to the other"

@@ -6,7 +6,7 @@ of `network.links`. Each changes only the keys that it names. Faults go on top d
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
@@ -28,8 +28,9 @@ from priomon_sim.network.conditions import QUEUE_KEYS, LinkChange, LinkModel, Lo
 from priomon_sim.network.latency import CONSTANT
 from priomon_sim.network.links import FIRST_ROUTER, Links, find_cut_edges
 from priomon_sim.network.rng import delay_quantile
+from priomon_sim.network.route_table import RouteTable
 from priomon_sim.network.routes import Pair
-from priomon_sim.network.topology import Graph, hop_counts
+from priomon_sim.network.topology import Graph
 from priomon_sim.planning.fleet_network import FleetNetwork
 from priomon_sim.planning.network_groups import plan_groups, plan_regions
 from priomon_sim.scenario.model import Scenario
@@ -93,9 +94,11 @@ class NetworkPlan:
         self.overrides |= dict.fromkeys(self.blocked, replace(self.default, loss=Loss(1.0)))
 
     @cached_property
-    def hops(self) -> Callable[[int, int], int] | None:
-        """A function that returns the length of a path in an underlay; None in an overlay."""
-        return hop_counts(self.graph).item if self.is_underlay else None
+    def table(self) -> RouteTable | None:
+        """The routes of an underlay; None in an overlay."""
+        if not self.is_underlay:
+            return None
+        return RouteTable(self.graph.neighbours, self.default, self.overrides)
 
     @cached_property
     def routers(self) -> dict[int, frozenset[Pair]]:
@@ -104,18 +107,6 @@ class NetworkPlan:
             return {}  # a site's switch is a device of its own
         rows = enumerate(self.graph.neighbours)
         return {a: frozenset((a, b) for b in row) for a, row in rows if len(row) > 1}
-
-    def may_cross(self, nodes: Set[int], source: int, target: int) -> bool:
-        """Return whether one of `nodes` is on a shortest path between two nodes, or at its end."""
-        if (hops := self.hops) is None:
-            return source in nodes or target in nodes
-        return any(hops(source, via) + hops(via, target) == hops(source, target) for via in nodes)
-
-    def may_use(self, edges: Set[Pair], source: int, target: int) -> bool:
-        """Return whether one of an underlay's `edges` is on a shortest path between two nodes."""
-        hops = self.hops
-        assert hops is not None
-        return any(hops(source, a) + 1 + hops(b, target) == hops(source, target) for a, b in edges)
 
     def list_router_actions(self, actions: Sequence[TimedAction]) -> Iterator[TimedAction]:
         """Yield what `Links` does to the `routers`, as actions for a network of real agents."""
@@ -181,10 +172,9 @@ class NetworkPlan:
             self._scenario.seed,
             self.default,
             overrides=self.overrides,
-            hops=self.hops,
             nat_groups=self.nat_groups,
             lines=self.lines,
-            neighbours=self.graph.neighbours if self.is_underlay else None,
+            table=self.table,
             paths=self.paths,
             regions=self.regions,
         )

@@ -115,7 +115,7 @@ class NetworkFault(TimedFault):
     site: OrNone[Annotated[int, Field(ge=1)]] = yaml_default("none")
     """The site whose line is affected, where 1 is the first of topology.remote. Default: none."""
     edge: Annotated[tuple[str | int, ...], Field(strict=False)] = ()
-    """The two ends of the affected edge, such as [node0, node3]. Routes do not change.
+    """The two ends of the affected edge, such as [node0, node3]. An underlay routes around a cut.
 
     Default: none.
     """

@@ -18,6 +18,7 @@ from priomon_results.stored_settings import (
     EARLIER_FORMAT,
     FORMAT,
     FORMAT_KEY,
+    HOP_ROUTES_FORMAT,
     convert_as_written,
     convert_spelled_out,
 )
@@ -38,6 +39,10 @@ MAY_BE_COPY = (
     "{} runs with today's defaults; if it is the copy of a sweep from PrioMon 0.13.0 or earlier, "
     "put it beside its database to repeat that sweep, and otherwise rename it"
 )
+NEW_ROUTES = (
+    "packets take the fastest path that works, and not the one with the fewest hops as when this "
+    "file was stored, so the results may differ"
+)
 
 
 class Conventions(NamedTuple):
@@ -49,18 +54,21 @@ class Conventions(NamedTuple):
     replays_by_index: bool = False  # see `assign_replays`
     has_defaults_by_point: bool = True  # for the axes to which a sweep's point gives no value
     # These say what cannot be repeated.
+    notes_on_routes: tuple[str, ...] = ()
     notes_on_stopped_routers: tuple[str, ...] = ()
     notes_on_unfiltered_baseline: tuple[str, ...] = ()
 
 
 CONVENTIONS = {
     FORMAT: Conventions(),
+    HOP_ROUTES_FORMAT: Conventions(notes_on_routes=(NEW_ROUTES,)),
     EARLIER_FORMAT: Conventions(
         has_strict_graphs=False,
         cuts_recordings=True,
         guesses_in_recordings=True,
         replays_by_index=True,
         has_defaults_by_point=False,
+        notes_on_routes=(NEW_ROUTES,),
         notes_on_stopped_routers=(
             "a node that is down or cut off forwards nothing, unlike when this file was stored",
         ),

@@ -20,7 +20,8 @@ import pytest
 import priomon_sim as sim
 from priomon_results.stats.quantiles import median, quantile
 from priomon_sim.network.links import LinkModel, Links, Loss
-from priomon_sim.network.topology import Graph, hop_counts
+from priomon_sim.network.route_table import RouteTable
+from priomon_sim.network.topology import Graph
 from tests.support import bare
 from tests.support.delays import constant, lognormal, normal, uniform
 
@@ -64,7 +65,8 @@ def delays(
 def cable() -> Links:
     """Return six nodes in a row, with a slow cable in the middle."""
     graph = Graph.from_edges(6, [(node, node + 1) for node in range(5)])
-    return Links(6, 1, FREE, {(2, 3): SLOW}, hop_counts(graph).item, neighbours=graph.neighbours)
+    own = {(2, 3): SLOW}
+    return Links(6, 1, FREE, own, table=RouteTable(graph.neighbours, FREE, own))
 
 
 ROUTES: dict[str, tuple[Callable[[], Links], Callable[[Random], tuple[int, int]]]] = {

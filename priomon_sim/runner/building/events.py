@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence, Set
 from functools import partial
 from math import log10
 
@@ -30,6 +30,8 @@ from priomon_sim.faults.actions import (
 )
 from priomon_sim.faults.intervals import StartingAction, distinct_faults, fault_intervals
 from priomon_sim.network.links import FIRST_ROUTER, find_cut_edges
+from priomon_sim.network.route_table import Detours
+from priomon_sim.network.routes import Pair
 from priomon_sim.planning.network_plan import NetworkPlan
 
 MAX_LISTED_NODES = 3  # for more nodes, the fault table shows their number instead of names
@@ -38,6 +40,7 @@ FaultRow = tuple[int, float, float | None, str, str]
 """A fault's number, start (s), end (s, or None if it has not ended), kind and affected nodes."""
 ObserversOf = Callable[[int], Iterable[int]]
 """A function that returns the slots of all observers that know the node in a given slot."""
+PairTest = Callable[[int, int], bool]
 
 
 class EventDispatcher:
@@ -60,6 +63,9 @@ class EventDispatcher:
         first_slots = [slots[0] for slots in generations.slots]
         self.verdicts = DetectionTracker(generations.node, first_slots, grace)
         self._network = network
+        self._table = network.table if network else None
+        # By active fault in an underlay: its edges, and the routes by the time of each failure.
+        self._failures: dict[int, tuple[Collection[Pair], dict[int, Detours]]] = {}
         self._routers = network.routers if network else {}
         self._nodes = frozenset(range(len(first_slots)))
         for node in find_joins(actions):
@@ -124,41 +130,73 @@ class EventDispatcher:
             case StartNode(node, generation):
                 verdicts.on_start(self._generations.slots[node][generation - 1], when)
                 if node in self._routers:
-                    verdicts.on_heal(FIRST_ROUTER - node, when)
+                    self._heal(FIRST_ROUTER - node, when)
             case PauseNode(node):
                 verdicts.on_pause(node)
             case ResumeNode(node):
                 verdicts.on_resume(node, when)
             case CutLinks(cut, sources, targets):
-                self._part(cut, sources, targets, when)
+                edges = find_cut_edges(self._routers, sources, targets)
+                self._part(cut, sources, targets, edges, when, is_partition=True)
             case HealLinks(cut):
-                verdicts.on_heal(cut, when)
+                self._heal(cut, when)
             case DegradeLinks(change, nodes) if drops_everything(action):
                 self._total_losses.add(change)
                 self._cut_off(change, nodes, when)
-            case DegradeEdges(change, _, _, (sources, targets)) if drops_everything(action):
+            case DegradeEdges(change, edges, _, (sources, targets)) if drops_everything(action):
                 self._total_losses.add(change)
-                verdicts.on_partition(change, sources, targets, when)
+                self._part(change, sources, targets, edges, when, is_partition=False)
             case RestoreLinks(change) if change in self._total_losses:
-                verdicts.on_heal(change, when)
+                self._heal(change, when)
 
-    def _part(self, number: int, one: frozenset[int], other: frozenset[int], when: int) -> None:
-        """Record a partition, which also blocks the traffic that routers would pass across it."""
-        network, edges = self._network, find_cut_edges(self._routers, one, other)
+    def _part(
+        self,
+        number: int,
+        one: frozenset[int],
+        other: frozenset[int],
+        edges: Set[Pair],
+        when: int,
+        is_partition: bool,
+    ) -> None:
+        """Record a partition or a failed edge. In an underlay, the `edges` may block others too."""
+        if not (self._table and edges):
+            self.verdicts.on_partition(number, one, other, when)
+            return
+        is_parted = self._fail(number, edges, when, partial(self._table.may_use, edges))
 
         def blocks(a: int, b: int) -> bool:
-            return network is not None and any(
-                (source in one and target in other) or network.may_use(edges, source, target)
-                for source, target in ((a, b), (b, a))
-            )
+            is_across = (a in one and b in other) or (b in one and a in other)
+            return (is_partition and is_across) or is_parted(a, b)
 
-        self.verdicts.on_partition(number, one, other, when, blocks if edges else None)
+        self.verdicts.on_partition(number, one, other, when, blocks)
 
     def _cut_off(self, number: int, nodes: frozenset[int], when: int) -> None:
         """Record that no traffic passes from, to or through some nodes."""
-        network = self._network
-        blocks = partial(network.may_cross, nodes) if network and network.is_underlay else None
+        blocks = None
+        if table := self._table:
+            edges = table.list_edges_at(nodes)
+            blocks = self._fail(number, edges, when, partial(table.may_cross, nodes))
         self.verdicts.on_partition(number, nodes, self._nodes, when, blocks)
+
+    def _fail(
+        self, number: int, edges: Collection[Pair], when: int, is_on_route: PairTest
+    ) -> PairTest:
+        """Return a test of whether a failure broke a pair's route, while no other remained."""
+        assert self._table is not None
+        own: dict[int, Detours] = {}
+        self._failures[number] = edges, own
+        detours = self._table.without([each for each, _ in self._failures.values()])
+        for _, states in self._failures.values():
+            states[when] = detours
+        is_tree = self._table.is_tree
+        return lambda a, b: (
+            (is_on_route(a, b) or is_on_route(b, a))
+            and (is_tree or any(each.separates(a, b) for each in reversed(own.values())))
+        )
+
+    def _heal(self, number: int, when: int) -> None:
+        self._failures.pop(number, None)
+        self.verdicts.on_heal(number, when)
 
     def _dispatch_event(self, at: int, observer: int, event: Event) -> None:
         subject = self._slots[event.before if isinstance(event, Restarted) else event.key]

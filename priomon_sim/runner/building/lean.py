@@ -23,7 +23,7 @@ from priomon_sim.planning.sampling import plan_averaging
 from priomon_sim.runner.building import replicas as build
 from priomon_sim.runner.interfaces import Simulation
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.scenario.topology import GeneratedTopology
+from priomon_sim.scenario.topology import GeneratedTopology, ImportedTopology
 
 # Estimates of memory use, for a protocol like push-sum.
 NODE_BYTES = {"lean": 1600, "array": 60}
@@ -99,7 +99,9 @@ def estimate_memory(scenario: Scenario) -> int:
         is_generated = nodes > MAX_NETWORKX_NODES and isinstance(graph, GeneratedTopology)
         needed += edges * (SPARSE_EDGE_BYTES if is_generated else build.EDGE_BYTES)
     if graph.role == "underlay":
-        needed += 2 * nodes**2  # the hop counts
+        is_imported = isinstance(graph, ImportedTopology)
+        has_own = is_imported and graph.graph(nodes, scenario.seed, scenario.locate).conditions
+        needed += (8 if has_own or network.links else 2) * nodes**2  # the costs of the routes
     is_simple = network.bandwidth is None and network.loss.kind == "bernoulli"
     if scenario.level == "lean" and (scenario.faults or network.links or not is_simple):
         messages = nodes * gossip.fanout * scenario.duration // gossip.period

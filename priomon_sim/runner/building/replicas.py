@@ -153,7 +153,7 @@ class ClusterPlan(Plan):
     @property
     def per_cable(self) -> bool:
         """Whether messages are routed over graph edges that have their own network conditions."""
-        return self.network.hops is not None and bool(self.graph.conditions)
+        return self.network.is_underlay and bool(self.graph.conditions)
 
     @property
     def peak_memory(self) -> int:

@@ -59,7 +59,7 @@ def test_generation_that_ran_only_between_two_snapshots_counts_as_started() -> N
 
 def test_degraded_node_in_an_underlay_affects_the_paths_through_it() -> None:
     actions = [(SECOND, DegradeLinks(1, frozenset({1}), MODEL)), (2 * SECOND, RestoreLinks(1))]
-    chain = FaultState(actions, Generations.of([1] * 4), hops=lambda a, b: abs(a - b))
+    chain = FaultState(actions, Generations.of([1] * 4), cost=lambda a, b: abs(a - b))
     chain.advance_to(3 * SECOND)
     assert healthy_seconds(chain) == [[0, 2, 2, 2], [2, 2, 2, 2], [2, 2, 0, 0], [2, 2, 0, 0]]
 

@@ -15,7 +15,8 @@ from hypothesis import strategies as st
 from priomon_core.errors import SettingError
 from priomon_sim.network.latency import Distribution
 from priomon_sim.network.links import UNREACHABLE, BurstSchedule, LinkModel, Links, Loss
-from priomon_sim.network.topology import Graph, hop_counts
+from priomon_sim.network.route_table import RouteTable
+from priomon_sim.network.topology import Graph
 from priomon_sim.scenario.network import GilbertElliott
 from tests.support.delays import constant, empirical, lognormal, normal, uniform
 
@@ -273,7 +274,7 @@ def test_per_node_and_per_link_overrides_have_their_own_bandwidth() -> None:
 
 def underlay(model: LinkModel, edges: Iterable[tuple[int, int]], nodes: int) -> Links:
     graph = Graph.from_edges(nodes, edges)
-    return Links(nodes, 1, model, hops=hop_counts(graph).item, neighbours=graph.neighbours)
+    return Links(nodes, 1, model, table=RouteTable(graph.neighbours, model, {}))
 
 
 def test_underlay_hops_store_and_forward_and_share_their_bandwidth() -> None:

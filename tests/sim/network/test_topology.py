@@ -9,12 +9,13 @@ import pytest
 from pydantic import TypeAdapter
 
 from priomon_core.errors import SettingError
+from priomon_sim.network.conditions import IDEAL_LINK
+from priomon_sim.network.route_table import RouteTable
 from priomon_sim.network.topology import (
     MAX_CIRCLE_NODES,
     Graph,
     TopologyError,
     check_connected,
-    hop_counts,
     layout,
 )
 from priomon_sim.scenario.graph_import import read_graph
@@ -58,8 +59,8 @@ def test_hop_counts_match_networkx(kind: str, parameters: dict[str, Any]) -> Non
     for source, lengths in nx.all_pairs_shortest_path_length(nx.Graph(graph.edges())):
         for target, length in lengths.items():
             expected[source, target] = length
-    assert hop_counts(graph).dtype == np.uint16
-    assert np.array_equal(hop_counts(graph), expected)
+    hops, nodes = RouteTable(graph.neighbours, IDEAL_LINK, {}).hops, range(len(expected))
+    assert np.array_equal([[hops(a, b) for b in nodes] for a in nodes], expected)
 
 
 @pytest.mark.parametrize(("kind", "parameters"), GENERATED)
@@ -186,7 +187,7 @@ def test_disconnected_graph_error_names_the_smallest_component() -> None:
         check_connected(graph, allow=False)
     check_connected(graph, allow=True)
     check_connected(build("ring", 5, 0), allow=False)
-    assert hop_counts(graph)[0, 6] == 65535
+    assert RouteTable(graph.neighbours, IDEAL_LINK, {}).hops(0, 6) == 65535
 
 
 def test_edge_list_accepts_numbers_and_names(tmp_path: Path) -> None:

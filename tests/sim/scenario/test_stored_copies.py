@@ -22,7 +22,7 @@ SMALL = {"nodes": 4, "duration": 3}
 
 def as_earlier_release(value):
     """Return dumped settings without the keys that 0.13.0 left out."""
-    omitted = {"defaults": "simulator", "stored_format": 2, "average": False, "exact": False}
+    omitted = {"defaults": "simulator", "stored_format": 3, "average": False, "exact": False}
     omitted |= {"lasting_error": "none", "every": "sample", "alarm_every": "auto"}
     if isinstance(value, list):
         return [*map(as_earlier_release, value)]
@@ -114,7 +114,7 @@ def test_copy_of_a_sweep_has_the_same_points_with_other_defaults(tmp_path, sweep
     assert list_settings(load_plan(copy)) == list_settings(plan)
     spelled = yaml.safe_load(copy.read_text())
     assert spelled["gossip"]["sealed"] and "exact" in spelled["faults"][0]
-    assert (spelled["workload"]["every"], spelled["stored_format"]) == ("1 s", 2)
+    assert (spelled["workload"]["every"], spelled["stored_format"]) == ("1 s", 3)
 
 
 def test_compare_names_the_changed_defaults_of_an_earlier_run(tmp_path):
@@ -132,8 +132,8 @@ def test_compare_names_the_changed_defaults_of_an_earlier_run(tmp_path):
 
 
 def test_copy_of_a_later_release_is_refused():
-    with pytest.raises(ScenarioError, match=r"stored_format: found 3, .* update PrioMon"):
-        sim.load(**SMALL, stored_format=3)
+    with pytest.raises(ScenarioError, match=r"stored_format: found 4, .* update PrioMon"):
+        sim.load(**SMALL, stored_format=4)
 
 
 @pytest.mark.parametrize(
