@@ -7,14 +7,23 @@ arguments.
 
 from __future__ import annotations
 
+import inspect
+import sys
 from collections.abc import Callable
-from functools import lru_cache
-from inspect import signature
+from functools import lru_cache, partial
 from operator import attrgetter
 from types import BuiltinMethodType, MethodType
 from typing import Any, Generic, TypeVar, cast
 
 T = TypeVar("T")
+
+if sys.version_info >= (3, 14):
+    from annotationlib import Format
+
+    # A user's annotations may name types that are not imported.
+    signature = partial(inspect.signature, annotation_format=Format.STRING)
+else:
+    signature = inspect.signature
 
 
 class shadowable(Generic[T]):  # noqa: N801  # a decorator, like property

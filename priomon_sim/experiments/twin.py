@@ -152,8 +152,13 @@ class Twin(RunObserver):
         return {CUT_KEY: compare_with_twin(run, result, self._end is not None)}
 
     def _simulate(self) -> Measured:
-        with self._display(self._scenario) as progress, _silence(self._scenario):
-            return _simulate_whole(self._scenario, self._series, progress)
+        work = partial(_simulate_whole, self._scenario, self._series)
+        with self._display(self._scenario) as progress:
+            if HAS_FORK or not self._scenario.has_user_code:  # see `start_twin`
+                return work(progress)
+            from priomon_sim.experiments.apart import compute_apart
+
+            return compute_apart(self._scenario, work, progress)
 
     def _continue_unfiltered(
         self, simulation: ReplicaSimulation, prober: probes.ReplicaProber, end: int
@@ -284,7 +289,7 @@ def _simulate_whole(
     scenario: Scenario, series: Series | None, progress: Callable[[int], None]
 ) -> Measured:
     gc.collect(1)  # frees the run itself
-    with open_replicas(scenario, series=series) as simulation:
+    with _silence(scenario), open_replicas(scenario, series=series) as simulation:
         prober = probes.ReplicaProber(simulation, Tables())
         prober.listeners += [watch_for_garbage(), progress] if scenario.classes else [progress]
         return _measure(simulation, prober, scenario.duration)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import lru_cache
-from inspect import signature
 
+from priomon_core.helpers.subclassing import signature
 from priomon_results.measure.custom import Headline
 from priomon_sim import ArrayProtocol, Protocol
 

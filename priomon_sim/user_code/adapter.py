@@ -14,14 +14,14 @@ from __future__ import annotations
 
 import reprlib
 from collections.abc import Callable
-from inspect import isfunction, signature
+from inspect import isfunction
 from numbers import Real
 from typing import Any
 
 from priomon_core import IS_COMPILED
 from priomon_core.config import NEVER, GossipSettings
 from priomon_core.errors import SettingError
-from priomon_core.helpers.subclassing import accepts, alias, call_override
+from priomon_core.helpers.subclassing import accepts, alias, call_override, signature
 from priomon_core.repair import Scuttlebutt
 from priomon_core.state.messages import Message
 from priomon_core.strategy import Outbox, Strategy
