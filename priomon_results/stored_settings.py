@@ -50,6 +50,14 @@ WRONG_SAVING = (
 )
 
 
+def predates_merging(settings: Mapping[str, Any]) -> bool:
+    """Return whether a scenario was stored before format 3.
+
+    Its swept mappings replace the whole setting, and its `filter: weighted` covers all metrics.
+    """
+    return settings.get(FORMAT_KEY) in (EARLIER_FORMAT, HOP_ROUTES_FORMAT)
+
+
 def convert_as_written(settings: Settings) -> None:
     """Convert a scenario that an earlier release stored with the keys that its author chose."""
     settings[FORMAT_KEY] = EARLIER_FORMAT

@@ -12,6 +12,7 @@ from priomon_core.errors import SettingError
 from priomon_results.measure.summary import Summary
 from priomon_results.settings import flatten_settings
 from priomon_results.store import Store
+from priomon_results.stored_settings import predates_merging
 from priomon_sim.host.provenance import code_version
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.groups import PROTOCOL_KEYS
@@ -89,7 +90,7 @@ def select_unfiltered_values(values: Values, settings: Mapping[str, Any]) -> Val
     for path, _ in chain(flatten_settings(settings), flatten_settings(values)):
         if match := FILTER_PATH.fullmatch(path):
             owner, key = match[1] or "", match[3]
-            metrics = values.get("metrics")  # these replace the scenario's
+            metrics = values.get("metrics") if predates_merging(settings) else None
             if not (owner and isinstance(metrics, Mapping) and match[2] not in metrics):
                 values = values | {owner + key: "none" if key == "filter" else {}}
     return values

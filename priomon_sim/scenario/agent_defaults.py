@@ -10,9 +10,11 @@ from typing import Any
 
 from priomon_core.alarm_checks import MEAN_METRICS
 from priomon_core.config import DetectionSettings
-from priomon_core.metrics import MEMORY, NETWORK, STORAGE
+from priomon_core.metrics import DEFAULT_FILTER, MEMORY, NETWORK, STORAGE
 from priomon_results.settings import read_setting
+from priomon_results.stored_settings import predates_merging
 from priomon_sim.scenario.gossip import Gossip
+from priomon_sim.scenario.merging import merge
 from priomon_sim.scenario.workload import Synthetic
 
 NETWORK_LASTING_ERROR = "3 s"
@@ -37,7 +39,7 @@ def add_defaults(given: dict[str, Any]) -> dict[str, Any]:
         del defaults["gossip"], defaults["detection"]
     if isinstance(groups := given.get("groups"), dict):
         defaults["groups"] = {name: _choose_workload_defaults(groups[name]) for name in groups}
-    return _merge(defaults, given)
+    return merge(defaults, given)
 
 
 @cache
@@ -63,7 +65,8 @@ def _choose_metric_defaults(given: dict[str, Any]) -> dict[str, Any]:
     metrics: dict[str, Any] = {name: {"average": True} for name in MEAN_METRICS}
     if read_setting(given, "metrics", NETWORK.name, "scale") != "linear":
         metrics[NETWORK.name]["lasting_error"] = NETWORK_LASTING_ERROR
-    if "filter" not in given:
+    is_default = str(given.get("filter", DEFAULT_FILTER)).lower() == DEFAULT_FILTER
+    if is_default and not ("filter" in given and predates_merging(given)):
         metrics |= {name: {"filter": "bounded"} for name in WATCHED_METRICS}
     return metrics
 
@@ -74,11 +77,3 @@ def _choose_workload_defaults(given: Any) -> dict[str, Any]:
         return {}
     is_trace = read_setting(given, "workload", "kind") == "trace"
     return {"workload": {"every": "recorded" if is_trace else SYNTHETIC_STEP}}
-
-
-def _merge(defaults: dict[str, Any], given: dict[str, Any]) -> dict[str, Any]:
-    merged = defaults | given
-    for key, default in defaults.items():
-        if isinstance(default, dict) and isinstance(given.get(key), dict):
-            merged[key] = _merge(default, given[key])
-    return merged

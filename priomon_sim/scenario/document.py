@@ -24,7 +24,7 @@ from priomon_sim.scenario.classes import find_plugins
 from priomon_sim.scenario.consistency import find_conflicts
 from priomon_sim.scenario.error_messages import explain_errors, fix_quotes_and_case
 from priomon_sim.scenario.errors import Problem, ScenarioError
-from priomon_sim.scenario.examples import TAG_KEYS
+from priomon_sim.scenario.merging import TAG_KEYS
 from priomon_sim.scenario.model import Scenario as Scenario
 from priomon_sim.scenario.refusals import find_doubtful_values, find_idle_mistakes
 from priomon_sim.scenario.repairs import PLACEHOLDERS, add_models

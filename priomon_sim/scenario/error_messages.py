@@ -12,10 +12,11 @@ from pydantic_core import ErrorDetails
 
 from priomon_core.helpers.formatting import join_words
 from priomon_sim.scenario.errors import Problem, ScenarioError, describe_value, unknown_name_message
-from priomon_sim.scenario.examples import TAG_KEYS, correct_kind
+from priomon_sim.scenario.examples import correct_kind
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS, MetricSettings
 from priomon_sim.scenario.group_examples import name_groups
 from priomon_sim.scenario.groups import REFUSED_KEYS, SHARED_METRIC_KEY
+from priomon_sim.scenario.merging import TAG_KEYS
 from priomon_sim.scenario.repairs import (
     complete_metric,
     find_errors,

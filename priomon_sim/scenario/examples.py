@@ -66,7 +66,6 @@ faults: [{at: 10 s, kind: spike, nodes: 1, metric: cpu, value: 99, lasts: 5 s}] 
 sweep: {grid: {gossip.fanout: [1, 2, 3]}, seeds: 6}
 sweep: {grid: {network.loss: {from: 0%, to: 40%, points: 5}}}
 """.splitlines()
-TAG_KEYS = ("kind", "model")  # the keys that select one model of a tagged union
 TAG = re.compile(r"\b(?:kind|model): ([\w-]+)|# (.*)")
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Sequence
 from copy import deepcopy
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from hashlib import blake2b
 from json import dumps
 from pathlib import Path
@@ -135,7 +135,7 @@ class Scenario(Settings):
     changes beyond the error bound; weighted: the same, but a low-priority metric's fluctuation may
     wait a minute; schedule: the original prototype's rule; none: every sample.
 
-    Default: weighted; unless you set this, memory and storage have bounded, as in agents.
+    Default: weighted, under which memory and storage have bounded, as in agents.
     """
     filter_parameters: FilterParameters = yaml_default({})
     """The parameters that your filter declares.
@@ -227,7 +227,7 @@ class Scenario(Settings):
     stored_format: int = Field(default=FORMAT, ge=EARLIER_FORMAT)
     """The format version of a scenario that PrioMon has stored with its results. Do not set it.
 
-    Default: 2.
+    Default: 3.
     """
     # The sweep does not affect a single run, so dumps and the hash exclude it.
     sweep: OrNone[Sweep] = Field(default="none", exclude=True)  # type: ignore[assignment]
@@ -452,9 +452,8 @@ class Scenario(Settings):
         if self._origin.fields | fixed == vars(self):
             source = self._origin.source  # its copy is not `written`, as it has passed its checks
             data = deepcopy(source.data) | fixed
-            return Source(
-                data, dict(source.keys), dict(source.values), None, source.is_accepted, source.notes
-            )
+            keys, values = dict(source.keys), dict(source.values)
+            return replace(source, data=data, keys=keys, values=values, written=None)
         # `model_copy` has changed some fields, so the original source is out of date.
         return Source(self.dump(), {}, {(): Location("settings")})
 

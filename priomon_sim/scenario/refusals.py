@@ -22,7 +22,15 @@ from priomon_sim.scenario.error_messages import list_groups
 from priomon_sim.scenario.errors import Problem
 from priomon_sim.scenario.examples import walk_paths
 from priomon_sim.scenario.model import Scenario
-from priomon_sim.scenario.yaml_source import Location, Source, YamlPath, parse_scalar, to_dotted
+from priomon_sim.scenario.stored_copies import apply_swept_value
+from priomon_sim.scenario.yaml_source import (
+    Location,
+    Source,
+    YamlPath,
+    parse_scalar,
+    to_dotted,
+    to_path,
+)
 
 Validate = Callable[[Source], Scenario]
 
@@ -74,7 +82,7 @@ def find_idle_mistakes(scenario: Scenario, source: Source, validate: Validate) -
     if source.is_accepted and source.data == source.written:
         return
     idle = {each.setting: each for each in find_idle_settings(scenario)}
-    unchanged = {setting for setting in idle if _is_as_written(source, _to_path(setting))}
+    unchanged = {setting for setting in idle if _is_as_written(source, to_path(setting))}
     suspects = idle.keys() - unchanged if source.is_accepted else {*idle}
     for settings, excusable in ((source.written, unchanged), (source.data, {*idle})):
         if suspects & excusable:
@@ -83,7 +91,7 @@ def find_idle_mistakes(scenario: Scenario, source: Source, validate: Validate) -
                 if not suspects & excusable:
                     break
     for setting in suspects:
-        path = _to_path(setting)
+        path = to_path(setting)
         message = f"{idle[setting].reason}; change or remove it"
         yield source.location_of(path, key=True).problem(path, message)
 
@@ -95,7 +103,7 @@ def _list_variants(settings: dict[str, Any], validate: Validate) -> Iterator[Sce
     def build(values: dict[str, Any]) -> Scenario:
         source = Source(deepcopy(settings), {}, {(): nowhere})
         for path, value in values.items():
-            source.put(tuple(path.split(".")), deepcopy(value), nowhere, nowhere)
+            apply_swept_value(source, path, value, nowhere, nowhere)
         return validate(source)
 
     with suppress(PriomonError):
@@ -106,10 +114,6 @@ def _list_variants(settings: dict[str, Any], validate: Validate) -> Iterator[Sce
                 seen |= new
                 with suppress(PriomonError):
                     yield build(point)
-
-
-def _to_path(setting: str) -> YamlPath:
-    return tuple(int(step) if step.isdecimal() else step for step in to_dotted(setting).split("."))
 
 
 def _is_as_written(source: Source, path: YamlPath) -> bool:

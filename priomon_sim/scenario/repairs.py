@@ -23,7 +23,6 @@ from pydantic_core import ErrorDetails
 
 from priomon_sim.scenario.bare_words import expand_bare_words
 from priomon_sim.scenario.examples import (
-    TAG_KEYS,
     count_common_steps,
     find_example,
     list_example_paths,
@@ -31,6 +30,7 @@ from priomon_sim.scenario.examples import (
 )
 from priomon_sim.scenario.gossip import BUILT_IN_METRICS, PARAMETER_USERS
 from priomon_sim.scenario.group_examples import fit_groups
+from priomon_sim.scenario.merging import TAG_KEYS, nest
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path, parse_scalar
@@ -277,11 +277,11 @@ def _place(path: YamlPath, value: Any, written: object) -> Iterator[dict[str, An
         is_chosen = isinstance(written, dict) and key in written
         if not is_chosen and _list_defaults()[section][key] not in users:
             yield {section: {key: users[0], name: value}}  # alone, it would be refused as idle
-    yield _nest(path, value)
+    yield nest(path, value)
     if len(path) > 1 and isinstance(written, dict):
-        yield _nest(path[:-1], written | {path[-1]: value})
+        yield nest(path[:-1], written | {path[-1]: value})
         if path[:-2] == ("groups",):  # without its other keys, which may be wrong too
-            yield _nest(path[:-1], {"count": written.get("count"), path[-1]: value})
+            yield nest(path[:-1], {"count": written.get("count"), path[-1]: value})
     example = find_example(path, written)
     parent = tuple(0 if isinstance(step, int) else step for step in path[:-1])
     with suppress(LookupError, TypeError):  # the example has no such section
@@ -298,18 +298,12 @@ def _show_example(path: YamlPath, written: object, source: Source) -> str:
         return _format_line(example)
     for settings in (example, _list_defaults()):
         with suppress(LookupError, TypeError):
-            alone = _nest(path, Source(settings).value_at(path))
+            alone = nest(path, Source(settings).value_at(path))
             if _is_valid(alone):
                 return _format_line(alone)
         if path in walk_paths(example):
             break
     return _format_line(example) if example else ""
-
-
-def _nest(path: YamlPath, value: Any) -> Any:
-    for step in reversed(path):
-        value = [value] if isinstance(step, int) else {step: value}
-    return value
 
 
 def find_errors(settings: dict[str, Any]) -> list[ErrorDetails]:
@@ -334,7 +328,7 @@ def _is_valid(settings: dict[str, Any]) -> bool:
         return False
     axes = scenario.sweep.grid if scenario.sweep else {}
     return all(
-        _is_valid(_nest(tuple(path.split(".")), value))
+        _is_valid(nest(tuple(path.split(".")), value))
         for path, axis in axes.items()
         for value in axis.values
     )

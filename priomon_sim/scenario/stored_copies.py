@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from copy import deepcopy
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -21,11 +22,12 @@ from priomon_results.stored_settings import (
     HOP_ROUTES_FORMAT,
     convert_as_written,
     convert_spelled_out,
+    predates_merging,
 )
 from priomon_sim.scenario.bare_words import expand_bare_words
 from priomon_sim.scenario.sweep import Axis
 from priomon_sim.scenario.units import sample_unit_cube
-from priomon_sim.scenario.yaml_source import Source, read_yaml
+from priomon_sim.scenario.yaml_source import Location, Source, read_yaml
 
 # Every release wrote these keys for each metric of a run's copy. People do not.
 SPELLED_OUT = {"enabled", "unit", "bound", "priority", "scale", "floor", "silence", "alarm"}
@@ -89,6 +91,12 @@ def read_scenario(path: Path) -> Source:
         _convert_earlier_copy(source, path)
     source.mark_as_written(is_accepted=FORMAT_KEY in source.data)
     return source
+
+
+def apply_swept_value(source: Source, path: str, value: Any, *locations: Location) -> None:
+    """Give a setting its value at a point of a sweep. Raises `ScenarioError`."""
+    change = source.put if predates_merging(source.data) else source.merge
+    change(tuple(path.split(".")), deepcopy(value), locations[0], locations[1])
 
 
 def _convert_earlier_copy(source: Source, path: Path) -> None:

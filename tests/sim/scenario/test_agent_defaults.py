@@ -14,8 +14,12 @@ CYCLON = {"strategy": "priomon_sim.protocols:Cyclon"}
 UNDONE = {
     "gossip": {"sealed": False},
     "detection": {"detector": "none"},
-    "filter": "weighted",
-    "metrics": {"cpu": {"average": False}, "network": {"average": False, "lasting_error": "none"}},
+    "metrics": {
+        "cpu": {"average": False},
+        "network": {"average": False, "lasting_error": "none"},
+        "memory": {"filter": "weighted"},
+        "storage": {"filter": "weighted"},
+    },
     "workload": {"every": "sample"},
 }
 
