@@ -42,7 +42,7 @@ sweep:
     - {description: nat, start: cold, network.loss: 2%, network.routers: [node1*], faults: *crash}
     - {description: demo-lines, nodes: 100, start: cold, duration: 45 s, network.bandwidth: 128 kbit/s, network.loss: 20%,
        network.latency: {kind: uniform, low: 10 ms, high: 100 ms}, topology: {kind: random-regular, degree: 16},
-       metrics: {memory: {alarm: 5}, cpu: {average: true}, network: {average: true}}, measure.spread_origins: 100,
+       metrics: {memory: {alarm: 5}, cpu: {alarm: none, average: true}, network: {average: true}}, measure.spread_origins: 100,
        workload: {kind: trace, path: ../../scenarios/traces/workstation.csv.gz, every: 1 s}}
     # Firewalls
     - {description: hub-start, nodes: 40, start: seed, duration: 45 s, groups: {hub: {count: 1}, spokes: {count: 39, reaches: hub}}}
@@ -79,7 +79,7 @@ sweep:
     # Starts and joins. An alarm threshold makes each node's identity larger.
     - {description: join-after-outage, start: seed, duration: 55 s,
        faults: [{kind: partition, at: 20 s, lasts: 20 s, nodes: node1*}, {kind: join, at: 45 s, nodes: "node05, node06, node07"}]}
-    - {description: mass-join, nodes: 50, start: seed, duration: 45 s, network.bandwidth: 64 kbit/s, metrics: &calm {memory: {alarm: 99.5}},
+    - {description: mass-join, nodes: 50, start: seed, duration: 45 s, network.bandwidth: 64 kbit/s, metrics: &calm {cpu: {alarm: none}, memory: {alarm: 99.5}},
        groups: {first: {count: 20}, later: {count: 30}}, faults: [{kind: join, at: 21 s, nodes: later}]}
     - {description: half-distant, nodes: 60, start: cold, duration: 25 s, metrics: *calm,
        groups: {near: {count: 30}, far: {count: 30, latency: 300 ms}}}
@@ -90,5 +90,5 @@ sweep:
        network.latency: 1 ms, topology: {kind: sites, remote: [{nodes: 30, latency: 40 ms, loss: 3%, bandwidth: 128 kbit/s}]}}
     - {description: sites-join, nodes: 60, start: seed, duration: 50 s, metrics: *calm, faults: [{kind: join, at: 21 s, nodes: 50%}],
        network.latency: 1 ms, topology: {kind: sites, remote: [{nodes: 15, latency: 300 ms, bandwidth: 256 kbit/s}, {nodes: 20, latency: 40 ms, bandwidth: 256 kbit/s}]}}
-    - {description: rejoin-slow, nodes: 30, duration: 110 s, measure.after: 80 s, metrics: {}, network.latency: 2 ms, network.bandwidth: 16 kbit/s,
+    - {description: rejoin-slow, nodes: 30, duration: 110 s, measure.after: 80 s, metrics: {cpu: {alarm: none}}, network.latency: 2 ms, network.bandwidth: 16 kbit/s,
        network.queue: 256 kB, faults: [{kind: crash, at: 20 s, nodes: 1, back_after: 30 s}]}

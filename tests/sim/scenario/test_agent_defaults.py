@@ -95,7 +95,7 @@ def test_protocol_without_replicas_keeps_its_own_defaults():
         ({"metrics": {"memory": {"priority": "low"}}}, True),
         ({"metrics": {"cpu": {"priority": "low"}, "memory": {"priority": "high"}}}, False),
         ({"metrics": {"memory": {"priority": "low", "filter": "weighted"}}}, False),
-        ({"metrics": {"memory": {"priority": "low"}}, "filter": "weighted"}, False),
+        ({"metrics": {"memory": {"priority": "low"}}, "filter": "weighted"}, True),
     ],
 )
 def test_note_says_if_a_low_priority_does_not_delay(settings, is_noted):

@@ -49,7 +49,7 @@ def test_range_between_integers_keeps_its_points(small, sweep):
 )
 def test_range_is_rounded_only_for_an_integer_setting(small, path, values):
     sweep = f"{{grid: {{{path}: {{from: 1, to: 2, points: 5}}}}}}"
-    plan = load_plan(small, [("sweep", sweep), ("faults", "[{kind: crash, at: 1 s, nodes: 1}]")])
+    plan = load_plan(small, [("faults", "[{kind: crash, at: 1 s, nodes: 1}]"), ("sweep", sweep)])
     assert [point.values[path] for point in plan.points] == values
 
 

@@ -86,7 +86,7 @@ def test_added_group_is_refused_only_if_its_name_is_close_to_another(file, way):
 
 def test_similar_groups_may_be_written_together_or_replace_others(file):
     assert len(sim.load(duration=1, groups={"shop": SHOPS, "shops": SHOPS}).groups) == 2
-    assert load(file, [("groups", "{shop: {count: 3}}")]).nodes == 3
+    assert load(file, [("groups", "{}"), ("groups", "{shop: {count: 3}}")]).nodes == 3
 
 
 def test_tune_refuses_an_ambiguous_goal(file):

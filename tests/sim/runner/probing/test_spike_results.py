@@ -15,7 +15,7 @@ CALM = {"kind": "synthetic", "cpu": CONSTANT, "memory": CONSTANT}
 SPIKE = {"kind": "spike", "at": 25, "lasts": 20, "nodes": "node3", "metric": "memory", "value": 98}
 BRIEF = SPIKE | {"lasts": "1 ms", "exact": True}
 CUT = {"kind": "partition", "at": 24, "nodes": "node1"}
-LOW = {"filter": "weighted", "metrics": {"memory": {"priority": "low"}}}
+LOW = {"metrics": {"memory": {"priority": "low", "filter": "weighted"}}}
 KNOWN = r"all knew within [\d.]+ s"
 
 
