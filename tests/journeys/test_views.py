@@ -53,7 +53,7 @@ def test_every_view_has_the_same_figures(empty_folder):
     assert re.search(r"Better: [^.]*traffic.* Worse: [^.]*cpu: reaction time", trade)
 
     grid = ", ".join(f"{path}: [{value}]" for path, value in CHANGES.items())
-    sweep = f"--set 'sweep={{seeds: 1, grid: {{{grid}}}}}'"
+    sweep = f"--set sweep=none --set 'sweep={{seeds: 1, grid: {{{grid}}}}}'"
     run(f"priomon sim sweep {SCENARIO} -o . --on serial {sweep}")
     html = Path("sweep.html").read_text("utf-8")
     cells = dict(re.findall(r'data-head="([^"]*) \([^"]*">([\d.]+)', html))

@@ -53,4 +53,4 @@ def test_validate_warns_of_an_invalid_point(file):
     assert invoke("validate", file).stderr == ""
     result = invoke("validate", file, "--set", "sweep.grid={topology.kind: [ring, rign]}")
     assert result.exit_code == 0
-    assert "in the point topology.kind=rign" in result.stderr
+    assert "in the point gossip.fanout=1, topology.kind=rign" in result.stderr

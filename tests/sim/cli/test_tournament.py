@@ -118,7 +118,7 @@ def test_tournament_needs_several_strategies(folder: Path) -> None:
         "tournament",
         folder / "cup.yaml",
         "--set",
-        "sweep={grid: {nodes: [4, 6]}, seeds: 1}",
+        "gossip.strategy=tree",
         "--on",
         "serial",
         "-o",
