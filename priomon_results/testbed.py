@@ -1,10 +1,26 @@
-"""Describes the agents of a live run and their real network, as tables for its report."""
+"""Describes the agents of a live run and their network."""
 
 from __future__ import annotations
+
+from collections.abc import Iterable
 
 from priomon_core.helpers.formatting import format_names
 from priomon_results.formatting import PLACEHOLDER, Section, format_number, format_percent
 from priomon_results.measure.entry import Summary
+
+EMULATED = "emulated with the simulator's model"
+OWN_NETWORKS = {"kernel": "shaped by the kernel", "real": "real"}  # by the summary's key `network`
+
+
+def name_network(kind: str | None) -> str:
+    """Return what limits and drops the packets of a live run, such as "shaped by the kernel"."""
+    return OWN_NETWORKS.get(kind or "", EMULATED)
+
+
+def describe_network(summaries: Iterable[Summary]) -> str:
+    """Return the sentence that follows the verdict on live runs, or "" if there are none."""
+    names = dict.fromkeys(name_network(summary.get("network")) for summary in summaries)
+    return f"The network was {' or '.join(names)}." if names else ""
 
 
 def describe_testbed(summary: Summary) -> list[Section]:

@@ -1,7 +1,7 @@
 """Regenerate the tables and pictures in docs/ and results/.
 
 Name groups or single parts. The default is every group except `peers`, which needs root and the
-other tools. `screenshots` needs Chromium, `disk-writes` needs root on Linux, and `live-priorities`
+other tools. `screenshots` needs Chromium, `disk-writes` needs root on Linux, and the group `live`
 also needs tc and nftables. The groups `live`, `costs` and `peers` need an idle machine, and so do
 `experiment` and `orchestrator`. Each part leaves its runs in results/figures.
 """

@@ -8,11 +8,9 @@ from pathlib import Path
 from benchmarks.figures.commands import VERDICTS, run_python
 from benchmarks.figures.pages import publish_picture
 from benchmarks.tables import format_table
-from priomon_lab.orchestrator.records import find_records, read_record
 from priomon_results.comparison.runs import compare_stores
-from priomon_results.formatting import format_number
 
-SLOWDOWNS = {30: 4, 100: 10}  # by the number of agents, for two cores
+SLOW_CLOCK = "--slowdown 30"  # for two cores
 SEEDS = "--seeds 601..603"  # do not tune the protocol or the model on these
 HEADINGS = ("Measure", "Simulated", "Live", "Difference")  # the verdict names any that is outside
 
@@ -24,7 +22,7 @@ def compare(name: str, options: str, folder: Path) -> str:
     comparison = compare_stores(
         folder / f"{name}.db", None, (), folder / "compare", "--strict" in options
     )
-    verdict = f"Result: {comparison.verdict}."
+    verdict = f"Result: {comparison.verdict}. {comparison.network}"
     for run in output["runs"]:
         examination = run["live"].get("examination")
         if examination and examination["finding"]:
@@ -39,17 +37,8 @@ def alarms(folder: Path) -> str:
 
 
 def scale(folder: Path) -> str:
-    """Compare the main demo at each size, on a slow clock."""
-    rows = []
-    for nodes, slowdown in SLOWDOWNS.items():
-        command = f"-m priomon_lab cluster scenarios/loss20.yaml --strict --set nodes={nodes}"
-        output = run_python(f"{command} --slowdown {slowdown} --json -o {nodes}", folder, VERDICTS)
-        measures = {row["measure"]: row for row in json.loads(output)["comparison"]["rows"]}
-        simulated, live = (measures["bytes per node"][side]["median"] for side in "ab")
-        traffic = (f"{format_number(value)} B/s" for value in (simulated, live))
-        verdict = read_record(find_records(folder / str(nodes))[-1]).verdict
-        rows.append((str(nodes), str(slowdown), *traffic, f"{live / simulated - 1:+.1%}", verdict))
-    return format_table(("Agents", "Slowdown", *HEADINGS[1:], "Verdict"), rows)
+    """Compare the main demo on 200 agents, whose packets the kernel drops. It takes 35 minutes."""
+    return compare("loss20", f"--strict --network kernel --set nodes=200 {SLOW_CLOCK}", folder)
 
 
 def sweep(folder: Path) -> None:

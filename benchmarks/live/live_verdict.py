@@ -33,7 +33,7 @@ CHANGED_MEASURES = ("critical latency p50", "traffic", "lag p99")
 FIRST_SEED = 801  # do not tune the protocol or the tolerances on these
 MODELS = {
     "the same scenario": {},
-    "20% loss": {"network.loss": "20%"},
+    "25% loss": {"network.loss": "25%"},
     "40% loss": {"network.loss": "40%"},
     "twice the latency": {"network.latency.low": "40 ms", "network.latency.high": "120 ms"},
 }

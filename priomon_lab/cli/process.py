@@ -1,10 +1,10 @@
-"""Handles the log, network, signals and exit code of a command that runs real agents."""
+"""Handles the log, limits, network, signals and exit code of a command that runs real agents."""
 
 from __future__ import annotations
 
 import signal
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from threading import Event, Thread, current_thread, main_thread
 
 import click
@@ -18,6 +18,15 @@ EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_INTERRUPTED = 1, 3, 130
 def create_log(quiet: bool) -> Callable[[str], None]:
     """Return a function that prints a line of progress, unless `quiet`."""
     return lambda line: None if quiet else click.echo(line, err=True)
+
+
+def raise_file_limit() -> None:
+    """Raise the soft limit of open files to the hard one, because each agent needs several."""
+    with suppress(ImportError, ValueError):  # Windows has no limit, and macOS refuses "unlimited"
+        import resource
+
+        _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
 
 
 def isolate_process() -> None:

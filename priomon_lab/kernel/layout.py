@@ -21,6 +21,8 @@ from priomon_sim.network.latency import CONSTANT, Distribution
 from priomon_sim.network.routes import Pair
 from priomon_sim.runner.building.replicas import ClusterPlan
 
+MAX_RATE_ERROR = 0.01
+
 
 class Shaper(NamedTuple):
     """A token bucket and its queue. The bandwidth is in bit/s, and the sizes are in bytes."""
@@ -34,14 +36,19 @@ class Shaper(NamedTuple):
         """Return the shaper of a link, or None if its bandwidth is unlimited."""
         return Shaper(model.bandwidth, model.burst, model.queue) if model.bandwidth else None
 
+    def slowed(self, factor: int) -> Shaper:
+        """Return the shaper for a clock that is `factor` times slower, in whole bytes a second."""
+        return self._replace(bandwidth=8 * round(self.bandwidth / 8 / factor))
+
 
 class Drop(NamedTuple):
     """A rule that drops a `share` of the packets at the far end of an `edge`.
 
     `targets` limits the rule to packets for these nodes, and `sources` to packets from these.
+    An edge without a near end stands for all edges that lead to its router.
     """
 
-    edge: Pair
+    edge: tuple[int | None, int]
     cause: Literal["unreachable", "loss"]
     share: float = 1.0
     sources: Set[int] = frozenset()
@@ -126,6 +133,15 @@ class Layout:
                         advice = f"use at least {MTU} B"
                         _refuse(f"network.{name}", f"a {name} of {size} B", advice)
 
+    def check_rates(self, slowdown: int) -> None:
+        """Raise `SettingError` if the kernel cannot keep a bandwidth on a slow clock."""
+        shapers = {each for now in self.timeline.values() for each in now.shapers.values()}
+        for shaper in shapers if slowdown > 1 else ():
+            error = shaper.slowed(slowdown).bandwidth * slowdown / shaper.bandwidth - 1
+            if abs(error) > MAX_RATE_ERROR:
+                feature = f"1/{slowdown} of {shaper.bandwidth} bit/s"
+                _refuse(f"--slowdown {slowdown}", feature, "use a smaller factor")
+
     def _find_delays(self) -> dict[Pair, Delay]:
         return {pair: self._find_delay(*pair) for pair in permutations(range(self.nodes), 2)}
 
@@ -147,11 +163,16 @@ class Layout:
                 models[edge] = routes.link_model(*edge)
                 drops += self._link_drops(edge, edge, frozenset())
         else:
+            pairs: list[Drop] = []
             for source, target in permutations(range(self.nodes), 2):
                 if routes.limited and routes.next_hop(source, target, source).line != source:
                     advice = "limit a node's uplink or downlink, or use sites"
                     _refuse("network.links", "a bandwidth for one pair of nodes", advice)
-                drops += self._link_drops((source, target), (source, self.hub), {target})
+                pairs += self._link_drops((source, target), (source, self.hub), {target})
+            # The kernel tries the rules one by one for each packet, so a uniform loss gets one.
+            kinds = {(drop.cause, drop.share) for drop in pairs}
+            is_uniform = len(kinds) == 1 and len(pairs) == self.nodes * (self.nodes - 1)
+            drops += [Drop((None, self.hub), *kinds.pop())] if is_uniform else pairs
             for node in range(self.nodes):
                 models[node, self.hub] = routes.line_model(node)
                 models[self.hub, node] = routes.line_model(~node)

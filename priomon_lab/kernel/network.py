@@ -76,6 +76,7 @@ class KernelNetwork:
             return cleanup.enter_context(closing(Namespace()))
 
         self.layout = layout
+        self.slowdown = 1
         self.control = create()
         self.hosts = [create() for _ in range(layout.nodes)]
         self._routers = [create() for _ in layout.graph]
@@ -93,10 +94,16 @@ class KernelNetwork:
                     inherited.write_text("0")
         self.apply(layout.timeline[0])
 
+    def slow_down(self, factor: int) -> None:
+        """Divide all rates by `factor`, before a run on a slow clock. Raises `SettingError`."""
+        self.layout.check_rates(factor)
+        self.slowdown = factor
+        self.apply(self.layout.timeline[0])
+
     def apply(self, conditions: Conditions) -> None:
         """Change the shapers and the drop rules. Queued packets and counters are kept."""
         for source, target in self.layout.shaped_edges:
-            shaper = conditions.shapers.get((source, target), UNLIMITED)
+            shaper = conditions.shapers.get((source, target), UNLIMITED).slowed(self.slowdown)
             if shaper != self._shapers.get((source, target)):  # a change refills the bucket
                 self._shapers[source, target] = shaper
                 self._routers[source].run(
@@ -176,7 +183,7 @@ def _configure_host(node: int) -> Iterator[str]:
 
 
 def _format_rule(drop: Drop) -> str:
-    matches = [f"iifname {_interface(drop.edge[0])}"]
+    matches = [] if drop.edge[0] is None else [f"iifname {_interface(drop.edge[0])}"]
     for field, nodes in (("saddr", drop.sources), ("daddr", drop.targets)):
         if nodes:
             matches.append(f"ip {field} {{ {', '.join(map(gossip_address, sorted(nodes)))} }}")

@@ -54,7 +54,7 @@ class Schedule:
         self._steps = sorted([*self._steps, *added], key=lambda step: step[0])
 
     def _step(self, when: int) -> Counters | None:
-        remaining = self._start + when / SECOND - time.monotonic()
+        remaining = self._start + when / SECOND * self._network.slowdown - time.monotonic()
         if remaining > 0 and self._closed.wait(remaining):
             return None
         with self._lock:

@@ -27,6 +27,7 @@ from priomon_results.store import Store
 from priomon_results.sweep.live import compare_modes
 from priomon_results.sweep.store import MODE, Sweep, count_runs, list_sweeps
 from priomon_results.sweep.table import read_table
+from priomon_results.testbed import describe_network
 
 # Only files of these types are served.
 MEDIA_TYPES = {
@@ -70,6 +71,11 @@ class LiveRunRow:
     def slowdown(self) -> str:
         """The factor of a slowed run in words, or else ""."""
         return name_slowdown(read_slowdown(run.summary) for run in self.runs)
+
+    @property
+    def network(self) -> str:
+        """A sentence that names the network, or "" if the run ended before it stored that."""
+        return describe_network(run.summary for run in self.runs if run.summary)
 
     def effect_on(self, headline: Headline) -> str:
         """Return how a headline has changed since the previous run, or "" if unknown."""

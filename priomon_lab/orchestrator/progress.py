@@ -64,6 +64,7 @@ class Progress:
     workload: str | None = None
     result: Json | None = None
     slowdown: int = 1
+    network: str = ""
     outages: Sequence[Json] = ()
     host_note: str | None = None
 
@@ -81,6 +82,7 @@ class Progress:
             log=self.log,
             since=self.since,
             slowdown=self.slowdown,
+            network=self.network,
             scenario=scenario.name,
             folder=scenario.name,
             seed=scenario.seed,

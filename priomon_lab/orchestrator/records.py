@@ -28,6 +28,7 @@ from priomon_results.stored_summaries import convert_summary
 
 RECORD_FILE = "run.json"
 KEPT_FILES = ("report.html", "play.html")
+UNDECIDED_IN_0_14 = "over the tolerance, but not"  # such a verdict was stored as an agreement
 
 
 class RecordError(PriomonError):
@@ -86,12 +87,14 @@ def read_record(path: Path) -> Record:
         raise RecordError(f"{path}: cannot read the file ({error.strerror})") from None
     except ValidationError:
         raise RecordError(f"{path}: the file is damaged, or is from a later release") from None
+    if record.outcome == "agrees" and record.verdict.startswith(UNDECIDED_IN_0_14):
+        record = replace(record, outcome="inconclusive", verdict=f"inconclusive: {record.verdict}")
     runs = [replace(run, summary=convert_summary({**run.summary})) for run in record.runs]
     return replace(record, runs=runs)
 
 
 def weigh_record(record: Record, earlier: Iterable[Record]) -> tuple[Trade | None, list[str]]:
-    """Compare a run with its baseline, which is the first conclusive one of the `earlier` runs.
+    """Compare a run with its baseline, the first of the `earlier` runs that was not overloaded.
 
     Return the trade if there is a baseline, and a sentence for each run that was passed over.
     """

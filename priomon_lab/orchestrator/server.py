@@ -193,6 +193,7 @@ class Site:
         self, capacity: Capacity, fields: dict[str, Any], status: int = 200, problem: str = ""
     ) -> Response:
         content = form.describe_form(self._scenarios, capacity, str(fields.get("scenario")), fields)
+        content["is_real"] = self._runs.pool is not None and self._runs.pool.real
         return render_page(
             "start", status, problem=problem, progress=self._runs.progress, **content
         )

@@ -47,7 +47,7 @@ class Placement:
 
     def check(self, scenario: Scenario) -> None:
         """Raise `PriomonError` unless the scenario can run here."""
-        check_slowdown(self.slowdown, scenario, self.kernel, self.is_real)
+        check_slowdown(self.slowdown, scenario, self.is_real)
         if scenario.level != "replica" and self.pool is None:
             check_socket_scenario(scenario, self.kernel)
             plan_lean_cluster(scenario)
@@ -57,7 +57,7 @@ class Placement:
         check_live_scenario(scenario, self.kernel, self.is_real)
         cluster = plan_cluster(scenario)
         if self.kernel:
-            Layout(cluster)
+            Layout(cluster).check_rates(self.slowdown)
 
 
 class _BaseWithModes(BaseScenario):
@@ -70,7 +70,8 @@ class _BaseWithModes(BaseScenario):
 def load_live_plan(path: Path, overrides: Overrides, placement: Placement, log: LogLine) -> Plan:
     """Plan a live sweep, and wait for the agents of its largest point. Raises `PriomonError`."""
     plan = load_plan(path, overrides)
-    _check_axes(plan, placement)
+    if placement.pool is not None:
+        _check_settings(plan, overrides, placement.pool)
     scenarios = _check_points(plan, placement)
     fitted = overrides
     if placement.pool is not None:
@@ -111,19 +112,14 @@ def _pair_points(points: Sequence[Point]) -> Iterator[Point]:
             )
 
 
-def _check_axes(plan: Plan, placement: Placement) -> None:
-    """Raise `SettingError` if the sweep varies something that the testbed decides."""
-    for path in plan.paths:
-        if placement.is_real and path.partition(".")[0] == "network":
-            raise SettingError(
-                f"the sweep varies {path}, but --network real replaces the section `network`; "
-                "remove this setting from the sweep, or use --network emulated"
-            )
-        if placement.pool is not None and path == "gossip.sealed":
-            raise SettingError(
-                f"the sweep varies {path}, but running agents encrypt if they have a key; "
-                "remove this setting from the sweep, or remove --agents"
-            )
+def _check_settings(plan: Plan, overrides: Overrides, pool: AgentPool) -> None:
+    """Raise `SettingError` if the sweep sets something that the running agents decide."""
+    pool.check_settings([*plan.paths, *dict(overrides)])
+    if "gossip.sealed" in plan.paths:
+        raise SettingError(
+            "the sweep varies gossip.sealed, but running agents encrypt if they have a key; "
+            "remove this setting from the sweep, or remove --agents"
+        )
 
 
 def _check_points(plan: Plan, placement: Placement) -> list[Scenario]:

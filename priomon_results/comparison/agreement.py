@@ -14,10 +14,10 @@ from typing import Any
 
 from priomon_results.comparison.groups import Group
 from priomon_results.comparison.tolerances import (
-    DATAGRAMS_RECEIVED,
     compared_measures,
     live_resolution,
     processing_delay,
+    received_measure,
     with_live_tolerance,
 )
 from priomon_results.formatting import (
@@ -27,7 +27,7 @@ from priomon_results.formatting import (
     format_number,
     with_unit,
 )
-from priomon_results.measure.entry import Measure, Summary
+from priomon_results.measure.entry import Measure, Summary, format_value
 from priomon_results.stats.quantiles import (
     Estimate,
     finite_or_none,
@@ -103,7 +103,7 @@ class ComparisonRow:
         """Return the row as table cells."""
         difference = PLACEHOLDER
         if 0 < abs(self.b.median - self.a.median) < self.resolution:
-            difference = f"< {format_number(self.resolution)}"
+            difference = f"under {format_value(self.resolution, self.measure.unit)}"
         elif self.difference is not None:
             difference = f"{self.difference * 100:+.1f}%"
         return [
@@ -159,7 +159,7 @@ def compare_groups(a: Group, b: Group, strict: bool = False) -> list[ComparisonR
         delay = processing_delay([*first, *second])
         measures = [with_live_tolerance(each, uses_range, delay, strict) for each in measures]
         if strict and all(each.get("received_share") is not None for each in [*first, *second]):
-            measures.append(DATAGRAMS_RECEIVED)
+            measures.append(received_measure([*first, *second], uses_range))
     rows = [_compare_measure(measure, first, second) for measure in measures]
     return [_judge_by_range(row, first) for row in rows] if uses_range else rows
 

@@ -47,6 +47,7 @@ from priomon_results.stats.quantiles import (
     interval_name,
 )
 from priomon_results.store import Store
+from priomon_results.testbed import describe_network
 
 RANGE_NOTE = "Accepted is the range of the simulations, widened by the measure's tolerance."
 # Agents cannot see how long a datagram waited for its receiver to wake up. On a host that is busy,
@@ -89,20 +90,28 @@ class Comparison:
 
     @property
     def inside(self) -> bool:
-        """Whether no measure is known to lie outside its tolerance."""
-        return not self.outside
+        """Whether the groups agree. An inconclusive comparison is no agreement."""
+        return not (self.outside or self.inconclusive)
 
     @property
     def inconclusive(self) -> str | None:
-        """A message if the host was overloaded during a live run, and otherwise None."""
-        return overload_reason(self._summaries())
+        """The reason why the comparison cannot decide: an overloaded host, or too few seeds."""
+        if overload := overload_reason(self._summaries()):
+            return overload
+        return self._measured_verdict() if self.unsure and not self.outside else None
 
     @property
     def verdict(self) -> str:
         """The overall result in one sentence."""
-        if reason := self.inconclusive:
-            return f"inconclusive: {reason}. As measured, {self._measured_verdict()}"
-        return self._measured_verdict()
+        if overload := overload_reason(self._summaries()):
+            return f"inconclusive: {overload}. As measured, {self._measured_verdict()}"
+        return ("inconclusive: " if self.inconclusive else "") + self._measured_verdict()
+
+    @property
+    def network(self) -> str:
+        """A sentence that names the network of the live runs, or "" if there are none."""
+        live = [run for group in self.groups for run in group if run.mode == "live"]
+        return describe_network(run.summary for run in live)
 
     def _measured_verdict(self) -> str:
         parts = []
@@ -128,7 +137,7 @@ class Comparison:
         live = self.groups[1][-1].summary
         unmeasured = UNMEASURED_DELAY_RATIO * (processing_delay([live]) or 0)
         labels = [row.measure.label for row in self.rows if row.is_late_by_at_most(unmeasured)]
-        if not labels or self.inconclusive:  # an overload comes with its own advice
+        if not labels or overload_reason(self._summaries()):  # that has its own advice
             return []
         option = f"--slowdown {SLOWDOWN_FOR_SHORT_WAITS * read_slowdown(live)}"
         can_be_slowed = live.get("can_be_slowed", not live.get("network"))
@@ -151,7 +160,7 @@ class Comparison:
         `details` adds all other measures.
         """
         section = self.section(details)
-        sections, sentences = [section], [*filter(None, [self.verdict, section.note])]
+        sections, sentences = [section], [*filter(None, [self.verdict, self.network, section.note])]
         document = self._document() | {"trade": None}
         if trade := find_trade(*self.groups):
             found = trade.findings()

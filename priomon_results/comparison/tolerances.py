@@ -27,12 +27,7 @@ PRIORITY_LATENCY_BEYOND_RANGE = replace(LIVE_PRIORITY_LATENCY, limit=0.15)
 LIVE_TOLERANCES = {"query success": Tolerance(0.05)}
 # The protocol hides packet loss well: 30% instead of 20% adds only an eighth to the traffic. The
 # counters of senders and receivers show it directly, whatever has dropped the datagrams.
-DATAGRAMS_RECEIVED = Measure(
-    "datagrams received",
-    "%",
-    lambda summary: 100 * summary["received_share"],
-    Tolerance(5, "points"),
-)
+DATAGRAMS_RECEIVED = Measure("datagrams received", "%", lambda each: 100 * each["received_share"])
 CUSTOM_MEASURE = Tolerance(0.10)  # for a user's protocol on real sockets
 # A kernel network or a real one does not share the simulation's random numbers.
 INDEPENDENT_NETWORKS = {"kernel": "kernel", "real": "real network"}  # with their labels
@@ -71,6 +66,17 @@ def _strict_tolerances(summaries: Sequence[Summary]) -> dict[str, Tolerance]:
         for headline, figure in read_figures(summaries).items()
         if headline.entry.strict_tolerance and headline.kind not in exempt and not figure.is_scarce
     }
+
+
+def received_measure(summaries: Sequence[Summary], uses_range: bool) -> Measure:
+    """Return the share of datagrams that arrived, with its tolerance.
+
+    A range already covers chance. But it covers neither the error of the probes that measured a
+    real network, nor the ICMP errors that stop the datagrams to a killed process.
+    """
+    is_estimate = any(each.get("network") == "real" or each.get("killed") for each in summaries)
+    points = 5 if is_estimate else 1 if uses_range else 2
+    return replace(DATAGRAMS_RECEIVED, tolerance=Tolerance(points, "points"))
 
 
 def processing_delay(summaries: Sequence[Summary]) -> float | None:

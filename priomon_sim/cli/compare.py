@@ -80,7 +80,5 @@ def compare(
         click.echo(f"no plots and no verdict on tolerances: {error}", err=True)
         context.exit(EXIT_NOT_COMPARABLE)
     print_findings(comparison.findings(details), as_json)
-    if comparison.outside:
+    if not comparison.inside:
         context.exit(EXIT_INCONCLUSIVE if comparison.inconclusive else EXIT_DIFFERENT)
-    if comparison.unsure:
-        context.exit(EXIT_INCONCLUSIVE)

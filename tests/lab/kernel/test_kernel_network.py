@@ -1,15 +1,18 @@
 """Tests which networks can be built, and what the kernel does to plain datagrams in them."""
 
+import json
 import os
 import socket
 import time
 from contextlib import ExitStack, closing, contextmanager
 from itertools import permutations
+from unittest.mock import Mock
 
 import pytest
 
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
 from priomon_core.errors import SettingError
+from priomon_lab.kernel import schedule
 from priomon_lab.kernel.layout import Layout
 from priomon_lab.kernel.network import build_network, gossip_address
 from priomon_lab.kernel.schedule import Schedule
@@ -128,6 +131,30 @@ def test_router_whose_agent_exits_forwards_nothing_until_it_responds_again(plan,
         controls.follow_exits(set())
         send_across(b"back")
         assert sockets[2].recv(4) == b"back"
+
+
+def test_only_a_uniform_loss_has_a_single_rule(plan):
+    [drop] = Layout(plan("network: {loss: 20%}")).timeline[0].drops
+    assert (drop.edge[0], drop.share, drop.targets) == (None, 0.2, set())
+    for default, count in (("0%", 2), ("20%", len(PAIRS))):
+        links = "links: [{from: node0, to: node1, loss: 5%}, {from: node1, to: node0, loss: 5%}]"
+        layout = Layout(plan(f"network: {{loss: {default}, {links}}}"))
+        assert len(layout.timeline[0].drops) == count
+
+
+def test_slow_clock_divides_the_rates_and_stretches_the_schedule(plan, build, monkeypatch):
+    with build(plan("network: {bandwidth: 8 kbit/s, burst: 2 kB}")) as (network, _):
+        network.slow_down(4)
+        qdiscs = json.loads(network._routers[0].run("tc -json qdisc show"))
+        assert [each["options"]["rate"] for each in qdiscs if each["kind"] == "tbf"] == [250]
+        with pytest.raises(SettingError, match=r"--slowdown 400: .* use a smaller factor"):
+            network.slow_down(400)
+
+        waits = []
+        monkeypatch.setattr(schedule, "time", Mock(monotonic=lambda: 0))
+        monkeypatch.setattr(schedule, "Event", lambda: Mock(wait=waits.append))
+        Schedule(network, 0, SECOND, 2 * SECOND).close()
+        assert waits == [4, 8]
 
 
 def test_kernel_drops_the_configured_share(plan, build):

@@ -48,7 +48,6 @@ def test_pause_is_slowed(virtual_loop):
     ("arguments", "reason"),
     [
         (f"{LOSS20} --network real --agents 127.0.0.1:1 --token-file unread", "a real network"),
-        (f"{LOSS20} --network kernel", "the kernel's network keeps its speed"),
         ("own.yaml", "the agents would measure their own machines"),
         ("scenarios/cyclon.yaml", "only agents have a slow clock"),
     ],
@@ -56,7 +55,6 @@ def test_pause_is_slowed(virtual_loop):
 def test_what_cannot_be_slowed_is_refused(arguments, reason, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "own.yaml").write_text("{nodes: 2, duration: 5 s}")
-    monkeypatch.setattr("priomon_lab.cli.cluster.isolate_process", lambda: None)
     result = CliRunner().invoke(main, f"cluster {arguments} --slowdown 2")
     assert result.exit_code == 2 and f"--slowdown 2: {reason}" in result.stderr
 
@@ -85,7 +83,6 @@ def test_too_large_a_run_is_warned_of(monkeypatch):
     small, large = (sim.load(LOSS20, nodes=nodes) for nodes in (40, 100))
     assert slowdown.warn_of_size(small, 1) == slowdown.warn_of_size(large, 10) == []
     assert slowdown.warn_of_size(large, 1)[0].endswith("try --slowdown 10")
-    assert slowdown.warn_of_size(large, 1, kernel=True)[0].endswith("use fewer nodes")
 
 
 def test_free_memory_allows_more_than_200_agents(monkeypatch):

@@ -35,6 +35,7 @@ export function showStatus(state) {
   const workload = state.workload ? [`${state.workload} workload`] : [];
   const details = [`${state.node_count} nodes`, ...losses, ...workload, `seed ${state.seed}`];
   if (state.slowdown > 1) details.push(`slowed ${state.slowdown} times`);
+  details.push(`the network is ${state.network}`);
   setText("details", details.join(" · "));
   const running = nodes.filter(({ stopped }) => !stopped).length;
   setText("answering", nodes.length ? `${running} of ${nodes.length}` : "-");
