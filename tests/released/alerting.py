@@ -34,9 +34,9 @@ MDSTAT = "md0 : active raid1 sda1[0]\n      100 blocks [2/1] [U_]\n"
 ROOT_SERVICE = """
 import sys
 from pathlib import Path
+from priomon_monitor.health.inspection.host import Host
+from priomon_monitor.health.inspection.root_service import RootService
 from priomon_node.cli.saved_options import AgentPaths, save_options
-from priomon_node.inspection.host import Host
-from priomon_node.inspection.root_service import RootService
 root, config = map(Path, sys.argv[1:])
 save_options(AgentPaths(config, config), {"name": "db-1", "tags": "role=db", "data": "1GB/month"})
 host = Host({}, root)
@@ -47,7 +47,7 @@ RootService(host).run()
 INSPECT = """
 from pathlib import Path
 from priomon_monitor.health import wiring
-from priomon_node.inspection.host import Host
+from priomon_monitor.health.inspection.host import Host
 wiring.Host = lambda environment, root: Host({{}}, Path({root!r}))
 """
 # The rule and the subject's name of each incident that stays open.
