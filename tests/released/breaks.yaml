@@ -9,4 +9,4 @@
   gone: {verbs: ["* check apply", "* check export"]}
   rewrite: {priomon check export: priomon export, priomon check apply: priomon apply}
 - changelog: "`orchestrate --open` is gone"
-  gone: {options: ["*orchestrate --open"]}
+  gone: {verbs: ["*orchestrate --open"]}
