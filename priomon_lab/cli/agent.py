@@ -51,7 +51,7 @@ def agent(file: Path | None, once: bool, extra_seconds: float, **options: object
         )
     if settings.http_tls_certificate:
         raise click.UsageError(
-            "the orchestrator only supports plain HTTP; remove --http-tls-certificate"
+            "the agent derives its certificate from the token; remove --http-tls-certificate"
         )
     from priomon_lab.experiment.api import ExperimentApi
     from priomon_lab.experiment.precise_loop import create_precise_loop

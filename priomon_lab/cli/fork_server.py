@@ -31,6 +31,7 @@ def load_agent_code() -> None:
     cache_bytecode()
     import_module("priomon_lab.experiment.api")
     import_module("priomon_lab.experiment.precise_loop")
+    import_module("cryptography.x509")  # for the certificate that the orchestrator asks for
     identify_code()
 
 

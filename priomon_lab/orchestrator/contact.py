@@ -11,7 +11,12 @@ import math
 from collections.abc import Callable, Collection, Sequence
 
 from priomon_lab.orchestrator.agents import Member
-from priomon_node.client.http_client import REQUEST_TIMEOUT_SECONDS, ClientError, UnreachableError
+from priomon_node.client.http_client import (
+    REQUEST_TIMEOUT_SECONDS,
+    ClientError,
+    UnreachableError,
+    UntrustedError,
+)
 
 MIN_MISSED_POLLS = 3  # besides a time, because that also passes while this process is stalled
 
@@ -82,7 +87,7 @@ class Contact:
 
     def _has_exited(self, node: int, is_link_up: bool) -> bool:
         error = self._errors.get(node)
-        if not isinstance(error, UnreachableError):
+        if not isinstance(error, UnreachableError | UntrustedError):  # a handshake can break off
             return error is not None  # it answers, but is no longer in this run
         # A firewall or a broken tunnel also refuses connections, but then to all agents.
         is_refused = isinstance(error.__cause__, ConnectionRefusedError)

@@ -26,9 +26,8 @@ from priomon_core.state.identity import Address
 from priomon_lab.kernel.layout import Layout
 from priomon_lab.kernel.namespaces import find_program
 from priomon_lab.kernel.network import KernelNetwork, build_network, control_address, gossip_address
-from priomon_lab.orchestrator.agents import Member, greet
+from priomon_lab.orchestrator.agents import Member, create_client, greet
 from priomon_lab.orchestrator.forking import CAN_FORK, ForkedProcess, ForkServer, Launch
-from priomon_node.client.http_client import Client
 from priomon_node.network.keys import Key, write_key
 from priomon_node.settings.agent import PREFIX
 from priomon_node.settings.values import parse_address
@@ -148,7 +147,7 @@ class LocalAgents:
         timeout = START_TIMEOUT_SECONDS + extra_seconds
         for process in self.processes:
             gossip, http = process.wait_until_ready(time.monotonic() + timeout)
-            client = Client(f"http://{http}", secret)
+            client = create_client(http, secret)
             with closing(client):
                 greeting = greet(client)
             self.members.append(

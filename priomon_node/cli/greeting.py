@@ -101,7 +101,7 @@ def local_client(settings: AgentSettings) -> Client:
 
     With TLS, the client trusts only the agent's own certificate file.
     """
-    from priomon_node.client.credentials import create_own_client
+    from priomon_node.client.credentials import create_member_client
     from priomon_node.client.http_client import Client
 
     assert settings.http is not None
@@ -109,7 +109,7 @@ def local_client(settings: AgentSettings) -> Client:
     url = f"{url_scheme(settings)}://{Address(host, settings.http.port)}"
     keyring, token = _load_keyring(settings), find_token(os.environ)
     if keyring and settings.http_tls_certificate is None:
-        return create_own_client(url, keyring.keys[0], settings.key_file, token)
+        return create_member_client(url, keyring.keys[0], token)
     local_token = derive_local_token(keyring.keys[0]) if keyring else None
     return Client(url, token, settings.http_tls_certificate, any_name=True, local_token=local_token)
 

@@ -35,6 +35,7 @@ def _parse(content: Any) -> dict[str, str]:
     return options
 
 
+# A new saved setting needs a new version, or the last release would silently ignore it.
 OPTIONS = Stored("options.json", _parse, (unchanged,))
 
 

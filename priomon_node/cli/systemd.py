@@ -14,6 +14,7 @@ import shlex
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
 
@@ -21,10 +22,14 @@ import click
 
 import priomon_core
 import priomon_node
+from priomon_core.errors import PriomonError
 from priomon_node.features import MONITOR, installed_features
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.platform.processes import is_root
+from priomon_node.settings.agent import find_exposed_channels
+from priomon_node.settings.channels import read_channels
 from priomon_node.settings.default_paths import find_agent_paths
+from priomon_node.settings.values import read_file
 from priomon_node.state.directory import replace_file
 
 UNIT_FILE = Path("/etc/systemd/system/priomon.service")
@@ -32,6 +37,7 @@ UNIT_TEMPLATE = Path(priomon_node.__file__).with_name("priomon.service")
 # The parts of the template that `render_unit` replaces or extends.
 TEMPLATE_COMMAND = "/opt/priomon/bin/python -m priomon up"
 TEMPLATE_KEY_FILE = "/etc/priomon/cluster.key"
+TEMPLATE_SETTINGS_FILE = "/etc/priomon/agent.yaml"
 TEMPLATE_HOME_LINE = "BindReadOnlyPaths=-/home\n"
 
 IMPORT_ROOT = Path(priomon_node.__file__).parents[1]
@@ -134,7 +140,7 @@ def install_service(
     key_file = require_key_file(key_file)
     folder = find_agent_paths(os.environ).config
     folder.mkdir(parents=True, exist_ok=True)
-    folder.chmod(0o755)  # the service's user reads everything here except the key
+    folder.chmod(0o755)  # the service's user reads everything here except the secrets
     if channels:
         save_channels(folder / "environment", channels)
     cache_bytecode()
@@ -222,9 +228,36 @@ def render_unit(key_file: Path, arguments: list[str]) -> str:
     directives = "".join(f"{line}\n" for line in _access_directives())
 
     unit = UNIT_TEMPLATE.read_text("utf-8")
+    unit = unit.replace(TEMPLATE_SETTINGS_FILE, quote_argument(_find_settings_file(arguments)))
     unit = unit.replace(TEMPLATE_COMMAND, command)
     unit = unit.replace(TEMPLATE_KEY_FILE, quote_argument(str(key_file)))
     return unit.replace(TEMPLATE_HOME_LINE, TEMPLATE_HOME_LINE + directives)
+
+
+def _find_settings_file(arguments: Sequence[str]) -> str:
+    named = (each.removeprefix("--config=") for each in arguments if each.startswith("--config="))
+    return next(named, TEMPLATE_SETTINGS_FILE)
+
+
+def protect_settings() -> None:
+    """Make the settings file private if the agent would refuse it. The Debian package calls this.
+
+    The unit is written again, because an earlier one gives the service no copy of that file.
+    """
+    arguments = read_service_arguments()
+    file = Path(_find_settings_file(arguments))
+    with suppress(PriomonError):  # there is no such file, or the agent will report its mistake
+        notify = read_file(file).get("notify")
+        if notify and find_exposed_channels(file, read_channels(notify)):
+            file.chmod(0o600)
+            click.echo(f"{file} has a channel's secret, so only its owner can read it now")
+            if UNIT_FILE.exists():
+                options = [each for each in arguments if not each.startswith("--key-file=")]
+                key_file = (
+                    arguments[-1].partition("=")[2] if options != arguments else TEMPLATE_KEY_FILE
+                )
+                UNIT_FILE.write_text(render_unit(Path(key_file), options), "utf-8")
+                systemctl("daemon-reload")
 
 
 def python_command() -> str:

@@ -1,20 +1,15 @@
 """Decides which credentials a command or a Python program sends to which URL.
 
-A token file, or a key file that the user names, is meant for the given URL. A key that was merely
-found on this machine is not, because the URL may be a mistake. Its password goes only to a server
-that has proved itself, with the cluster's certificate or with one that the system trusts.
-
-This machine's own agent gets the local token instead, which is useless on other machines. If Linux
-says that the right user listens at its port, that needs no TLS, so it is quicker.
+A token file is meant for the given URL. The passwords that derive from a key are not, because the
+URL may be a mistake. They go only to a server that has proved itself, with the cluster's
+certificate or with one that the system trusts.
 """
 
 from __future__ import annotations
 
 import os
 from contextlib import closing, suppress
-from functools import partial
 from pathlib import Path
-from socket import socket
 from urllib.parse import urlsplit
 
 from priomon_core.errors import PriomonError
@@ -27,11 +22,7 @@ from priomon_node.network.tokens import (
     find_token,
     load_local_keys,
 )
-from priomon_node.platform import tcp
-from priomon_node.settings.default_paths import configured_agent_url, find_agent_paths
 from priomon_node.settings.values import is_loopback
-
-DYNAMIC_USERS = range(61184, 65520)  # the IDs that systemd gives to services, such as the agent's
 
 
 def create_client(
@@ -50,42 +41,17 @@ def create_client(
         return http_client.Client(url, None, ca_file)
 
     key = keys[0]
-    password, local_token = derive_token(key, permission), derive_local_token(key)
+    password = derive_token(key, permission)
     if url.startswith("https:"):
-        return http_client.Client(url, password, ca_file, local_token=local_token)
-    if _is_own_agent(url):
-        if named:
-            return http_client.Client(url, password, local_token=local_token)
-        return create_own_client(
-            url, key, find_agent_paths(os.environ).resolve_key_file(os.environ)
-        )
-    if not named and _is_open_agent(url):
+        return http_client.Client(url, password, ca_file, local_token=derive_local_token(key))
+    return create_member_client(url, key, password)
+
+
+def create_member_client(url: str, key: Key, token: str | None) -> http_client.Client:
+    """Return a client that sends credentials to an http:// URL only if its server has `key`."""
+    if _is_open_agent(url):
         return http_client.Client(url)
-    return http_client.Client(
-        url, password, local_token=local_token, key=key, may_fall_back=bool(named)
-    )
-
-
-def create_own_client(
-    url: str, key: Key, key_file: Path | None, token: str | None = None
-) -> http_client.Client:
-    """Return a client for this machine's agent at an http:// URL."""
-    is_trusted = partial(_is_trusted, key_file)
-    return http_client.Client(
-        url, token, local_token=derive_local_token(key), key=key, is_trusted=is_trusted
-    )
-
-
-def _is_trusted(key_file: Path | None, connection: socket) -> bool:
-    """Return whether a server is local, and run by root, a service, us or the key's owner."""
-    host, port, *_ = connection.getpeername()
-    if not (is_loopback(host) or host == connection.getsockname()[0]):
-        return False
-    users = tcp.find_listening_users(port)
-    if not users:
-        return False
-    trusted = {0, os.geteuid(), *([key_file.stat().st_uid] if key_file else [])}
-    return all(user in trusted or user in DYNAMIC_USERS for user in users)
+    return http_client.Client(url, token, local_token=derive_local_token(key), key=key)
 
 
 def _is_open_agent(url: str) -> bool:
@@ -93,11 +59,4 @@ def _is_open_agent(url: str) -> bool:
     if is_loopback(urlsplit(url).hostname or ""):
         with suppress(PriomonError), closing(http_client.Client(url)) as client:
             return bool(client.request("GET", "/v1/status", "keys"))
-    return False
-
-
-def _is_own_agent(url: str) -> bool:
-    with suppress(PriomonError):
-        own = configured_agent_url(os.environ)
-        return url.rstrip("/") in (own, own.replace("//127.0.0.1:", "//localhost:"))
     return False

@@ -3,6 +3,7 @@
 Every member derives the same Ed25519 key pair from a cluster key. A client names the cluster key in
 its handshake (SNI), and accepts only a certificate with that key pair. The name lets one port serve
 several keys during a rotation, and a certificate of the user's own. Dates play no part.
+The lab does the same with a key that it derives from the agents' token.
 
 The functions import `cryptography` on first use, because it costs time and memory.
 """

@@ -146,6 +146,11 @@ class Tokens:
             self._tokens_revoked_at = time.time()
         self.permissions, self.keys, self.warnings = found, keys, warnings
 
+    def list_tls_keys(self) -> list[Key]:
+        """Return the keys that this server can prove to have; see member_tls.py."""
+        admins = [token for token, role in self.permissions.items() if role is Permission.COMMAND]
+        return [*self.keys, *map(derive_tls_key, () if self.are_derived else admins)]
+
     def read_pending(self) -> Tokens:
         """Return the tokens that will be valid after the next `load`. Raises `KeyringError`."""
         files = self._files
@@ -241,6 +246,11 @@ def derive_token(key: Key, permission: Permission) -> str:
     ).digest()
     text = b32encode(digest).decode().lower()
     return "-".join(text[i : i + 4] for i in range(0, len(text), 4))
+
+
+def derive_tls_key(token: str) -> Key:
+    """Derive the key with whose certificate a server proves that it has an admin token."""
+    return Key(blake2b(token.encode(), digest_size=32, person=b"priomon token").digest())
 
 
 def derive_local_token(key: Key) -> str:

@@ -8,21 +8,16 @@ from __future__ import annotations
 
 import selectors
 import socket
-import sys
 import time
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from itertools import chain, takewhile, zip_longest
+from itertools import chain, zip_longest
 from math import inf
-from pathlib import Path
 from typing import Any
 
 from priomon_node.platform.processes import describe_errno
 
 ATTEMPT_DELAY_SECONDS = 0.25  # the head start that each address of a name gets over the next one
-# On Windows, any user could create these files.
-SOCKET_TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6")) if sys.platform == "linux" else ()
-LISTENING = "0A"  # the state in those tables
 
 AddressInfo = tuple[Any, ...]  # one result of `socket.getaddrinfo`
 SocketOption = tuple[int, int, int | bytes]  # the arguments of `setsockopt`
@@ -112,16 +107,3 @@ def _await_attempt(attempts: selectors.BaseSelector, seconds: float) -> socket.s
         attempt.close()
         raise OSError(number, describe_errno(number))
     return attempt
-
-
-def find_listening_users(port: int) -> set[int]:
-    """Return the IDs of the users who listen at a port. Only Linux names any."""
-    users = set()
-    for table in filter(Path.exists, SOCKET_TABLES):
-        with table.open(encoding="ascii") as lines:
-            next(lines, None)
-            # Listeners come first, and a busy server's connections take long to read.
-            for fields in takewhile(lambda fields: fields[3] == LISTENING, map(str.split, lines)):
-                if fields[1].endswith(f":{port:04X}"):
-                    users.add(int(fields[7]))
-    return users

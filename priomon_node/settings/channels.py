@@ -110,10 +110,19 @@ class Channel:
         """The name under which the cluster records what a shared channel was sent."""
         return self.receipts or short_hash(f"{self.name}:{self.target}")
 
+    @property
+    def is_secret(self) -> bool:
+        """Whether the address may be all that a stranger needs to read or send messages."""
+        if self.name in ("smtp", "smtps", "alertmanager"):
+            return "@" in self.target.partition("?")[0]  # a login
+        return self.name != "command"  # every user can see its arguments when it runs
+
     def config_error(self) -> str:
         """Return why this channel can never work, or an empty string if it looks valid."""
         if self.name == "command":
             return _command_error(self.target)
+        if self.name == "apprise":  # its host and port are often the two halves of a token
+            return ""
         url = urlsplit(self.target)
         try:
             _ = url.port

@@ -48,8 +48,13 @@ def read_secrets(path: Path, kind: str, advice: str) -> tuple[list[tuple[str, st
     return secrets, warning
 
 
-def check_permissions(path: Path, file: BinaryIO, kind: str) -> str | None:
-    """Raise `KeyringError` if other users have access, or warn if it is a container's secret."""
+def check_permissions(
+    path: Path, file: BinaryIO, kind: str, must_be_own: bool = True
+) -> str | None:
+    """Raise `KeyringError` if other users have access, or warn if it is a container's secret.
+
+    `must_be_own` is False for a file of which the systemd service gets a copy.
+    """
     status = os.fstat(file.fileno())
     mode = permission_bits(status)
     if not mode & 0o077:
@@ -58,7 +63,8 @@ def check_permissions(path: Path, file: BinaryIO, kind: str) -> str | None:
     advice = f"chmod 600 {shlex.quote(str(path))}, and replace the {kind} if it may have leaked"
     if mode & 0o007 and (own_folder := os.environ.get("STATE_DIRECTORY")):
         # A systemd service sees ordinary files as read-only too, and its user owns no other folder.
-        advice += f"; the service can then read it only if you move it to {own_folder}"
+        if must_be_own:
+            advice += f"; the service can then read it only if you move it to {own_folder}"
     elif access == "read" and is_on_read_only_mount(file.fileno()):
         # The agent cannot change the mode of a container's secret, such as 0444 or 0440.
         if not mode & 0o007 and is_private_group(status.st_gid):

@@ -73,7 +73,7 @@ class Tls:
 
     async def choose_context(self, accepted: socket.socket) -> ssl.SSLContext | None:
         """Return the context for a new connection, or None for plain HTTP. Raises `OSError`."""
-        if self._certificate or (self._tokens.keys and await _starts_handshake(accepted)):
+        if self._certificate or (self._tokens.permissions and await _starts_handshake(accepted)):
             return self._context
         return None
 
@@ -89,7 +89,7 @@ class Tls:
         return context
 
     def _choose_certificate(self, connection: ssl.SSLObject, name: str | None, _: object) -> None:
-        keys = {member_tls.server_name(key): key for key in self._tokens.keys}
+        keys = {member_tls.server_name(key): key for key in self._tokens.list_tls_keys()}
         if name and name not in keys and name.endswith(member_tls.DOMAIN):
             with suppress(PriomonError):  # after a change of key, `priomon reload` has only that
                 keys = {member_tls.server_name(k): k for k in self._tokens.read_pending().keys}

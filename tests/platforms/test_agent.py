@@ -47,6 +47,7 @@ def cluster(request, tmp_path_factory):
         "alerts": {"long_queue": {"metric": "queue", "above": 100, "for": "0 s"}},
         "notify": [f"http://{webhook.address}/hook"],  # the Linux agent has no channel
     }
+    (guest.config / "agent.yaml").touch(0o600)
     (guest.config / "agent.yaml").write_text(json.dumps(settings))
     code = linux.save_invitation(uses=1)
     with serving(webhook), linux.agent("up"), guest.agent("join", linux.address, code):

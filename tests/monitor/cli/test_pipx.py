@@ -11,6 +11,7 @@ import pytest
 def test_plugin_on_the_python_path_is_found(tmp_path):
     (tmp_path / "plugins").mkdir()
     (tmp_path / "plugins/pager.py").write_text("def page(target, message):\n    return 'ringing'\n")
+    (tmp_path / "agent.yaml").touch(0o600)
     (tmp_path / "agent.yaml").write_text("notify: pager:page:on-call\n")
     command = [sys.executable, "-E", "-m", "priomon", "config", "--config", "agent.yaml"]
     environment = os.environ | {"PYTHONPATH": "plugins"}

@@ -28,6 +28,7 @@ def test_degraded_array_raises_an_alert_that_a_peer_can_show_and_accept(tmp_path
     webhook = WebhookServer()
     # The test machine's own disks and memory must not raise alerts.
     settings = tmp_path / "agent.yaml"
+    settings.touch(0o600)
     settings.write_text(
         "alerts: {disk_full: off, memory_full: off, alarm: off, down: off, not_measured: off}\n"
         f"notify: http://{webhook.address}/\n"

@@ -9,7 +9,7 @@ import pytest
 
 from priomon_node.cli import up
 from priomon_node.cli.run import load_up_settings
-from priomon_node.cli.saved_options import save_options
+from priomon_node.cli.saved_options import OPTIONS, SAVED_SETTINGS, save_options
 from priomon_node.settings.default_paths import (
     configured_agent_url,
     find_agent_paths,
@@ -199,3 +199,15 @@ def test_real_agent_keeps_options_across_a_restart_and_reloads_changes(config, t
         for agent in agents:
             agent.kill()
             agent.wait()
+
+
+def test_a_new_saved_setting_needs_a_new_version():
+    """A release ignores the options that it does not know, but reports a later version."""
+    first_version = """advertise alarm_every bind check_networks cluster data datagram_limit degree
+        detector disable disable_health fanout flushes history hot http http_command_token_file
+        http_tls_certificate http_tls_key http_token_file interfaces key_file log_format log_level
+        name period probe_timeout repair sample_every scope seeds state_dir strategy suspicion
+        suspicion_unit tags tombstone"""
+    added_by_version = {1: first_version.split()}
+    assert set(SAVED_SETTINGS) <= {name for names in added_by_version.values() for name in names}
+    assert json.loads(OPTIONS.write({}))["version"] == max(added_by_version)

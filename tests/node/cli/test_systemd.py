@@ -52,13 +52,36 @@ def test_systemd_unit_runs_this_program_with_the_same_options() -> None:
         shlex.split(line)
         for name in ("ExecStartPre", "ExecReload")
         for line in directives(text, name)
-        if "install" in line
+        if "cluster.key" in line
     ]
     assert [(words[2].split(" && ")[0], words[3]) for words in copies] == [
         ('install -m 600 "$0" $RUNTIME_DIRECTORY/cluster.key', "/etc/priomon/other.key")
     ] * 2
     # Root runs these in a folder that the agent owns, so they must not follow a symbolic link.
     assert all(words[2].split(" && ")[1].startswith("chown -h") for words in copies)
+
+
+@pytest.mark.linux
+@pytest.mark.parametrize(("channel", "mode"), [("ntfy:topic", 0o600), ("command:true", 0o644)])
+def test_upgrade_protects_a_secret_and_gives_the_service_a_copy(
+    tmp_path, monkeypatch, channel, mode
+):
+    file, unit = tmp_path / "agent.yaml", tmp_path / "priomon.service"
+    file.write_text(f"notify: {channel}")
+    file.chmod(0o644)
+    current = render_unit(tmp_path / "key", [f"--config={file}", "--name=a"])
+    unit.write_text(
+        "".join(line for line in current.splitlines(True) if "DIRECTORY/agent" not in line)
+    )
+    monkeypatch.setattr(systemd, "UNIT_FILE", unit)
+    monkeypatch.setattr(systemd, "systemctl", lambda *_: None)
+    systemd.protect_settings()
+    assert (file.stat().st_mode & 0o777, unit.read_text() == current) == (mode, mode == 0o600)
+    for name in ("ExecStartPre", "ExecReload"):
+        (folder := tmp_path / name).mkdir()
+        command = shlex.split(directives(current, name)[0].removeprefix("+"))
+        subprocess.run(command, env=os.environ | {"RUNTIME_DIRECTORY": str(folder)}, check=True)
+        assert (folder / "agent.yaml").read_text() == file.read_text()
 
 
 def test_systemd_unit_quotes_an_argument_with_an_apostrophe() -> None:

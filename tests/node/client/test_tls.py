@@ -1,9 +1,6 @@
 """Tests which servers commands and peers trust with their credentials."""
 
-import os
-import socket
 import ssl
-import sys
 from contextlib import closing
 
 import pytest
@@ -13,7 +10,7 @@ from priomon_node.client.http_client import Client, ClientError, UntrustedError
 from priomon_node.network import member_tls
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, Tokens, derive_token
-from priomon_node.platform import tcp, trust
+from priomon_node.platform import trust
 from priomon_node.web.tls import Certificate
 from tests.support.member_tls import (
     agent_with,
@@ -80,36 +77,12 @@ def test_agent_of_another_cluster_is_sent_nothing(local_key):
         ask_as_command(url)
 
 
-def test_command_uses_tls_with_any_agent_but_its_own(local_key, monkeypatch):
-    with agent_with(OLD) as url:
-        assert ask_as_command(url)["ok"]
-        monkeypatch.setenv("PRIOMON_HTTP", url.removeprefix("http://"))
-        received = ask_as_command(url)
-    assert LOCAL_TOKEN_HEADER in received and "authorization" not in received
-
-
-@pytest.mark.parametrize("users", [{12345}, {0, 12345}, set()])
-def test_another_user_at_the_own_port_must_prove_itself(local_key, monkeypatch, users):
-    monkeypatch.setattr(tcp, "find_listening_users", lambda port: users)
+def test_own_agent_must_prove_itself_even_after_a_change_of_key(local_key, monkeypatch):
     with Site(answer) as site:
         monkeypatch.setenv("PRIOMON_HTTP", site.url.removeprefix("http://"))
         with pytest.raises(UntrustedError):
             ask_as_command(site.url)
-        assert site.requests == []
-    with agent_with(OLD) as url:
-        monkeypatch.setenv("PRIOMON_HTTP", url.removeprefix("http://"))
-        assert ask_as_command(url)["ok"]
-
-
-def test_own_agent_must_prove_itself_on_other_systems_even_after_a_change_of_key(
-    local_key, monkeypatch
-):
-    monkeypatch.setattr(tcp, "SOCKET_TABLES", ())
-    with Site(answer) as site:
-        monkeypatch.setenv("PRIOMON_HTTP", site.url.removeprefix("http://"))
-        with pytest.raises(UntrustedError):
-            ask_as_command(site.url)
-        assert site.requests == []
+        assert not any(map(has_credentials, site.requests))
     monkeypatch.setattr(Tokens, "read_pending", lambda _: tokens_of(OLD))
     with agent_with(NEW) as url:
         monkeypatch.setenv("PRIOMON_HTTP", url.removeprefix("http://"))
@@ -118,26 +91,19 @@ def test_own_agent_must_prove_itself_on_other_systems_even_after_a_change_of_key
     assert refused.value.status == 401  # it is connected, and may only ask for a reload
 
 
-def test_linux_tells_who_listens_at_a_port():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        port = listener.getsockname()[1]
-        assert tcp.find_listening_users(port) == (
-            {os.geteuid()} if sys.platform == "linux" else set()
-        )
-    assert not tcp.find_listening_users(port)
-
-
 def test_user_with_a_key_reaches_a_local_agent_without_one(local_key):
     with Site(lambda request: request.reply(200, b'{"ok": true, "keys": []}')) as site:
         assert ask_as_command(site.url)["ok"]
         assert not any(map(has_credentials, site.requests))
 
 
-def test_named_key_file_reaches_any_server_and_prefers_tls(tmp_path):
+def test_named_key_file_reaches_only_a_member(tmp_path):
     write_key(tmp_path / "key", OLD)
     with agent_with(OLD) as url, Site(answer) as proxy:
         assert ask_as_command(url, key_file=tmp_path / "key")["ok"]
-        assert ask_as_command(proxy.url, key_file=tmp_path / "key") == {"ok": True}
+        with pytest.raises(UntrustedError):
+            ask_as_command(proxy.url, key_file=tmp_path / "key")
+        assert not any(map(has_credentials, proxy.requests))
 
 
 def test_token_file_is_sent_alone(tmp_path, local_key):

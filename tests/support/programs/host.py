@@ -166,6 +166,7 @@ class Host:
         self.key_file.write_text("".join(f"{key.text}\n" for key in self.cluster.keys))
         settings = self.default_settings() | self.cluster.settings | self.settings
         given = {name: value for name, value in settings.items() if value is not None}
+        (self.folder / "agent.yaml").touch(0o600)
         (self.folder / "agent.yaml").write_text(json.dumps(given, default=self._encode_channel))
 
     def _encode_channel(self, channel):
