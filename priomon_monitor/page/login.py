@@ -85,7 +85,7 @@ class LoginPages:
             return HTMLResponse(render_login_form(request, "Wrong password."), 401)
 
         # A new login replaces the earlier ones, which the browser could otherwise not end any more.
-        failure = await self._end_logins(request)
+        failure = await self._end_logins(request, is_logout)
         response: Response = RedirectResponse(root_path(request), 303)
         if not is_logout:
             access.set_login_cookie(request, response, password, remember="remember" in form)
@@ -96,12 +96,13 @@ class LoginPages:
         access.clear_cookies(request, response)
         return response
 
-    async def _end_logins(self, request: Request) -> str | None:
+    async def _end_logins(self, request: Request, any_scheme: bool) -> str | None:
         """End a browser's logins everywhere. Return None once that is on disk, or else why not."""
-        logins = {each.login for each in access.list_logins(request, self._tokens) if each.login}
+        holders = access.list_logins(request, self._tokens, any_scheme)
+        logins = {(each.login, each.role) for each in holders if each.login}
         try:
-            for login in logins:
-                self._logins.end(login)
+            for login, role in logins:
+                self._logins.end(login, role)
         except StoreFullError as error:
             return str(error)
         return await self._shared_state.commit() if logins else None

@@ -3,6 +3,7 @@
 A logout is an entry of the configuration store, which expires with its login. The entries use a
 fixed set of keys, because each key leaves a tombstone. At `MAX_LOGOUTS`, the entry of the oldest
 login gives way to one that ends all logins up to its time, so that no ended login comes back.
+Readers have entries of their own, so that their logouts never end an admin's login.
 """
 
 from __future__ import annotations
@@ -15,14 +16,17 @@ from typing import NamedTuple
 from priomon_core.config import SECOND
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_node.agent import Agent
-from priomon_node.network.tokens import LOGIN_SECONDS, Login
+from priomon_node.network.tokens import LOGIN_SECONDS, Login, Permission
 from priomon_node.runtime.bounded_dict import BoundedDict
 
 LINK_SECONDS = 600
 MAX_LINKS = 64
 MAX_LOGOUTS = 256
 SLOTS = 4096  # so many that two agents rarely choose the same one at the same time
-PREFIX, CUTOFF_KEY = "logout ", "logouts until"
+# A key is the prefix of a role, followed by a space and a slot, or by `CUTOFF`. Both begin
+# alike, because agents of 0.14.0 look only for the first.
+PREFIXES = {Permission.COMMAND: "logout", Permission.READ: "logout reader"}
+CUTOFF = "s until"
 
 
 class _Logouts(NamedTuple):
@@ -45,7 +49,7 @@ class Logins:
         self._store = agent.node.stores.config
         self._known_since = int(time.time()) if forgets else 0
         self._links = BoundedDict[str, int](MAX_LINKS)  # when each code expires, in ns
-        self._logouts = _Logouts(-1, {}, 0)
+        self._logouts = dict.fromkeys(Permission, _Logouts(-1, {}, 0))
 
     def create_link(self) -> str:
         """Return the path of a link that logs in one browser as a reader, within `LINK_SECONDS`."""
@@ -57,22 +61,24 @@ class Logins:
         """Return whether a link's code is valid. It is not valid afterwards."""
         return code in self._links and self._agent.now_ns() < self._links.pop(code)
 
-    def is_ended(self, login: Login) -> bool:
+    def is_ended(self, login: Login, role: Permission) -> bool:
         """Return whether somebody has logged out of a login."""
         if login.time < self._known_since and self._agent.peers.is_alone:
             return True
-        logouts = self._read_logouts()
-        return login.time <= logouts.cutoff or login in logouts.by_key.values()
+        # 0.14.0 records the logouts of readers like those of admins.
+        lists = map(self._read_logouts, {role, Permission.COMMAND})
+        return any(login.time <= each.cutoff or login in each.by_key.values() for each in lists)
 
-    def end(self, login: Login) -> None:
+    def end(self, login: Login, role: Permission) -> None:
         """End a login on all agents. Raises `StoreFullError`."""
-        logouts = self._read_logouts()
+        logouts, prefix = self._read_logouts(role), PREFIXES[role]
         if len(logouts.by_key) >= MAX_LOGOUTS:
             key, oldest = min(logouts.by_key.items(), key=lambda each: each[1])
-            if oldest.time > logouts.cutoff:
-                self._put(CUTOFF_KEY, oldest)
+            # A reader can sign a login that is dated ahead, which must not end future ones.
+            if logouts.cutoff < oldest.time <= time.time():
+                self._put(prefix + CUTOFF, oldest)
             self._store.remove([key], self._agent.now_ns())
-        keys = (f"{PREFIX}{slot % SLOTS}" for slot in count(int(login.id, 16)))
+        keys = (f"{prefix} {slot % SLOTS}" for slot in count(int(login.id, 16)))
         self._put(next(key for key in keys if key not in logouts.by_key), login)
         self._agent.flush()
 
@@ -80,10 +86,12 @@ class Logins:
         seconds = min(max(0, login.time + LOGIN_SECONDS - int(time.time())) + 1, MAX_LIFE_SECONDS)
         self._store.put({key: str(login)}, self._agent.now_ns(), seconds * SECOND)
 
-    def _read_logouts(self) -> _Logouts:
-        if self._logouts.changes != self._store.changes:
-            entries = self._store.find(PREFIX.strip(), self._agent.now_ns())
+    def _read_logouts(self, role: Permission) -> _Logouts:
+        if self._logouts[role].changes != self._store.changes:
+            entries = self._store.find(PREFIXES[role], self._agent.now_ns())
+            if role is Permission.COMMAND:
+                entries = [each for each in entries if PREFIXES[Permission.READ] not in each.key]
             by_key = {each.key: login for each in entries if (login := Login.parse(each.text))}
-            cutoff = by_key.pop(CUTOFF_KEY, Login(0, "")).time
-            self._logouts = _Logouts(self._store.changes, by_key, cutoff)
-        return self._logouts
+            cutoff = by_key.pop(PREFIXES[role] + CUTOFF, Login(0, "")).time
+            self._logouts[role] = _Logouts(self._store.changes, by_key, cutoff)
+        return self._logouts[role]

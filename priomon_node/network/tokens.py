@@ -107,7 +107,7 @@ class Tokens:
         self._load_keys = load_keys
         self.are_derived = reading is None and commanding is None
         """Whether the tokens are the two passwords, and do not come from files."""
-        self.is_logged_out: Callable[[Login], bool] = lambda _: False
+        self.is_logged_out: Callable[[Login, Permission], bool] = lambda *_: False
         self.permissions: dict[str, Permission] = {}
         self.keys: tuple[Key, ...] = ()
         """The keys whose tickets are accepted. The first one signs new tickets."""
@@ -186,9 +186,9 @@ class Tokens:
                     return key
         return None
 
-    def is_current(self, login: Login) -> bool:
+    def is_current(self, login: Login, role: Permission) -> bool:
         """Return whether a login has neither expired nor been ended."""
-        return login.seconds_left > 0 and not self.is_logged_out(login)
+        return login.seconds_left > 0 and not self.is_logged_out(login, role)
 
     def issue_ticket(self, holder: Holder) -> str:
         """Return a ticket for a client. It is revoked together with the holder's key and login.
@@ -222,7 +222,7 @@ class Tokens:
         # If a ticket names no login, its time stands for one.
         text, role, *_ = about or (f"{since}_{since}", "1")
         login = Login.parse(text)
-        if login is None or not self.is_current(login):
+        if login is None or not self.is_current(login, Permission(int(role))):
             return None
         return Holder(Permission(int(role)), key, login, int(since))
 

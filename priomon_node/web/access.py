@@ -53,11 +53,13 @@ PUBLIC_PREFIXES = (STATIC_PREFIX, PING_PREFIX, INSTALL_PREFIX)
 API_PREFIXES = ("/v1/", "/api/")  # cross-site navigation to these paths is rejected
 RELOAD_PATH = "/v1/reload"
 MAX_CONCURRENT_REQUESTS = 64  # event streams have their own limit, in streams.py
+ADMIN_RESERVE = 16  # further requests, so that readers cannot keep admins out
 
-# The server's port is appended, because browsers share cookies between all ports of a host.
+# The browser's port is appended, because cookies are shared between all ports of a host. So is an
+# "s" for HTTPS, because plain HTTP cannot replace a secure cookie.
 COOKIE_PREFIX = "priomon"
 # Match this against single cookies: searching a whole header takes quadratic time.
-COOKIE_PATTERN = re.compile(rf"\b{COOKIE_PREFIX}[\w-]*=([\w-]+)")
+COOKIE_PATTERN = re.compile(rf"\b({COOKIE_PREFIX}[\w-]*)=([\w-]+)")
 MAX_COOKIES = 32  # checked per request; each costs one hash per token
 PROXY_HEADER_PATTERN = re.compile("forwarded|via|x-(forwarded|real|client)-.*")
 
@@ -138,13 +140,11 @@ class AccessMiddleware:
 
         if scope["path"] not in LIVENESS_PATHS:
             rejection = self._authorize(request)
-            if rejection is None and len(self._active_requests) >= MAX_CONCURRENT_REQUESTS:
-                reason = f"{MAX_CONCURRENT_REQUESTS} requests are in progress; try again later"
-                rejection = HTTPException(503, reason)
+            if rejection is None and "auth" in scope:  # a visitor holds only its connection
+                rejection = self._take_place(request)
             if rejection is not None:
                 await self._render_error(request, rejection)(scope, receive, send_with_headers)
                 return
-            self._active_requests.add(request)
             scope["is_revoked"] = self._revocation_check(request)
         try:
             await self._app(scope, receive, send_with_headers)
@@ -157,6 +157,13 @@ class AccessMiddleware:
                 raise  # so that the server logs it
         finally:
             self._active_requests.discard(request)
+
+    def _take_place(self, request: Request) -> HTTPException | None:
+        limit = MAX_CONCURRENT_REQUESTS + ADMIN_RESERVE * (request.auth is Permission.COMMAND)
+        if len(self._active_requests) >= limit:
+            return HTTPException(503, f"{limit} requests are in progress; try again later")
+        self._active_requests.add(request)
+        return None
 
     def _authorize(self, request: Request) -> HTTPException | None:
         """Store the client's permission in the request, or return the reason for rejecting it."""
@@ -233,7 +240,7 @@ class AccessMiddleware:
         def is_revoked() -> bool:
             nonlocal checked_revocations
             holder = request.scope.get("holder")
-            if holder and holder.login and not self._tokens.is_current(holder.login):
+            if holder and holder.login and not self._tokens.is_current(holder.login, holder.role):
                 return True
             if checked_revocations == self._tokens.revocations:
                 return False
@@ -245,16 +252,21 @@ class AccessMiddleware:
         return is_revoked
 
 
-def list_logins(request: Request, tokens: Tokens) -> Iterator[Holder]:
-    """Yield the holder of each valid login or ticket in a browser's cookies."""
-    for cookie in _priomon_cookies(request):
+def list_logins(request: Request, tokens: Tokens, any_scheme: bool = True) -> Iterator[Holder]:
+    """Yield the holder of each valid login or ticket in a browser's cookies.
+
+    Without `any_scheme`, a request over HTTPS leaves out those that were set over plain HTTP.
+    """
+    for name, cookie in _priomon_cookies(request):
+        if not (any_scheme or name.endswith("s") == _is_secure(request)):
+            continue
         login = Login.parse(cookie.partition("-")[0])
         if login is None:
             if holder := tokens.read_ticket(cookie):
                 yield holder
             continue
         encode = partial(cookie_value, login=login)
-        if (role := tokens.permission_of(cookie, encode)) and tokens.is_current(login):
+        if (role := tokens.permission_of(cookie, encode)) and tokens.is_current(login, role):
             yield Holder(role, tokens.key_of_token(cookie, encode), login)
 
 
@@ -289,11 +301,13 @@ def _explain_local_only(request: Request) -> str:
     )
 
 
-def _priomon_cookies(request: Request) -> list[str]:
-    """Return the values of PrioMon's cookies, including those set on the host's other ports."""
+def _priomon_cookies(request: Request) -> list[tuple[str, str]]:
+    """Return the names and values of PrioMon's cookies, also those of the host's other ports."""
     pairs = request.headers.get("cookie", "").split(";")
-    values = [match[1] for pair in pairs if (match := COOKIE_PATTERN.fullmatch(pair.strip()))]
-    return values[-MAX_COOKIES:]  # browsers list the newest last
+    matches = filter(None, (COOKIE_PATTERN.fullmatch(pair.strip()) for pair in pairs))
+    return [(match[1], match[2]) for match in matches][
+        -MAX_COOKIES:
+    ]  # browsers list the newest last
 
 
 def cookie_value(token: str, login: Login | None = None) -> str:
@@ -326,17 +340,21 @@ def clear_cookies(request: Request, response: Response) -> None:
 def _set_cookie(
     request: Request, headers: MutableHeaders, suffix: str, value: str, **options: Any
 ) -> None:
-    _, port = request.scope.get("server") or ("", "")
-    # A proxy may terminate TLS, so the browser's scheme can differ from this server's.
-    is_secure = "https" in (
+    host, is_secure = request.headers.get("host", ""), _is_secure(request)
+    port = re.sub(r"\D", "", host.rpartition("]")[2].partition(":")[2], flags=re.ASCII)
+    name = f"{COOKIE_PREFIX}{suffix}-{port}{'s' * is_secure}"
+    scratch = Response()
+    scratch.set_cookie(name, value, httponly=True, samesite="lax", secure=is_secure, **options)
+    headers.append("set-cookie", scratch.headers["set-cookie"])
+
+
+def _is_secure(request: Request) -> bool:
+    """Return whether the browser uses HTTPS. A proxy may terminate that."""
+    return "https" in (
         request.scope.get("scheme"),
         request.headers.get("x-forwarded-proto"),
         request.headers.get("origin", "").partition(":")[0],
     )
-    name = f"{COOKIE_PREFIX}{suffix}-{port}"
-    scratch = Response()
-    scratch.set_cookie(name, value, httponly=True, samesite="lax", secure=is_secure, **options)
-    headers.append("set-cookie", scratch.headers["set-cookie"])
 
 
 def is_cross_site(method: str, path: str, headers: Mapping[str, str], needs_token: bool) -> bool:

@@ -15,7 +15,7 @@ TOKEN = ["--http-command-token-file", "http.token"]
         ([*TOKEN, "--http", "off"], "the orchestrator needs HTTP"),
         (
             [*TOKEN, "--http-tls-certificate", "c.pem", "--http-tls-key", "k.pem"],
-            "the orchestrator only supports plain HTTP",
+            "derives its certificate from the token",
         ),
         ([*TOKEN, "--period", "0"], "expected 0.02 to 3600 s"),
     ],

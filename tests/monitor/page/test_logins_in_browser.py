@@ -62,3 +62,20 @@ def test_logout_after_a_failover_ends_the_login_in_all_windows(visitor, start, t
     visitor.until("#hint", "Enter the read password")  # its stream has ended
     driver.close()
     driver.switch_to.window(moved)
+
+
+def test_logout_says_that_it_has_failed_while_the_agent_is_dead(visitor, start, tmp_path):
+    key, http = Key.generate(), free_port()
+    write_key(tmp_path / "key", key)
+    agent = start(
+        *("-m", "priomon_node", "run", "--key-file", str(tmp_path / "key")),
+        *("--bind", "127.0.0.1:0", "--http", f"127.0.0.1:{http}", *ignore_host_usage(tmp_path)),
+    )
+    until(lambda: is_listening("127.0.0.1", http))
+    visitor.site = f"http://127.0.0.1:{http}"
+    log_in_as_admin(visitor, key)
+    agent.kill()
+    agent.wait()
+    visitor.click("#session button")
+    visitor.until("dialog", "you are still logged in")
+    visitor.keep("failed-logout")

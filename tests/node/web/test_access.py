@@ -327,7 +327,7 @@ def test_login_cookie_hides_token_and_is_http_only(origin: str, secure: bool) ->
         Request(
             {
                 "type": "http",
-                "headers": [(b"origin", origin.encode())],
+                "headers": [(b"origin", origin.encode()), (b"host", b"[::1]:8001")],
                 "server": ("10.0.0.1", 7947),
             }
         ),
@@ -336,11 +336,30 @@ def test_login_cookie_hides_token_and_is_http_only(origin: str, secure: bool) ->
     )
     given_cookie, *marks = answer.headers["set-cookie"].split("; ")
     # Browsers send the cookies of all ports of a host.
-    assert given_cookie.startswith(f"{COOKIE_PREFIX}-7947=")
+    assert given_cookie.startswith(f"{COOKIE_PREFIX}-8001{'s' * secure}=")
     assert ask(middleware(s3cret=Permission.COMMAND), "POST", cookie=given_cookie)[0] == 200
     assert "s3cret" not in given_cookie
     assert {"HttpOnly", "SameSite=lax"} <= set(marks)
     assert ("Secure" in marks) == secure
+
+
+def test_slow_visitors_hold_no_places() -> None:
+    async def scenario() -> None:
+        over = asyncio.Event()
+
+        async def read_form(scope: Scope, receive: Receive, send: Send) -> None:
+            if scope["path"] == "/login":
+                await over.wait()
+            await ok_app(scope, receive, send)
+
+        busy = with_token_files(read_form)
+        forms = asyncio.gather(*(pass_through(busy, path="/login") for _ in range(100)))
+        await asyncio.sleep(0)
+        assert (await pass_through(busy, **READER))[0] == 200
+        over.set()
+        await forms
+
+    asyncio.run(scenario())
 
 
 def test_health_check_is_served_at_the_request_limit() -> None:
@@ -363,6 +382,8 @@ def test_health_check_is_served_at_the_request_limit() -> None:
             "64 requests are in progress; try again later",
         )
         assert (await pass_through(busy))[0] == 401
+        assert (await pass_through(busy, authorization="Bearer commander"))[0] == 200
+        assert (await pass_through(busy, path="/ping/token"))[0] == 200
         assert (await pass_through(busy, path="/healthz"))[0] == 200
         over.set()
         assert [status for status, _ in await asyncio.gather(*streams)] == [
