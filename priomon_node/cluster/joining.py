@@ -16,6 +16,7 @@ from priomon_core.errors import SettingError
 from priomon_core.shared.entry import Entry
 from priomon_node.agent import Agent
 from priomon_node.cluster.data_keys import DATA_KEYS_FILE, DataKeys
+from priomon_node.cluster.lock_outs import HOLD_FILE
 from priomon_node.cluster.notes_file import NOTES
 from priomon_node.features import installed_features, load
 from priomon_node.network.keys import Keyring
@@ -29,7 +30,7 @@ from priomon_node.state.directory import (
     move_files,
 )
 
-CLUSTER_FILES = (DATA_KEYS_FILE, PEERS, MEMBERS, NOTES, *STORES.values())
+CLUSTER_FILES = (DATA_KEYS_FILE, HOLD_FILE, PEERS, MEMBERS, NOTES, *STORES.values())
 
 # For each kind of configuration: the prefix and suffix of one key per item, and its names.
 _KINDS = (
@@ -64,9 +65,13 @@ class Joining:
     async def prepare_to_join(self) -> str:
         """Set the features' state and the shared state aside. Return what was left behind."""
         messages = [await leave(_archive_name()) for leave in self.on_leave]
+        return " ".join(filter(None, [self.set_aside(), *messages]))
+
+    def set_aside(self) -> str:
+        """Set the shared state aside. Log and return what was left behind."""
         if message := leave_cluster(self.get_agent(), self.state, self.data_keys):
             self.log.warning("configuration left behind", reason=message)
-        return " ".join(filter(None, [message, *messages]))
+        return message
 
     def check_manual_join(self, keyring: Keyring | None) -> None:
         """Raise `SettingError` if a standalone machine is given seeds and an unknown key at once.

@@ -43,8 +43,8 @@ LIKELY_CAUSES = {
     # Why received datagrams could not be read, by `WireError.cause`.
     "plain": "the sender has no key",
     "unknown key": (
-        "the sender has a different key; compare the output of `priomon keys` on both machines. "
-        f"If this machine has lost its key, {REJOIN_ADVICE}"
+        "the sender has a different key; compare the output of `priomon keys` on both machines, "
+        "and run `priomon doctor` on the one whose key is outdated"
     ),
     "forged": "the sender has a different cluster name",
     "sealed": "the sender has a key, and this agent has none",

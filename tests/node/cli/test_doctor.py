@@ -276,7 +276,15 @@ def test_restored_machine_is_told_how_to_remove_the_lost_members(run_doctor: Any
     _, (fine, text) = run_doctor({"/v1/overview": {"nodes": [NODES[0], *lost], "notices": []}})
     assert fine is False
     assert "has not heard from a and b since its agent started → if you restored it" in text
-    assert "`priomon forget a b`" in text
+    assert "`priomon forget a b`" in text and "another key" in text and "--replace" in text
+
+
+def test_members_that_share_an_address_are_named_and_not_asked(run_doctor):
+    nodes = [*NODES, NODES[2] | {"name": "c"}]
+    findings = run_doctor({"/v1/overview": {"nodes": nodes, "notices": []}})
+    (text,) = [text for fine, text in findings if fine is False]
+    assert text.startswith("b and c have the same address, 10.0.0.3:7946")
+    assert findings[-1][1].startswith("Reachable from a;")
 
 
 def test_unresponsive_peers_give_an_inconclusive_finding(run_doctor: Any) -> None:
