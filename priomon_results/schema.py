@@ -578,6 +578,38 @@ _SCHEMA_16 = (
 )
 MIGRATIONS += (_SCHEMA_16,)
 
+# Schema 17 leaves a run without a value out of the quartiles, unless the measure is a time.
+_SCHEMA_17 = (
+    "DROP VIEW point_table",
+    """CREATE VIEW point_table AS
+        WITH marked AS (
+            SELECT m.*, coalesce(own_unit, unit, '') AS unit, value IS NULL AND EXISTS (
+                SELECT 1 FROM point AS p JOIN point_unchanged AS u ON u.point = p.id
+                WHERE (p.sweep, p.number, p.seed, u.measure) = (m.sweep, m.number, m.seed, m.measure)) AS is_unchanged
+            FROM point_measure AS m
+            LEFT JOIN (SELECT sweep, measure, own_unit FROM sweep_unit) USING (sweep, measure)
+            LEFT JOIN (SELECT name, unit FROM measure) ON name = m.measure),
+        chosen AS (
+            SELECT *, value IS NOT NULL OR NOT is_unchanged
+                AND unit IN ('ns', 'us', 'µs', 'ms', 's', 'seconds', 'min', 'h', 'rounds', 'periods') AS counts
+            FROM marked),
+        placed AS (
+            SELECT *, row_number() OVER (PARTITION BY sweep, number, measure ORDER BY NOT counts, value IS NULL, value) - 1.0 AS place,
+                sum(counts) OVER (PARTITION BY sweep, number, measure) - 1 AS last
+            FROM chosen),
+        weighed AS (
+            SELECT *, max(0, 1 - abs(place - 0.25 * last)) AS w1, max(0, 1 - abs(place - 0.5 * last)) AS w2,
+                max(0, 1 - abs(place - 0.75 * last)) AS w3
+            FROM placed WHERE counts OR last < 0)
+        SELECT sweep, number, is_baseline, axes, measure, unit, count(*) AS seeds,
+            CASE WHEN max(w1 > 0 AND value IS NULL) THEN NULL ELSE sum(w1 * value) END AS low,
+            CASE WHEN max(w2 > 0 AND value IS NULL) THEN NULL ELSE sum(w2 * value) END AS median,
+            CASE WHEN max(w3 > 0 AND value IS NULL) THEN NULL ELSE sum(w3 * value) END AS high,
+            min(is_unchanged) AS lacks_changes
+        FROM weighed GROUP BY sweep, number, measure""",
+)
+MIGRATIONS += (_SCHEMA_17,)
+
 TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",
     "node_sample": "a probe and node: the node's traffic, known nodes and mean lag",

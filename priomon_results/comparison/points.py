@@ -24,7 +24,7 @@ from priomon_results.comparison.trade import (
     misses_differ,
 )
 from priomon_results.formatting import format_factor, with_finished_runs
-from priomon_results.measure.entry import Measure, Missing, format_value
+from priomon_results.measure.entry import TIME_UNITS, Measure, Missing, format_value
 from priomon_results.measure.names import measure_label
 from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.stats.significance import (
@@ -173,6 +173,6 @@ def _find_direction(row: PointRow) -> Effect:
 
 def _format_mean(values: Sequence[float], unit: str) -> str:
     if not (finite := [*filter(math.isfinite, values)]):
-        return Missing.NEVER
+        return Missing.NEVER if unit in TIME_UNITS else Missing.NO_VALUE
     text = format_factor(fmean(finite)) if unit == "times" else format_value(fmean(finite), unit)
     return with_finished_runs(text, len(finite), len(values))

@@ -51,7 +51,7 @@ COLD_START = Condition(
 )
 WARMUP = Condition(lambda run: run.get("start_up"))
 DELIVERIES = Condition(lambda run: run.get("delivery"))
-KNOWN_VALUES = Condition(lambda run: run.get("within_bound"), otherwise=Missing.NEVER)
+KNOWN_VALUES = Condition(lambda run: run.get("within_bound"), otherwise=Missing.NO_VALUE)
 NODE_LAGS = Condition(lambda run: run.get("worst_lag"))
 TRUE_VALUES = Condition(lambda run: run.get("truth"))
 LIMITED_LINES = Condition(lambda run: run.get("bottleneck"))
@@ -63,7 +63,7 @@ READS = Condition(lambda run: run.get("queries"), lambda scenario: scenario["que
 ANSWERED_READS = Condition(
     lambda run: (run.get("queries") or {}).get("outdated") is not None,
     READS.to_scenario,
-    Missing.NEVER,
+    Missing.NO_VALUE,
 )
 THRESHOLDS = Condition(
     lambda run: run.get("alarm_seconds"),
@@ -94,7 +94,7 @@ SPIKES = Condition(
 )
 VALUES_DELIVERED = Condition(
     lambda run: any(run.get("published", {}).values()) and allows_saving(run),
-    otherwise=Missing.NEVER,
+    otherwise=Missing.NO_VALUE,
 )
 JOB_DONE = Condition(
     lambda run: (
@@ -102,5 +102,5 @@ JOB_DONE = Condition(
         and run["bytes_per_node_per_second"]
         and allows_saving(run)
     ),
-    otherwise=Missing.NEVER,
+    otherwise=Missing.NO_VALUE,
 )

@@ -31,12 +31,15 @@ Summary = Mapping[str, Any]
 Settings = Mapping[str, Any]  # a whole scenario, as a run stores it
 
 SINGULAR_UNITS = {"bounds": "bound", "rounds": "round", "times": "time"}
+# Only a measure in one of these units can be "never". The view `point_table` lists them too.
+TIME_UNITS = ("ns", "us", "µs", "ms", "s", "seconds", "min", "h", "rounds", "periods")
 
 
 class Missing(StrEnum):
     """The reason why a run has no value for a measure, in the words that tables show."""
 
-    NEVER = "never"  # ranks after all values
+    NEVER = "never"  # a time that never came, which ranks after all values
+    NO_VALUE = "no value"  # of any other measure; medians leave such a run out, and goals fail it
     NOT_YET = NOT_YET  # ranks like "never", but the run ended too soon to tell
     NOTHING_TO_TIME = NO_CHANGES  # medians and goals leave such a run out
     NOT_STORED = "not stored"  # the run's release or protocol does not have the measure
@@ -150,6 +153,8 @@ class Measure:
             return reason
         if (value := self.read(summary)) is not None:
             return value
+        if self.unit not in TIME_UNITS:
+            return Missing.NO_VALUE
         return Missing.NOT_YET if self.entry and self.entry.is_pending(summary) else Missing.NEVER
 
     def lacks_changes(self, summary: Summary) -> bool:
@@ -167,10 +172,11 @@ class Measure:
 
         return replace(self, unit="%", read=read)
 
-    def read_all(self, summaries: Sequence[Summary]) -> list[float | None]:
-        """Return the values of the runs that had something to time, or else of all runs."""
+    def read_all(self, summaries: Sequence[Summary], for_goal: bool = False) -> list[float | None]:
+        """Return the values of the runs that a median or a goal covers, or else of all runs."""
         readings = [*map(self.reading, summaries)]
-        timed = [each for each in readings if each is not Missing.NOTHING_TO_TIME]
+        left_out = [Missing.NOTHING_TO_TIME, *[Missing.NO_VALUE] * (not for_goal)]
+        timed = [each for each in readings if each not in left_out]
         return [*map(value_or_none, timed or readings)]
 
     def describe_missing(self, summaries: Iterable[Summary]) -> Missing:

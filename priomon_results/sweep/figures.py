@@ -19,7 +19,7 @@ from priomon_results.plots.curves import (
 )
 from priomon_results.plots.spec import VIEWS, PlotSpec, save_plots, scenario_plots
 from priomon_results.store import Store
-from priomon_results.sweep.plots import check_varied, plot_measure, sweep_chart
+from priomon_results.sweep.plots import MAX_PANELS, check_varied, plot_measure, sweep_chart
 from priomon_results.sweep.purposes import plot_sweep_purposes
 from priomon_results.sweep.store import (
     Point,
@@ -31,8 +31,6 @@ from priomon_results.sweep.store import (
 from priomon_results.sweep.table import SweepTable
 from priomon_results.sweep.trade_off import plot_trade_off
 
-MAX_PANELS = 12
-
 
 def plot_sweep(
     store: Store, table: SweepTable, spec: PlotSpec, theory: Callable[[float], float] | None = None
@@ -40,10 +38,12 @@ def plot_sweep(
     """Draw the plot that `spec` describes. Raises `SweepError` and `SettingError`."""
     table = table.with_statistic(spec.statistic)
     chart = _plot_one_measure(store, table, spec, theory)
+    has_columns = len(chart.panels) > 1
     for measure in spec.beside:
         other = replace(spec, y=measure, y_label="", y_scale="auto", y_min="auto", y_max="auto")
         chart.panels += _plot_one_measure(store, table, other, None).panels
-        chart.columns = 2 if len(chart.panels) <= 4 else 3
+        if not has_columns:
+            chart.columns = 2 if len(chart.panels) <= 4 else 3
     return chart
 
 

@@ -1,5 +1,6 @@
 """Tests the statistics, curves, plots and saved inputs of sweeps over a user's protocol."""
 
+import json
 import math
 import sqlite3
 import sys
@@ -12,6 +13,7 @@ from click.testing import CliRunner
 
 import priomon_sim as sim
 from priomon_core.errors import PriomonError
+from priomon_results.report import seeds_section
 from priomon_results.schema import APPLICATION_ID, MIGRATIONS
 from priomon_results.store import Store
 from priomon_results.sweep.table import read_table
@@ -33,7 +35,8 @@ class Dice(sim.ArrayProtocol):
         self.record_value("sum", throws.sum())
         self.record_distribution("throw", throws)
         if self.now == 1e9 and 6 in throws:
-            self.record_value("finish", throws.sum())
+            self.record_value("finish", throws.sum(), "rounds")
+            self.record_value("size", throws.sum(), "B")
             self.count_event("sixes")
 
 
@@ -89,6 +92,25 @@ def test_run_without_a_value_ranks_as_never(sweep, folder):
         for nodes, row in rows_of(folder / "notebook-sweep.db", "finish last").items()
         if row.finished < SEEDS
     ]
+
+
+def test_run_without_a_size_is_left_out(sweep, folder):
+    with Store(folder / "notebook-sweep.db", readonly=True) as store:
+        table = read_table(store)
+        rows, latest = table.rows_of("size last"), f"WHERE sweep = {table.sweep.id}"
+        query = f"SELECT number, seeds, median FROM point_table {latest} AND measure = 'size last'"
+        view = {number: rest for number, *rest in store.query(query)}
+        summaries = store.query(f"SELECT number, summary FROM point {latest}")
+    for row in rows:
+        sizes = [first.sum() for first in throws(row.axes["nodes"])[:, 0] if 6 in first]
+        assert (row.median, row.finished) == (np.median(sizes), len(sizes))
+        assert row.with_mean().median == pytest.approx(np.mean(sizes))
+        assert view[row.point] == [len(sizes), row.median]
+        assert (f"{len(sizes)} of 5 runs" in str(row)) == (len(sizes) < SEEDS)
+        runs = [json.loads(text) for number, text in summaries if number == row.point]
+        [cell] = [each[1] for each in seeds_section(runs).rows if each[0] == "size last (B)"]
+        assert cell == str(row)
+    assert min(row.finished for row in rows) < SEEDS / 2
 
 
 def test_migration_corrects_the_medians_of_a_stored_sweep(sweep, folder, tmp_path):
