@@ -12,6 +12,7 @@ import math
 from collections.abc import Iterable, Mapping, Set
 from pathlib import Path
 
+from priomon_core.helpers.devices import select_cards
 from priomon_core.metrics import NETWORK
 from priomon_node.measure import (
     SLOW_INTERVAL_NS,
@@ -89,7 +90,7 @@ class Network(Collector):
 
     def _select_cards(self, names: Iterable[str]) -> Set[str]:
         if not self._is_linux:
-            return portable.select_cards(names)
+            return select_cards(names)
         # /proc/self is visible even where the rest of /proc is hidden.
         return select_interfaces(names, self._root / "sys/class/net", self._root / "proc/self/net")
 

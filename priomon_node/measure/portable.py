@@ -12,17 +12,11 @@ import math
 import os
 import re
 import sys
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Mapping
 from typing import NamedTuple
 
 # CPU times that other CPU times already include, by platform.
 INCLUDED_CPU_TIMES = {"linux": ("guest", "guest_nice"), "win32": ("interrupt", "dpc")}
-# Interfaces whose traffic is local, or also passes through a physical network adapter.
-VIRTUAL_INTERFACES = re.compile(
-    r"(lo|utun|tun|tap|wg|ipsec|gif|stf|bridge|bond|lagg|vlan|vmenet|vmnet|vboxnet|feth|epair"
-    r"|pflog|pfsync|enc|anpi|docker|virbr|br|tailscale)\d*$|veth|br-|.*\.\d+$"
-    r"|Loopback|vEthernet|VMware|VirtualBox|Tailscale|WireGuard|OpenVPN|Teredo|isatap"
-)
 WINDOWS_DRIVE = re.compile(r"[A-Za-z]:\\$")
 APFS_CONTAINER = re.compile(r"/dev/disk\d+")
 SKIPPED_DRIVE_TYPES = frozenset({"cdrom", "ramdisk", "remote", "removable"})  # on Windows
@@ -97,16 +91,6 @@ def interface_bytes() -> dict[str, tuple[int, int]]:
     # `RateCounter` handles counters that decrease. psutil would treat any decrease as a reset.
     counters = psutil.net_io_counters(pernic=True, nowrap=False)
     return {name: (nic.bytes_recv, nic.bytes_sent) for name, nic in counters.items()}
-
-
-def select_cards(interfaces: Iterable[str]) -> Set[str]:
-    """Return the interfaces that are physical network adapters, judging by their names.
-
-    If there are none, as in a FreeBSD jail, return all interfaces except loopback.
-    """
-    names = set(interfaces)
-    cards = {name for name in names if not VIRTUAL_INTERFACES.match(name)}
-    return cards or {name for name in names if not re.match(r"lo\d*$|Loopback", name)}
 
 
 def disk_bytes() -> Mapping[str, int]:

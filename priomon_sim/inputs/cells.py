@@ -20,7 +20,7 @@ NUMBER = re.compile(
 THOUSANDS_SEPARATOR = re.compile(r"(?<=\d)[ '\N{RIGHT SINGLE QUOTATION MARK}](?=\d{3})")
 # A space between digits that cannot separate thousands, as in 80.5 100 or 1234 567.
 MISPLACED_SPACE = re.compile(r"(?:[.,]\d+|\d{4}|\b(?<!\d )0\d*) \d|\d \d{4}")
-MISSING_VALUES = {"", "nan", "na", "n/a", "null", "none", "-", "--"}
+MISSING_VALUES = {"", "nan", "na", "n/a", "null", "none", "undefined", "-", "--"}
 # Text that is no number, and may be a date in another format.
 OTHER_DATE = re.compile(r":|[^\W\d]{3}.*\d|^\d\d?[-/.]\d\d?[-/.]\d\d\b|^\d{8}T")
 _DIGITS_TO_ONES = str.maketrans("23456789", "1" * 8)

@@ -7,7 +7,7 @@ therefore exempt from today's limits, and is read as in the run that stored it.
 from __future__ import annotations
 
 import re
-from codecs import getincrementaldecoder
+from codecs import getincrementaldecoder, register_error
 from collections.abc import Mapping
 from functools import lru_cache, partial
 from hashlib import blake2b, file_digest
@@ -26,6 +26,9 @@ INPUTS_FOLDER = "inputs"
 LARGE_FILE_BYTES = 10_000_000  # the hash of a larger file is kept until the file changes
 CUT_FILE_BYTES, CUT_FILE_LINES = 50_000_000, 100_000
 GZIP_RATIO = 5  # as those releases assumed
+# Stands for bytes that are not Unicode. The invisible joiner tells it from a file's own U+FFFD.
+STRAY_BYTES = "\N{REPLACEMENT CHARACTER}\N{WORD JOINER}"
+register_error("priomon.mark", lambda error: (STRAY_BYTES, error.end))
 
 
 def hash_file(path: Path, digest_size: int = 6) -> str:
@@ -59,12 +62,12 @@ def name_copy(path: Path) -> str:
 def choose_decoding(path: Path, start: bytes) -> tuple[str, str]:
     """Return the encoding and the error handler for a file that starts with these bytes.
 
-    A user's file must be Unicode. Up to 0.13.0, runs read any other file as Windows-1252 and
-    replaced stray bytes, so their copies are read in that way.
+    A user's file is read as Unicode, and readers refuse `STRAY_BYTES` in the cells that they use.
+    Up to 0.13.0, runs read any other file as Windows-1252, so copies are read in that way.
     """
     encoding = detect_encoding(start)
     if not is_stored_input(path):
-        return encoding, "strict"
+        return encoding, "priomon.mark"
     try:
         getincrementaldecoder("utf-8")().decode(start)  # accepts a character that is cut off
     except UnicodeDecodeError:

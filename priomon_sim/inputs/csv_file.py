@@ -17,7 +17,7 @@ from typing import IO, Any
 from priomon_core.errors import PriomonError
 from priomon_core.helpers.text_files import NOT_UNICODE
 from priomon_sim.inputs.cells import POINT_SEPARATORS, SEPARATORS, SPACES, split_records
-from priomon_sim.inputs.copies import choose_decoding, is_stored_input
+from priomon_sim.inputs.copies import STRAY_BYTES, choose_decoding, is_stored_input
 from priomon_sim.inputs.progress import report_reading
 
 SAMPLE_LINES = 200  # the header is looked for in this many lines
@@ -107,6 +107,11 @@ class CsvFile:
         location = f"{self.path}:{line}" if line else str(self.path)
         return TraceError(f"{location}: {message}")
 
+    def check_text(self, line: int, text: str) -> None:
+        """Refuse a cell or a name that is used, if it had bytes that are not Unicode."""
+        if STRAY_BYTES in text:
+            raise self.error(line, NOT_UNICODE)
+
     def refuse_unless_stored(self, line: int, message: str) -> None:
         """Enforce a limit. A run's copy is exempt, because it may be older than the limit."""
         if not self.is_stored:
@@ -175,8 +180,6 @@ class CsvFile:
                     raise self.error(0, LFS_POINTER)
                 with unpack(raw) as content:
                     yield raw, content
-        except UnicodeDecodeError as error:
-            raise self.error(0, NOT_UNICODE) from error
         except EOFError as error:
             raise self.error(0, "the gzip file is truncated; copy it again") from error
         except (gzip.BadGzipFile, zlib.error) as error:  # BadGzipFile is an OSError

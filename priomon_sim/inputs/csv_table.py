@@ -72,6 +72,7 @@ DATE_TIME = re.compile(
     """,
     re.ASCII | re.IGNORECASE | re.VERBOSE,
 )
+MINUTES = re.compile(r"(\d+):([0-5]\d[.,]\d+)")  # Excel saves times with fractions without the hour
 THREE_DECIMALS = re.compile(r"\....$", re.MULTILINE)  # as in 1.250, which may be over a thousand
 PLAIN = re.compile(r"[-+]?\d*\.?\d*(e[-+]\d+)?", re.IGNORECASE)  # probably a number, or empty
 MONTH_NAME = re.compile("jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec", re.IGNORECASE)
@@ -87,13 +88,14 @@ class SimilarTables:
     """Tables with the same columns, whose rows together settle how numbers and dates are written.
 
     Attributes:
+        day_first: What is known of `is_day_first`, by column.
         unclear_dates: The dates such as 1/2 that were read although their order is unknown.
     """
 
     def __init__(self) -> None:
         self.tables: list[CsvTable] = []
         self.unclear_dates: set[tuple[int, int]] = set()
-        self._day_first: dict[int, bool | None] = {}
+        self.day_first: dict[int, bool | None] = {}
 
     @cached_property
     def has_only_points(self) -> bool:
@@ -111,10 +113,10 @@ class SimilarTables:
 
     def is_day_first(self, index: int) -> bool | None:
         """Return whether a column's dates start with the day, or None if that is unclear."""
-        if index not in self._day_first:
+        if index not in self.day_first:
             orders = {_find_day_first(table.cells(index)) for table in self.tables} - {None}
-            self._day_first[index] = orders.pop() if len(orders) == 1 else None
-        return self._day_first[index]
+            self.day_first[index] = orders.pop() if len(orders) == 1 else None
+        return self.day_first[index]
 
 
 class CsvTable:
@@ -188,9 +190,8 @@ class CsvTable:
         for names, name in ((self.names, column), (keys, column_key(column))):
             count = names.count(name)
             if count > 1:
-                raise self.error(
-                    self.header_line, f"found {count} columns named {column!r}, expected one"
-                )
+                found = f"found {count} columns named {column!r}, expected one"
+                raise self.error(self.header_line, f"{found}; rename the others")
             if count:
                 return names.index(name)
         labels = [column_key(label) for label in self._labels]
@@ -206,7 +207,7 @@ class CsvTable:
         """Return the index of a column that must be there."""
         if (index := self.find_column(column)) is None:
             message = f"there is no column {column!r} among the {len(self.names)} in the header"
-            raise self.error(self.header_line, message)
+            raise self.error(self.header_line, f"{message}; correct it in workload.columns")
         return index
 
     def rows(self) -> Iterator[Record]:
@@ -263,7 +264,8 @@ class CsvTable:
     def _check_width(self, line: int, cells: list[str], names: list[str]) -> None:
         width = len(names)
         if any(cells[width:]) or (len(cells) < width and len(cells) < width - names.count("")):
-            raise self.error(line, f"found {len(cells)} cells, expected {width} as in the header")
+            found = f"found {len(cells)} cells, expected {width} as in the header"
+            raise self.error(line, f"{found}; repair or remove this line")
 
     def cells(self, index: int) -> Iterator[str]:
         """Yield the cells of one column."""
@@ -320,12 +322,13 @@ class CsvTable:
         ):
             return value * self._find_factor(index, "", target)
 
+        self.file.check_text(line, cell)
         text = normalise_number(cell)
         if text.lower() in MISSING_VALUES or text.startswith("#"):  # such as #DIV/0!
             return math.nan
         match = NUMBER.fullmatch(text)
         if not match:
-            raise self.error(line, f"column {column!r}: expected a finite number")
+            raise self.error(line, f"column {column!r}: expected a finite number, or NaN for none")
         digits, exponent, unit = match.groups("")
         unit = normalise_unit(unit)
         if unit and unit not in UNITS and find_factor(unit, target) is None:
@@ -365,6 +368,7 @@ class CsvTable:
         key = index, cell_unit, target
         if key not in self._factors:
             unit, name = cell_unit or self.units[index], self.names[index]
+            self.file.check_text(self.header_line, name + unit)
             factor = find_factor(unit, target) if unit else None
             if unit:
                 self.found_units.setdefault(index, set()).add(unit)
@@ -406,6 +410,7 @@ class CsvTable:
     def parse_time(self, line: int, column: str, index: int, cell: str) -> float:
         """Parse a cell as a time in seconds. A date becomes a Unix time."""
         if not cell.replace(".", "", 1).isdecimal():
+            self.file.check_text(line, cell)
             try:
                 if (time := self._parse_date(line, column, index, cell)) is not None:
                     return time
@@ -427,6 +432,8 @@ class CsvTable:
 
     def _parse_date(self, line: int, column: str, index: int, cell: str) -> float | None:
         """Return a date as a Unix time, or None if the cell is a number. Raises `ValueError`."""
+        if match := MINUTES.fullmatch(cell):
+            return 60 * int(match[1]) + float(match[2].replace(",", "."))
         match = DATE_TIME.fullmatch(cell)
         if match and (match["hour"] or match["year"] or match["year_last"]):
             return self._to_unix_time(line, column, index, match)

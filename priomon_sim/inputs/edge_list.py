@@ -49,6 +49,7 @@ ATTRIBUTES = re.compile(r'((?:[^"{]|"[^"]*")*)(\{.*)')  # a brace outside of quo
 CSV_COMMENT = re.compile(r'(?<!\s)\s+#(?:\s[^"]*)?$')  # the space after it tells it from "Room #1"
 # Two names and a number whose comma or space separates no cells, as in a|b|1,5 ms.
 BARS_WITH_NUMBER = re.compile(r"(\s*[^|,;\s]+\s*\|){2}\s*[-+]?[\d.,]*\d( ?(m?s|%))?\s*")
+NUMPY_TYPE = re.compile(r"\bnp\.\w+(?=\()")  # networkx writes np.float64(0.01)
 MAX_TITLE_LINES = 5
 MAX_LINE_CHARS = 100_000
 
@@ -105,7 +106,7 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
         }
         if line.attributes:
             try:
-                attributes.update(ast.literal_eval(line.attributes))
+                attributes.update(ast.literal_eval(NUMPY_TYPE.sub("", line.attributes)))
             except (ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
                 raise TopologyError(
                     f"{where}: expected edge attributes such as {{'latency': '20 ms'}}"

@@ -12,7 +12,7 @@ from xml.etree.ElementTree import Element, ParseError, fromstring
 import networkx as nx
 
 from priomon_core.helpers.text_files import NOT_UNICODE
-from priomon_sim.inputs.copies import choose_decoding, is_stored_input
+from priomon_sim.inputs.copies import STRAY_BYTES, choose_decoding, is_stored_input
 from priomon_sim.inputs.csv_file import LFS_POINTER, LFS_START
 from priomon_sim.inputs.edge_list import parse_edge_list
 from priomon_sim.network.topology import TopologyError
@@ -20,6 +20,10 @@ from priomon_sim.network.topology import TopologyError
 MAX_FILE_BYTES = 50_000_000
 NAME_BOTH_ENDS = "give it a source and a target, or remove it"
 GENERATED_ID = re.compile(r"n?\d+")
+# Strings and comments, and two numbers that networkx misreads: NP.FLOAT64(0.04), which it writes
+# itself, and igraph's 5e-05, which it takes for 5 and an attribute `e`.
+GML_NUMPY = re.compile(r'"[^"]*"|#.*|\bNP\.\w+\(([^()]*)\)')
+GML_EXPONENT = re.compile(r'"[^"]*"|#.*|(?<![\w.])(\d+)([eE][-+]?\d+)\b')
 
 
 def read_graph_file(path: Path) -> nx.Graph:
@@ -31,12 +35,17 @@ def read_graph_file(path: Path) -> nx.Graph:
     name = path.name.lower().removesuffix(".gz")
     try:
         if name.endswith(".graphml"):
-            return _apply_labels(_parse_graphml(path, content))
-        if name.endswith(".gml"):
-            return _apply_labels(_parse_gml(path, content))
+            graph = _apply_labels(_parse_graphml(path, content))
+        elif name.endswith(".gml"):
+            graph = _apply_labels(_parse_gml(path, content))
+        else:
+            graph = parse_edge_list(path, _decode(path, content))
     except RecursionError:
         raise TopologyError(f"{path}: nested too deeply; expected nodes and edges") from None
-    return parse_edge_list(path, _decode(path, content))
+    names = *graph, *graph.graph.get("display_names", {}).values()
+    if any(STRAY_BYTES in str(each) for each in names):
+        raise TopologyError(f"{path}: {NOT_UNICODE}")
+    return graph
 
 
 def _read_bytes(path: Path) -> bytes:
@@ -61,10 +70,7 @@ def _read_bytes(path: Path) -> bytes:
 
 
 def _decode(path: Path, content: bytes) -> str:
-    try:
-        text = content.decode(*choose_decoding(path, content))
-    except UnicodeDecodeError as error:
-        raise TopologyError(f"{path}: {NOT_UNICODE}") from error
+    text = content.decode(*choose_decoding(path, content))
     if "\0" in text:
         raise TopologyError(f"{path}: not a text file; if it is a spreadsheet, save it as CSV")
     return text
@@ -76,7 +82,8 @@ def _parse_graphml(path: Path, content: bytes) -> nx.Graph:
         graph = nx.read_graphml(BytesIO(content))
         _apply_defaults(graph, root)
     except ParseError as error:
-        _decode(path, content)  # names the encoding, if that is the cause
+        if STRAY_BYTES in _decode(path, content):  # XML allows them nowhere
+            raise TopologyError(f"{path}: {NOT_UNICODE}") from error
         raise TopologyError(
             f"{path}:{error.position[0]}: not XML; expected a GraphML file"
         ) from error
@@ -118,6 +125,8 @@ def _parse_gml(path: Path, content: bytes) -> nx.Graph:
     if empty and not is_stored_input(path):
         line = text.count("\n", 0, empty.end()) + 1
         raise TopologyError(f"{path}:{line}: an edge has an empty end; {NAME_BOTH_ENDS}")
+    text = GML_NUMPY.sub(lambda match: match[1] or match[0], text)
+    text = GML_EXPONENT.sub(lambda match: f"{match[1]}.{match[2]}" if match[1] else match[0], text)
     # The Topology Zoo has parallel edges in files that do not declare them.
     if not re.search(r"\bmultigraph\s+1", text):
         text = re.sub(r"\bgraph\s*\[", "graph [ multigraph 1 ", text, count=1)

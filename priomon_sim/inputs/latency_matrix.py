@@ -85,7 +85,9 @@ class LatencyMatrix:
     def _read_with_names(self) -> None:
         table = self._table
         self._lines = self._find_rows()
+        table.file.check_text(0, "".join(self._lines))
         columns = self._find_columns()
+        table.file.check_text(table.header_line, "".join(columns))
         self.regions = list(columns | self._lines)
         self._values = np.full((len(self.regions), len(self.regions)), math.nan)
         for line, cells in table.rows():
@@ -162,6 +164,7 @@ class LatencyMatrix:
 
     def _parse(self, line: int, index: int, cell: str) -> float:
         column = self._table.names[index]
+        self._table.file.check_text(line, cell)
         number = NUMBER.fullmatch(normalize("NFKC", cell))
         unit = number[3] if number and number[3] else self._unit
         if unit in UNIT_MS and not cell.startswith("#"):  # an error such as #REF! is not empty

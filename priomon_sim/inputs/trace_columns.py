@@ -113,7 +113,12 @@ UNUSED_SHARES = {
     "cpu": re.compile(r"(.*_)?(usage|cpu)_idle(_percent)?"),
     "memory": re.compile(r"(.*_)?available_percent"),
 }
-# Further keys with that meaning, if the user gives them as the source of the CPU load.
+# The keys of Windows's performance counters, which start with the name of the machine.
+WINDOWS_COUNTERS = {
+    "cpu": re.compile(r"(.*)_processor(?:_information)?_total_processor_time"),
+    "network": re.compile(r"(.*)_network_interface_.*_bytes_total_sec"),
+}
+# The keys of idle shares, if the user gives them as the source of the CPU load.
 IDLE_KEY = re.compile(r"(?!.*\b(non|not)\b).*\b(idle|idl|iowait)\b.*")
 SAYS_PERCENT = re.compile(r"%|percent|usage_idle", re.IGNORECASE)
 
@@ -259,6 +264,11 @@ def _find_load(table: CsvTable, metric: str, unit: str) -> Formula | None:
         return Formula([column], unit=unit)
 
     keys = table.keys
+    if pattern := WINDOWS_COUNTERS.get(metric):
+        hosts = {at: match[1] for at, key in enumerate(keys) if (match := pattern.fullmatch(key))}
+        if len({*hosts.values()}) == 1:
+            columns = [(at, table.names[at]) for at in hosts]
+            return Formula(columns[:1] if metric == "cpu" else columns, unit=unit)
     for export in EXPORT_COLUMNS.get(metric, ()):
         present = select_columns(keys, export.columns)
         if not present:

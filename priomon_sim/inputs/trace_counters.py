@@ -1,8 +1,8 @@
 """Turns a counter, such as the bytes that a machine has sent since it started, into a rate.
 
 A name alone does not show a counter, because InfluxDB's derivative() keeps the name of its field.
-Values alone do not either, because a load can rise steadily. So both must agree, and if
-the values show nothing, the user must say which it is.
+Values alone do not either, because a load can rise steadily. So both must agree, and if only one of
+them suggests a counter, the user must say which it is.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from collections.abc import Collection
 import numpy as np
 
 from priomon_sim.inputs.csv_blocks import Floats
+from priomon_sim.inputs.trace_columns import RECORDED_COLUMNS, Columns, Formula
 from priomon_sim.inputs.trace_influx import VALUE
 from priomon_sim.inputs.trace_reading import Reading
 from priomon_sim.inputs.trace_store import VALUES, MachineRows
@@ -21,58 +22,87 @@ COUNTER_NAME = re.compile(
     r"((?<![a-z])(bytes_(sent|recv)|(read|write|rx|tx)_bytes)|_total)\b(?!/s)", re.IGNORECASE
 )
 MIN_RISES_PER_FALL = 5  # a counter falls only when it starts again from 0
+MAX_BURST = 4  # how many times the largest other step a step across a wrap may be
+WRAP = 2.0**32  # the value at which a counter of 32 bits starts again
 
 
 def convert_counters(machines: Collection[MachineRows], reading: Reading) -> None:
     """Replace the counters among the metrics that are rates. The rows must be oldest first."""
     file = next(iter(machines)).file
     for index, (metric, given) in enumerate(reading.metrics.items()):
-        is_counter = given.counter
-        if is_counter is None:
-            is_counter = _has_counter_name(metric, reading) and _keeps_rising(machines, index)
-        if is_counter is None:
-            total, rate = (reading.suggest(metric, "counter", each) for each in ("true", "false"))
-            reading.refuse(
-                file,
-                f"{metric} has a counter's name, but changes too little to tell; to the workload, "
-                f"add {total} if it is a running total, or {rate} if it is a rate",
-            )
+        is_counter, doubt = given.counter, ""
+        if is_counter is None and _may_be_counter(metric, reading):
+            is_counter = _keeps_rising(machines, index, given)
+            if not _has_counter_name(metric, reading):
+                is_counter, doubt = False, "nearly always rises" if is_counter else ""
+            elif is_counter is None:
+                doubt = "has a counter's name, but changes too little to tell"
+        if doubt:
+            report = reading.warn if file.is_stored else reading.refuse
+            report(file, f"{metric} {doubt}; {_advise(metric, reading)}")
         elif is_counter and False in reading.has_times:
             reading.refuse(file, f"{metric} is a counter, so its rate needs a time column; add one")
         elif is_counter:
             for rows in machines:
-                rows.replace(VALUES + index, _find_rates(rows, index))
+                rows.replace(VALUES + index, _find_rates(rows, index, given))
             reading.notes.append(f"{metric} is a counter, so its increase per second is replayed")
             if reading.unknown_units.get(metric, [""])[-1] in ("B", "bytes"):
                 del reading.unknown_units[metric]
 
 
+def _may_be_counter(metric: str, reading: Reading) -> bool:
+    """Return whether a metric is a rate, and not from the column that PrioMon records it in."""
+    sources = {str(each[metric]) for each in reading.sources}
+    return reading.units[metric].endswith("/s") and sources != {RECORDED_COLUMNS.get(metric)}
+
+
 def _has_counter_name(metric: str, reading: Reading) -> bool:
     source = " ".join(str(each[metric]) for each in reading.sources)
-    is_named = COUNTER_NAME.search(source.replace(VALUE, " ".join(reading.fields)))
-    return bool(is_named) and reading.units[metric].endswith("/s")
+    return bool(COUNTER_NAME.search(source.replace(VALUE, " ".join(reading.fields))))
 
 
-def _keeps_rising(machines: Collection[MachineRows], index: int) -> bool | None:
+def _advise(metric: str, reading: Reading) -> str:
+    formula, names = reading.sources[0][metric], []
+    if isinstance(formula, Formula) and formula.scale != 1 and not reading.metrics[metric].scale:
+        # That scale is the unit of another program's rates. Named columns do without it.
+        names = [name for _, name in formula.columns]
+    total = reading.suggest(metric, counter=True, **({"columns": names} if names else {}))
+    rate = reading.suggest(metric, counter=False)
+    return f"to the workload, add {total} if it is a running total, or {rate} if it is a rate"
+
+
+def _list_increases(totals: Floats, given: Columns) -> Floats:
+    """Return the steps between the totals. A counter that wraps has risen by a usual amount."""
+    steps = np.diff(totals)
+    wrap = WRAP * (given.scale or 1)
+    if totals.max(initial=0) < wrap * max(len(given.columns), 2):  # as a sum of two directions
+        wrapped = steps % wrap
+        is_usual = wrapped < min(wrap / 2, MAX_BURST * steps.max(initial=0))
+        steps = np.where((steps < 0) & is_usual, wrapped, steps)
+    return steps
+
+
+def _keeps_rising(machines: Collection[MachineRows], index: int, given: Columns) -> bool | None:
     """Return whether values rise as a counter does, or None if they hardly change."""
     rises = falls = 0
     is_zero = True  # then both readings agree
     for rows in machines:
         values = rows.values(index)
         values = values[np.isfinite(values)]
-        rises += int(np.count_nonzero(values[1:] > values[:-1]))
-        falls += int(np.count_nonzero(values[1:] < values[:-1]))
+        steps = _list_increases(values, given)
+        rises += int(np.count_nonzero(steps > 0))
+        falls += int(np.count_nonzero(steps < 0))
         is_zero &= not values.any()
     if rises >= MIN_RISES_PER_FALL * max(falls, 1):
         return True
     return False if falls or is_zero else None
 
 
-def _find_rates(rows: MachineRows, index: int) -> Floats:
+def _find_rates(rows: MachineRows, index: int, given: Columns) -> Floats:
     """Return the rate before each row. The first row, and that after a restart, get the next."""
     totals, times = rows.values(index), rows.times
     known = np.flatnonzero(np.isfinite(totals))
-    increases, seconds = np.diff(totals[known]), np.diff(times[known])
+    increases, seconds = _list_increases(totals[known], given), np.diff(times[known])
     is_valid = (increases >= 0) & (seconds > 0)
     rates = np.full(len(totals), np.nan)
     if is_valid.any():

@@ -44,7 +44,9 @@ DAMAGED_NUMBER = re.compile(r"(?!(\d+\.){3}\d)\W*\d")
 OTHER_FORMATS = {
     r'[\s\[]*\{\s*"': "this is JSON; export the data as CSV",
     r"Linux .*\(\d+ CPU\)": "this is a report of sar; export the data with sadf -d",
+    r"AAA,progname,": "this is a file of nmon; export a table with one row per time",
 }
+TYPEPERF_START = re.compile(r'\s*"?\(PDH-[CT]SV')  # the name of its time column
 
 
 def open_tables(files: Iterable[CsvFile], reading: Reading) -> dict[CsvFile, CsvTable]:
@@ -77,26 +79,39 @@ def open_tables(files: Iterable[CsvFile], reading: Reading) -> dict[CsvFile, Csv
         if is_influx_header(header.names):
             header, kind = join_headers(file, header), InfluxTable
         group = groups.setdefault((header.separator, *header.names), SimilarTables())
+        if TYPEPERF_START.match("".join(file.sample[:2])):
+            group.day_first[0] = False  # in every locale
         tables[file] = kind(file, header, group)
     return tables
 
 
-def missing_time_error(file: CsvFile, reading: Reading) -> TraceError:
+def missing_time_error(file: CsvFile, reading: Reading, has_header: bool = True) -> TraceError:
     """Return the error for a file in which no header names the time."""
-    return file.error(
-        1,
-        f"found no header with the column {reading.time!r}; name your time column in "
-        "workload.columns, or if there is none, set workload.every to the time per row",
-    )
+    advice = "name your time column in workload.columns"
+    if not has_header:
+        advice += ", and the metrics' columns too"
+    elif reading.time in TIME_COLUMNS:
+        advice += ", or if there is none, set workload.every to the time per row"
+    return file.error(1, f"found no header with the column {reading.time!r}; {advice}")
 
 
 def _list_headers(file: CsvFile, reading: Reading) -> list[Header]:
     """Return the readings that a file allows by itself, the most likely one first."""
     sample, separators = file.sample, file.separators
+    text = "".join(sample)
+    named = [name for given in reading.metrics.values() for name in given.columns]
+    if any(
+        not (name.isascii() or name in text) for name in (reading.time, reading.node or "", *named)
+    ):
+        file.check_text(0, text)
+    if TYPEPERF_START.match(text):
+        separator = "\t" if "PDH-TSV" in text else ","
+        line, (_, *counters) = next(split_rows(sample, separator))
+        return [Header(line, separator, ["time", *counters])]
     if header := find_header(sample, separators, {column_key(reading.time), *TIME_COLUMNS}, 2):
         return [header]
     for pattern, message in OTHER_FORMATS.items():
-        if re.match(pattern, "".join(sample)):
+        if re.match(pattern, text):
             raise file.error(0, message)
     if header := find_header(sample, separators, {*list_column_keys(reading.metrics)}):
         return [header]
@@ -104,7 +119,7 @@ def _list_headers(file: CsvFile, reading: Reading) -> list[Header]:
         return headers
     if header := find_header(sample, separators, CLOCK_WORDS, 2):  # its rows have dates or names
         return [header]
-    raise missing_time_error(file, reading)
+    raise missing_time_error(file, reading, has_header=False)
 
 
 def _weigh_evidence(file: CsvFile, reading: Reading) -> list[Header]:

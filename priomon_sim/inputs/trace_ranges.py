@@ -52,7 +52,7 @@ def check_units(machines: Collection[MachineRows], ranges: Ranges, reading: Read
             )
         if given.scale is not None:
             continue
-        as_it_is = reading.suggest(metric, "scale", 1)
+        as_it_is = reading.suggest(metric, scale=1)
         if metric in reading.unknown_units:
             file, column, found = reading.unknown_units[metric]
             reading.refuse(
@@ -66,7 +66,7 @@ def check_units(machines: Collection[MachineRows], ranges: Ranges, reading: Read
             reading.refuse(
                 next(iter(machines)).file,
                 f"the column of {metric} is never above 1; to the workload, add "
-                f"{reading.suggest(metric, 'scale', 100)} if 1 means 100%, or {as_it_is} if it "
+                f"{reading.suggest(metric, scale=100)} if 1 means 100%, or {as_it_is} if it "
                 "means 1%",
             )
 

@@ -220,7 +220,9 @@ class Resampler:
             seconds = slots[is_long][0] * self._interval
             raise rows.error(
                 ends[is_long][0],
-                f"found a gap of {seconds:g} s; expected at most {MAX_GAP_SLOTS} samples",
+                f"found a gap of {seconds:g} s; expected at most {MAX_GAP_SLOTS} samples; "
+                "remove the rows on one side of it, or split the file there and replay the folder "
+                "of its parts",
             )
         lengths = slots.round().astype(np.intp)
         if (is_beyond := (lengths - 1).cumsum() > self._room).any():

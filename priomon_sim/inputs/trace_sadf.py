@@ -5,15 +5,16 @@ from __future__ import annotations
 import math
 import re
 from collections import defaultdict, deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from datetime import UTC, datetime
-from itertools import islice
+from itertools import groupby, islice
 
 import numpy as np
 
+from priomon_core.helpers.devices import select_cards, select_disks
 from priomon_sim.inputs.csv_file import CsvFile
 from priomon_sim.inputs.csv_header import column_key
-from priomon_sim.inputs.csv_table import ZONE_NAME
+from priomon_sim.inputs.csv_table import ZONE_NAME, Record
 from priomon_sim.inputs.trace_columns import (
     EXPORT_COLUMNS,
     Column,
@@ -21,7 +22,7 @@ from priomon_sim.inputs.trace_columns import (
     Formula,
     select_columns,
 )
-from priomon_sim.inputs.trace_reading import Reading
+from priomon_sim.inputs.trace_reading import Reading, suggest_disabling
 from priomon_sim.inputs.trace_rows import (
     HOUR_SECONDS,
     REPEATED_HOUR,
@@ -31,7 +32,13 @@ from priomon_sim.inputs.trace_store import MachineRows, RowSorter
 
 ROWS_AT_ONCE = 10_000
 SADF_HEADER = "# hostname;interval;timestamp;"  # the start of each table in the output of sadf
-SADF_DEVICE_KEYS = ("cpu", "iface", "filesystem")
+# By the key of a table's fourth column: which of the devices in it count.
+SADF_DEVICES: dict[str, Callable[[Iterable[str]], Set[str]]] = {
+    "cpu": lambda _: {"-1", "all"},
+    "iface": select_cards,
+    "filesystem": select_disks,
+    "mountpoint": select_disks,
+}
 SADF_KEYS = ["hostname", "interval", "timestamp"]
 # The header after a spreadsheet has saved it. The group is the separator.
 SAVED_SADF_HEADER = re.compile(r'^"?# hostname"?([;,\t|])[ "]*interval"?\1[ "]*timestamp', re.M)
@@ -94,7 +101,7 @@ def read_sadf(file: CsvFile, separator: str, reading: Reading) -> dict[str, Mach
                 raise file.error(
                     0,
                     f"there is no data for {metric}; write the file with sadf -d FILE -- -u "
-                    f"-r -n DEV -F, or set metrics.{metric}.enabled to false",
+                    f"-r -n DEV -F, or set {suggest_disabling([metric])}",
                 )
         rows.merge([EXPORT_COLUMNS[metric][0].combine for metric in reading.metrics])
     reading.sources.append(formulas)
@@ -111,7 +118,7 @@ def _read_samples(
     keys: list[str] = []  # the column keys of the current table
     sources: list[tuple[int, ExportColumns, list[Column]]] = []  # the metrics in that table
     repeats = _RepeatedHours()
-    for line, cells in file.records(separator):
+    for line, cells in _skip_other_devices(file.records(separator)):
         if cells[0].startswith("#") and [*map(column_key, cells[:3])] == SADF_KEYS:
             if any("[...]" in cell for cell in cells):
                 raise file.error(
@@ -125,10 +132,10 @@ def _read_samples(
             keys = [column_key(cell) for cell in cells]
             sources = _find_sadf_sources(keys, metrics)
             used = {key for _, _, columns in sources for _, key in columns}
-            unused += [key for key in keys if key not in (*used, *SADF_KEYS, *SADF_DEVICE_KEYS)]
+            unused += [key for key in keys if key not in (*used, *SADF_KEYS, *SADF_DEVICES)]
             for index, export, columns in sources:
                 formulas[metrics[index]] = Formula(columns, export.scale)
-        elif _is_sadf_sample(cells, keys):
+        elif len(cells) == len(keys) and not SADF_EVENT.match(";".join(cells)):
             row = [math.nan] * len(metrics)
             try:
                 seconds = _parse_sadf_time(cells[2])
@@ -161,12 +168,17 @@ def _find_sadf_sources(
     return sources
 
 
-def _is_sadf_sample(cells: Sequence[str], keys: Sequence[str]) -> bool:
-    """Return whether a sadf row is a usable sample: not an event, loopback or per-core row."""
-    if SADF_EVENT.match(";".join(cells)) or len(cells) != len(keys):
-        return False
-    is_single_core = keys[3] == "cpu" and cells[3] not in ("-1", "all")
-    return cells[3] != "lo" and not is_single_core
+def _skip_other_devices(records: Iterable[Record]) -> Iterator[Record]:
+    """Leave out the rows of single cores, and of the cards and disks that an agent would skip."""
+    select = None
+    for start, group in groupby(records, lambda record: record[1][:3]):  # a host at one time
+        rows = [*group]
+        if start[0].startswith("#") and [*map(column_key, start)] == SADF_KEYS:
+            select = SADF_DEVICES.get(column_key("".join(rows[-1][1][3:4])))
+        elif select:
+            chosen = select(name for _, cells in rows for name in cells[3:4])
+            rows = [row for row in rows if not chosen.isdisjoint(row[1][3:4])]
+        yield from rows
 
 
 def _parse_sadf_time(cell: str) -> float:

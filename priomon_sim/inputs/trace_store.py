@@ -141,6 +141,7 @@ class RowSorter:
 
     def _number(self, name: str) -> int:
         """Return the number of the machine with a name. A new name gets the next one."""
+        self._file.check_text(0, name)
         name = normalise_name(name)
         if name not in self._numbers:
             if len(self._numbers) == MAX_MACHINES:

@@ -66,6 +66,11 @@ class NetworkPlan:
                 "topology: an underlay cannot be directed; use role: overlay, "
                 "or an undirected graph"
             )
+        if self.is_underlay and graph.line_rates:
+            raise SettingError(
+                "topology.vertex_attributes: the vertices have a bandwidth, which only applies "
+                "with role: overlay; give it to the edges, or set vertex_attributes to false"
+            )
         self._scenario = scenario
         self.graph = graph
         self.names = names
@@ -141,7 +146,13 @@ class NetworkPlan:
         ]
 
     def summarise(self) -> dict[str, Any]:
-        """Return the range of the links' median latencies for a summary, if some have their own."""
+        """Return a summary's entries on the links and the vertices with conditions of their own."""
+        vertices = {max(line, ~line) for line in self.graph.line_rates}
+        return self._summarise_latencies() | (
+            {"vertex_bandwidths": len(vertices)} if vertices else {}
+        )
+
+    def _summarise_latencies(self) -> dict[str, Any]:
         if self.regions is not None:
             return {}
         rows = self.graph.neighbours

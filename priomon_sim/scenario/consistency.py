@@ -159,11 +159,10 @@ def _check_queue(scenario: Scenario) -> Iterator[Conflict]:
 
 @check("network", "topology")
 def _check_overlay_settings(scenario: Scenario) -> Iterator[Conflict]:
-    paths = ("network", "groups"), ("network", "regions"), ("topology", "vertex_attributes")
-    for section, key in paths:
-        if getattr(getattr(scenario, section), key, None) and scenario.topology.role == "underlay":
+    for key in ("groups", "regions"):
+        if getattr(scenario.network, key) and scenario.topology.role == "underlay":
             yield (
-                (section, key),
+                ("network", key),
                 "only applies with role: overlay; in an underlay, set the conditions of edges",
             )
 

@@ -12,12 +12,19 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from priomon_core.errors import SettingError
+from priomon_core.helpers.text_files import NOT_UNICODE
 from priomon_sim.faults.targets import numbered_names
-from priomon_sim.inputs.cells import split_unit
-from priomon_sim.inputs.copies import convert_graph
+from priomon_sim.inputs.cells import KNOWN_UNITS, split_unit
+from priomon_sim.inputs.copies import STRAY_BYTES, convert_graph
 from priomon_sim.network.topology import EDGE_ROWS, Edge, Graph, Positions, TopologyError
-from priomon_sim.scenario.units import DURATION, RATE, SHARE
-from priomon_sim.scenario.vertex_attributes import VertexAttributes, excuse_default, read_line_rates
+from priomon_sim.scenario.units import DURATION, QUANTITY, RATE, SHARE
+from priomon_sim.scenario.vertex_attributes import (
+    UNIT,
+    VertexAttributes,
+    excuse_default,
+    read_line_rates,
+    suggest_attributes,
+)
 from priomon_sim.scenario.yaml_source import parse_scalar
 
 if TYPE_CHECKING:
@@ -25,12 +32,10 @@ if TYPE_CHECKING:
 
 QUANTITIES = {"latency": DURATION, "loss": SHARE, "bandwidth": RATE}
 DEFAULT_ATTRIBUTES = {name: name for name in QUANTITIES}
-# By condition: the words by which another attribute may hold it, and an example of a unit.
-SIMILAR_NAMES = {
-    "latency": ("latency|delay|rtt", "ms"),
-    "loss": ("loss", "%"),
-    "bandwidth": ("bandwidth|speed", "Mbit/s"),
-}
+# By condition: the words by which another attribute may hold it.
+SIMILAR_NAMES = {"latency": "latency|delay|rtt", "loss": "loss", "bandwidth": "bandwidth|speed"}
+# The Topology Zoo's bandwidth, and the same in a unit that differs from edge to edge.
+ZOO_BANDWIDTH, ZOO_SPEED = ("LinkSpeedRaw", "bit/s"), "LinkSpeed"
 MAX_LISTED_NAMES = 6
 
 
@@ -40,11 +45,13 @@ def read_graph(
     attributes: Mapping[str, str] | None = None,
     bandwidths: VertexAttributes = False,
     is_strict: bool = True,
+    knows_zoo: bool = True,
 ) -> Graph:
     """Read a topology from a file. See `import_graph` for the rest. Raises `TopologyError`."""
     from priomon_sim.inputs.graph_files import read_graph_file  # slow, because it loads networkx
 
-    graph = import_graph(read_graph_file(path), nodes, str(path), attributes, bandwidths, is_strict)
+    options = attributes, bandwidths, is_strict, knows_zoo
+    graph = import_graph(read_graph_file(path), nodes, str(path), *options)
     if graph.successors is not None:
         one_way = sum(map(len, graph.neighbours)) - sum(map(len, graph.successors))
         note = f"the file marks links as directed, so {one_way:,} carry datagrams only one way"
@@ -59,6 +66,7 @@ def import_graph(
     attributes: Mapping[str, str] | None,
     bandwidths: VertexAttributes = False,
     is_strict: bool = True,
+    knows_zoo: bool = True,
 ) -> Graph:
     """Convert a networkx graph to a topology. Raises `TopologyError`.
 
@@ -67,7 +75,7 @@ def import_graph(
     `attributes` maps latency, loss and bandwidth to an edge attribute with an optional unit, such
     as "delay ms". If it is None, attributes and directions are ignored. `bandwidths` is the setting
     `vertex_attributes`. Without `is_strict`, the graph goes through `convert_graph`, and its
-    numbers need no unit.
+    numbers need no unit. Without `knows_zoo`, the Topology Zoo's attributes are like any others.
     """
     vertices = list(source)
     if {str(vertex) for vertex in vertices} == {str(number) for number in range(nodes)}:
@@ -97,14 +105,26 @@ def import_graph(
     present = {str(name) for _, _, data in edges for name in data} - {"id", "key"}
     columns = {key: _split_unit(text, present) for key, text in attributes.items()}
     columns = {key: _find_with_unit(*column, present) for key, column in columns.items()}
+    is_zoo = knows_zoo and ZOO_BANDWIDTH[0] in present
+    bandwidth, _ = columns.get("bandwidth", ("", ""))
+    if is_zoo and bandwidth == ZOO_SPEED:
+        raise TopologyError(
+            f"{where}: the unit of {ZOO_SPEED} differs from edge to edge; remove bandwidth from "
+            f"topology.edge_attributes, and {ZOO_BANDWIDTH[0]} is read instead"
+        )
+    if is_zoo and bandwidth in {"bandwidth"} - present:
+        columns["bandwidth"] = ZOO_BANDWIDTH
+    adds_up = is_zoo and columns.get("bandwidth", ("",))[0] == ZOO_BANDWIDTH[0]
     used = {name for name, _ in columns.values()}
     if missing := used - present - {*QUANTITIES}:
+        if not min(missing).isascii() and STRAY_BYTES in "".join(present):
+            raise TopologyError(f"{where}: {NOT_UNICODE}")
         raise TopologyError(
             f"{where}: no edge has the attribute {min(missing)!r}, "
             "which is listed in topology.edge_attributes"
         )
     if attributes is DEFAULT_ATTRIBUTES:
-        _refuse_similar_names(present, columns, where)
+        _refuse_similar_names([data for _, _, data in edges], present, columns, where)
     if unused := sorted(present - used):
         notes.append(f"edge attributes are not used: {', '.join(unused)} (see edge_attributes)")
     conditions: dict[Edge, dict[str, float]] = {(a, b): {} for a, b, _ in edges}
@@ -117,7 +137,9 @@ def import_graph(
         notes += [note for note in own_notes if note not in notes]
         known = conditions.setdefault((a, b), {})
         for key, value in values.items():
-            if known.setdefault(key, value) != value:
+            if key == "bandwidth" and adds_up:  # parallel links
+                known[key] = known.get(key, 0) + value
+            elif known.setdefault(key, value) != value:
                 raise TopologyError(
                     f"{place}: found it more than once, with different values of "
                     f"{columns[key][0]}; keep one, such as the median of a log of pings"
@@ -152,16 +174,29 @@ def _find_with_unit(name: str, unit: str, present: Set[str]) -> tuple[str, str]:
 
 
 def _refuse_similar_names(
-    present: Set[str], columns: Mapping[str, tuple[str, str]], where: str
+    edges: Sequence[Mapping[str, Any]],
+    present: Set[str],
+    columns: Mapping[str, tuple[str, str]],
+    where: str,
 ) -> None:
-    for condition, (words, unit) in SIMILAR_NAMES.items():
+    places, entries = [], {}
+    for condition, words in SIMILAR_NAMES.items():
         similar = sorted(name for name in present if re.search(words, name, re.IGNORECASE))
         if similar and columns[condition][0] not in present:
-            raise TopologyError(
-                f"{where}: the edges may have their {condition} in {' or '.join(similar)}; name "
-                f"the attribute and its unit, as in `edge_attributes: {{{condition}: {similar[0]} "
-                f"{unit}}}`, or set `edge_attributes: false`"
-            )
+            places.append(f"their {condition} in {' or '.join(similar)}")
+            name = similar[0]
+            unit = split_unit(name)[1]
+            values = (QUANTITY.fullmatch(str(data[name])) for data in edges if name in data)
+            if all(match and match[2] for match in values):
+                unit = ""
+            elif unit not in KNOWN_UNITS:
+                unit = UNIT
+            entries[condition] = f"{name} {unit}".strip()
+    if entries:
+        raise TopologyError(
+            f"{where}: the edges may have {', and '.join(places)}; "
+            f"{suggest_attributes('edge_attributes', entries)}"
+        )
 
 
 def _parse_conditions(
@@ -177,10 +212,12 @@ def _parse_conditions(
         if attribute not in data:
             continue
         text = f"{data[attribute]} {unit}".strip()
+        if STRAY_BYTES in attribute + text:
+            raise TopologyError(f"{where}: {NOT_UNICODE}")
         if is_strict and isinstance(number := parse_scalar(text), int | float) and number >= 1:
             raise TopologyError(
-                f"{where}: {attribute}: found {text} without a unit; name the unit, as in "
-                f"`edge_attributes: {{{condition}: {attribute} {SIMILAR_NAMES[condition][1]}}}`"
+                f"{where}: {attribute}: found {text} without a unit; "
+                + suggest_attributes("edge_attributes", {condition: f"{attribute} {UNIT}"})
             )
         try:
             values[condition] = QUANTITIES[condition].parse(text)

@@ -299,8 +299,8 @@ class Scenario(Settings):
 
     @model_validator(mode="after")
     def _accept_stored_graph(self) -> Scenario:
-        if isinstance(self.topology, ImportedTopology):
-            self.topology._is_strict = self.conventions.has_strict_graphs
+        if isinstance(self.topology, ImportedTopology) and self.conventions.ignores_bandwidths:
+            self.topology.read_as_stored(self.conventions.has_strict_graphs)
         return self
 
     def _set_origin(self, source: Source, folder: Path) -> None:

@@ -51,6 +51,7 @@ class Conventions(NamedTuple):
     """The ways of running a scenario that its format implies, and that no setting can express."""
 
     has_strict_graphs: bool = True  # see `import_graph`
+    ignores_bandwidths: bool = False  # see `read_as_stored`
     cuts_recordings: bool = False  # see `limit_recording`
     guesses_in_recordings: bool = False  # see `read_trace`
     replays_by_index: bool = False  # see `assign_replays`
@@ -63,9 +64,10 @@ class Conventions(NamedTuple):
 
 CONVENTIONS = {
     FORMAT: Conventions(),
-    HOP_ROUTES_FORMAT: Conventions(notes_on_routes=(NEW_ROUTES,)),
+    HOP_ROUTES_FORMAT: Conventions(ignores_bandwidths=True, notes_on_routes=(NEW_ROUTES,)),
     EARLIER_FORMAT: Conventions(
         has_strict_graphs=False,
+        ignores_bandwidths=True,
         cuts_recordings=True,
         guesses_in_recordings=True,
         replays_by_index=True,

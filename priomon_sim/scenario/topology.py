@@ -390,16 +390,23 @@ class Sites(NumberedTopology):
 class ImportedTopology(BaseTopology):
     """A graph of the user's, whose vertices have names and attributes."""
 
-    vertex_attributes: VertexAttributes = False
+    vertex_attributes: VertexAttributes = True
     """Whether to take each node's bandwidth in an overlay from its vertex's attributes, such as
     bandwidth or upload.
 
-    Name others like this: {upload: up Mbit/s}. Default: false.
+    Name others like this: {upload: up Mbit/s}. Default: true.
     """
 
     _omit_unused = omit_if_empty("vertex_data")
 
-    _is_strict: bool = PrivateAttr(default=True)  # the scenario sets it; see `import_graph`
+    _is_strict: bool = PrivateAttr(default=True)  # see `import_graph` for both
+    _knows_zoo: bool = PrivateAttr(default=True)
+
+    def read_as_stored(self, is_strict: bool) -> None:
+        """Read the graph as releases up to 0.14.0 did, which ignored more of its bandwidths."""
+        self._is_strict, self._knows_zoo = is_strict, False
+        if "vertex_attributes" not in self.model_fields_set:
+            vars(self)["vertex_attributes"] = False
 
     def names(self, nodes: int, locate: Locate) -> Sequence[str]:
         return self.build(nodes, 0, locate).names or ()
@@ -417,12 +424,12 @@ class GraphFile(ImportedTopology):
     edge_attributes: EdgeAttributes = True
     """Whether to use the edges' direction and their attributes latency, loss and bandwidth.
 
-    Name others like this: {latency: delay ms, bandwidth: LinkSpeedRaw bit/s}. Default: true.
+    Name others like this: {latency: delay ms, bandwidth: speed Mbit/s}. Default: true.
     """
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
         options = _attribute_names(self.edge_attributes), self.vertex_attributes, self._is_strict
-        return read_graph(locate(self.path), nodes, *options)
+        return read_graph(locate(self.path), nodes, *options, self._knows_zoo)
 
 
 class InlineGraph(ImportedTopology):
@@ -467,7 +474,7 @@ class InlineGraph(ImportedTopology):
                 raise SettingError(f"topology.vertex_data: the graph has no vertex {name!r}")
             by_name[name].update(data)
         options = _attribute_names(self.edge_attributes), self.vertex_attributes, self._is_strict
-        return import_graph(graph, nodes, "topology", *options)
+        return import_graph(graph, nodes, "topology", *options, self._knows_zoo)
 
 
 Topology = Annotated[

@@ -60,7 +60,7 @@ class Columns(Settings):
     """
     counter: OrAuto[bool] = yaml_default("auto")
     """Whether the sum is a running total, whose increase per second is replayed; auto: if it has a
-    name such as bytes_sent, and keeps rising.
+    name such as bytes_sent, and keeps rising. Any other rate that keeps rising needs this setting.
 
     Default: auto.
     """

@@ -96,7 +96,7 @@ def save_replayed_sweep(release: Release) -> None:
     """Sweep over a folder of traces, and save the output without the plots' files."""
     (machines := release.place / "machines").mkdir()
     for index in range(3):
-        rows = (f"{at},{(7 * at + 30 * index) % 100},40,{1000 + 90 * at},50\n" for at in range(40))
+        rows = (f"{at},{(7 * at + 30 * index) % 100},40,{90 * (at % 3)},50\n" for at in range(40))
         (machines / f"m{index}.csv").write_text("time,cpu,memory,network,storage\n" + "".join(rows))
     (release.place / "replayed.yaml").write_text(REPLAYED)
     release.run("-m", "priomon_sim", "sweep", "replayed.yaml", "--quiet", "--output", "replayed")

@@ -282,7 +282,9 @@ ask("recorded machines by name", match_recorded_machines)
 
 Path("trace.csv").write_text(
     "time,cpu,memory,network,storage\n"
-    + "".join(f"{second},{second * 37 % 100},40,{second * 9000},70\n" for second in range(20))
+    + "".join(
+        f"{second},{second * 37 % 100},40,{second * 7 % 20 * 9000},70\n" for second in range(20)
+    )
 )
 Path("site.yaml").write_text(
     "{defaults: simulator, nodes: 4, duration: 10 s, start: known,"

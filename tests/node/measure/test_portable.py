@@ -12,6 +12,7 @@ import psutil
 import pytest
 
 from priomon_core.config import SECOND
+from priomon_core.helpers.devices import select_cards
 from priomon_core.metrics import BUILT_IN
 from priomon_node import measure
 from priomon_node.measure import portable, read_or_empty, storage
@@ -208,7 +209,7 @@ def test_macos_swap_can_grow_into_free_disk_space(monkeypatch: pytest.MonkeyPatc
     ],
 )
 def test_only_physical_network_adapters_are_counted(cards: set[str], others: set[str]) -> None:
-    assert portable.select_cards(cards | others) == cards
+    assert select_cards(cards | others) == cards
 
 
 def test_apfs_container_is_one_file_system(monkeypatch: pytest.MonkeyPatch) -> None:

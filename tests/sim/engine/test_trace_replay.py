@@ -58,6 +58,7 @@ def replay(tmp_path, machines, nodes=None, seed=1, seconds=100, **settings):
     rows = [f"{name},{t},{t},0,0,0" for name, times in machines.items() for t in times]
     (tmp_path / "t.csv").write_text("\n".join(["node,time,network,cpu,memory,storage", *rows]))
     trace = {"kind": "trace", "path": tmp_path / "t.csv", "every": "recorded", **settings}
+    trace["columns"] = {"network": {"counter": False}}
     scenario = bare.load(nodes=nodes or len(machines), duration=seconds, seed=seed, workload=trace)
     plan = plan_cluster(scenario)
     return np.array(plan.series)[np.argsort(plan.names), :, 2], " ".join(plan.notes)

@@ -38,7 +38,7 @@ def test_values_apply_in_any_order_of_the_rows(tmp_path, rows, latencies):
     ("header", "rows", "message", "as_stored"),
     [
         ("latency", ["a,b,10 ms", "a,b,900 ms"], "edge from a to b: found it more than", 900),
-        ("latency", ["a,b,2"], "found 2 without a unit.*latency: latency ms", 2000),
+        ("latency", ["a,b,2"], "found 2 without a unit.*latency: latency UNIT", 2000),
         ("loss", ["a,b,1"], "found 1 without a unit", 1),
         ("Delay (ms)", ["a,b,20"], r"latency: delay \(ms\) ms", 1),
     ],

@@ -101,8 +101,9 @@ def test_counter_becomes_a_rate(tmp_path, values, rates, is_counter):
     assert any("is a counter" in note for note in trace.notes) is is_counter
 
 
-def test_rising_load_without_a_counters_name_stays(tmp_path):
-    assert replay(read(tmp_path, export("db", "rate", TOTALS), ["network"])) == [TOTALS]
+def test_rising_rate_without_a_counters_name_is_asked_about(tmp_path):
+    with pytest.raises(TraceError, match="nearly always rises"):
+        read(tmp_path, export("db", "rate", TOTALS), ["network"])
 
 
 def test_named_counters_of_a_pivoted_export_become_a_rate(tmp_path):

@@ -99,6 +99,7 @@ def test_replay_from_the_disk_equals_that_from_memory(tmp_path, use_disk, random
     def replay():
         recordings._parsed.clear()
         trace = {"kind": "trace", "path": tmp_path, "random_window": random_window}
+        trace["columns"] = {"network": {"counter": False}}
         plan = plan_cluster(sim.load(nodes=7, duration=70, workload=trace))
         return np.array(plan.series).tolist(), plan.notes
 

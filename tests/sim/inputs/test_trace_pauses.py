@@ -18,6 +18,7 @@ def replay(folder, hosts, seconds, nodes=2):
             rows = "".join(f"{time},{host},{time}\n" for time in times)
             (folder / f"{host}{number}.csv").write_text("time,host,network\n" + rows)
     trace = {"kind": "trace", "path": folder, "every": "recorded"}
+    trace["columns"] = {"network": {"counter": False}}
     scenario = sim.load(nodes=nodes, duration=seconds, metrics=ONLY_NETWORK, workload=trace)
     plan = plan_cluster(scenario)
     series = [plan.series[plan.names.index(name)] for name in sorted(plan.names)]

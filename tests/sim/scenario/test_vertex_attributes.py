@@ -3,7 +3,9 @@
 import networkx as nx
 import pytest
 
+import priomon_sim as sim
 from priomon import PriomonError
+from priomon_sim.planning.plan import create_plan
 from tests.support import bare
 from tests.support.probing import Probe, ReplicaProbe, Send, measure_delays
 
@@ -30,9 +32,30 @@ def delays_of(topology, protocol=Probe):
 
 
 @pytest.mark.parametrize("protocol", [Probe, ReplicaProbe])
-def test_bandwidths_of_a_file_apply_on_request(topology, protocol):
-    assert delays_of(topology, protocol) == [0.05, 0.05]
-    assert delays_of(topology | {"vertex_attributes": True}, protocol) == [0.15, 0.05]
+def test_bandwidths_of_a_file_apply_by_default(topology, protocol):
+    assert delays_of(topology, protocol) == [0.15, 0.05]
+    assert delays_of(topology | {"vertex_attributes": False}, protocol) == [0.05, 0.05]
+
+
+@pytest.mark.parametrize("stored_format", [1, 2])
+def test_stored_scenario_uses_them_only_on_request(topology, stored_format):
+    for options, lines in (({}, 0), ({"vertex_attributes": True}, 4)):
+        scenario = sim.load(
+            nodes=2, duration=1, topology=topology | options, stored_format=stored_format
+        )
+        assert len(create_plan(scenario).network.lines) == lines
+
+
+def test_graph_without_bandwidths_is_not_said_to_have_them():
+    assert "bandwidths by node" not in describe(topology=nx.path_graph(2))
+
+
+def test_bandwidth_without_a_unit_gets_advice_that_works():
+    graph = nx.path_graph(2)
+    graph.nodes[0]["upload"] = 80
+    with pytest.raises(PriomonError, match=r"`vertex_attributes: \{upload: upload UNIT\}`"):
+        describe(topology=graph)
+    assert delays_of({"graph": graph, "vertex_attributes": {"upload": "upload kbit/s"}}) == [0.1, 0]
 
 
 def test_attribute_of_a_networkx_graph_can_have_any_name():
@@ -45,10 +68,10 @@ def test_attribute_of_a_networkx_graph_can_have_any_name():
 
 
 def test_summary_names_unused_bandwidths_and_the_latency_of_the_edges(topology):
-    text = describe(nodes=2, topology=topology)
+    text = describe(nodes=2, topology=topology | {"vertex_attributes": False})
     assert "and 50 ms of latency (" in text
     assert "vertex attributes were ignored: host_bandwidth_down, host_bandwidth_up" in text
-    text = describe(nodes=2, topology=topology | {"vertex_attributes": True})
+    text = describe(nodes=2, topology=topology)
     assert "bandwidths by node" in text and "ignored" not in text
 
 
@@ -71,7 +94,7 @@ def test_summary_states_the_latency_that_was_used(settings, expected):
     ("options", "message"),
     [
         ({"vertex_attributes": {"upload": "up"}}, "no vertex has the attribute 'up'"),
-        ({"vertex_attributes": True, "role": "underlay"}, "only applies with role: overlay"),
+        ({"role": "underlay"}, "only applies with role: overlay"),
     ],
 )
 def test_request_that_cannot_take_effect_is_refused(topology, options, message):
