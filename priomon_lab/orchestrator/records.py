@@ -23,11 +23,11 @@ from priomon_results.measure.headlines import TRAFFIC, read_figures
 from priomon_results.overview.groups import group_section
 from priomon_results.overview.run import describe_scope, list_warnings
 from priomon_results.overview.tables import metric_section, overview_rows
+from priomon_results.report import list_all_faults
 from priomon_results.schema import Run
 from priomon_results.stored_summaries import convert_summary
 
 RECORD_FILE = "run.json"
-KEPT_FILES = ("report.html", "play.html")
 UNDECIDED_IN_0_14 = "over the tolerance, but not"  # such a verdict was stored as an agreement
 
 
@@ -55,6 +55,21 @@ class Record:
         """The path of the scenario, relative to the scenario's folder."""
         return f"runs/{self.number}/scenario.yaml"
 
+    @property
+    def seed_scenarios(self) -> dict[int, str]:
+        """The path that each seed's scenario has if it had faults of its own."""
+        return {run.seed: f"runs/{self.number}/{name_scenario(run.seed)}" for run in self.runs}
+
+
+def name_player(seed: int | str) -> str:
+    """Return the file name of the replay of one of several seeds, which had faults of its own."""
+    return f"play-seed-{seed}.html"
+
+
+def name_scenario(seed: int) -> str:
+    """Return the file name of the scenario of such a seed."""
+    return f"scenario-seed-{seed}.yaml"
+
 
 def find_records(folder: Path) -> list[Path]:
     """Return the record files in a scenario's folder, oldest first."""
@@ -72,9 +87,9 @@ def create_record_folder(folder: Path) -> Path:
 
 def write_record(folder: Path, target: Path, runs: Sequence[Run], comparison: Comparison) -> None:
     """Copy the latest report from `folder` to `target`, and add the results of the live `runs`."""
-    for name in KEPT_FILES:
-        if (folder / name).exists():
-            replace_file(target / name, (folder / name).read_bytes())
+    for pattern in ("report.html", "play.html", name_player("*")):
+        for path in folder.glob(pattern):
+            replace_file(target / path.name, path.read_bytes())
     record = Record(int(target.name), runs, *judge_live_runs(runs, comparison))
     replace_file(target / RECORD_FILE, json.dumps(asdict(record)).encode())
 
@@ -121,18 +136,26 @@ def describe_latest(folder: Path) -> dict[str, Any]:
     """Return the latest run's summary for the live page, and its trade against its baseline."""
     *paths, latest = find_records(folder)
     record, (earlier, effects) = read_record(latest), read_records(paths)
-    run, (trade, skipped) = record.runs[-1], weigh_record(record, reversed(earlier))
+    trade, skipped = weigh_record(record, reversed(earlier))
     effects += skipped + ([*trade.sentences(), *trade.explain_traffic()] if trade else [])
-    figures = {each.kind: str(figure) for each, figure in read_figures([run.summary]).items()}
-    return {
+    return describe_summary(record.runs) | {
         "number": record.number,
         "report": record.report,
         "verdict": record.verdict,
+        "trade": trade and trade.section()._asdict(),
+        "effects": effects,
+    }
+
+
+def describe_summary(seeds: Sequence[Run]) -> dict[str, Any]:
+    """Return the summary of the last of a run's `seeds` for the live page, and all their faults."""
+    run = seeds[-1]
+    figures = {each.kind: str(figure) for each, figure in read_figures([run.summary]).items()}
+    return {
+        "faults": list_all_faults(run, seeds),
         "traffic": figures.get(TRAFFIC),
         "overview": overview_rows(run),
         "groups": group_section(run)._asdict(),
         "metrics": metric_section(run)._asdict(),
         "notes": [*list_warnings(run), *describe_scope(run), *run.notes],
-        "trade": trade and trade.section()._asdict(),
-        "effects": effects,
     }

@@ -51,7 +51,8 @@ class Script:
     def __init__(self, scenario: Scenario, plan: ClusterPlan) -> None:
         self._scenario = scenario
         self._plan = plan
-        self._ordered = list(plan.timeline.actions)  # as the agents know them
+        self._wanted = list(plan.timeline.actions)  # even those that are ruled out at present
+        self._ordered = list(self._wanted)  # as the agents know them
         self.actions = list(self._ordered)
         self.spikes = [*plan.spikes]
         self.workload = plan.create_workload()
@@ -65,11 +66,12 @@ class Script:
 
     def preview(self, at: int, action: StopNode | StartNode) -> list[TimedAction]:
         """Return the actions that the agents would carry out after `add`."""
-        return list(_possible_actions([*self._ordered, (at, action)]))
+        return list(_possible_actions([*self._wanted, (at, action)]))
 
     def add(self, at: int, action: StopNode | StartNode) -> None:
         """Add an action, and adjust the later ones of its node."""
         self._ordered, self.has_user_actions = self.preview(at, action), True
+        self._wanted.append((at, action))
         self._update_actions()
 
     def add_spike(self, node: int, spike: Spike) -> None:

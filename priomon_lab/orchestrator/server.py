@@ -50,6 +50,7 @@ from priomon_lab.orchestrator.controls import ActionError
 from priomon_lab.orchestrator.login import log_in
 from priomon_lab.orchestrator.pages import render_error, render_page
 from priomon_lab.orchestrator.pool import Capacity
+from priomon_lab.orchestrator.records import name_player
 from priomon_lab.orchestrator.runs import ConflictError, RunManager
 from priomon_lab.orchestrator.scenarios import find_scenario, list_scenarios
 from priomon_node.client.http_client import ClientError
@@ -70,6 +71,7 @@ PUBLISH_INTERVAL_SECONDS = 1.0
 MAX_FORM_BYTES = 64 << 10
 MAIN_OVERLAYS = ("priorities", "traffic")  # shown first
 STATIC = Path(__file__).parent / "page" / "static"
+RESULTS_LINK = b'<nav><a href="/runs">&larr; Results</a></nav>'
 # Content security policies. Reports and the player are self-contained files.
 RESULT_POLICY = (
     "default-src 'none'; style-src 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'"
@@ -244,10 +246,13 @@ class Site:
         path, media_type = self._archive.file(
             request.path_params["name"], request.path_params["path"]
         )
-        policy = PLAYER_POLICY if path.name == "play.html" else RESULT_POLICY
-        return FileResponse(
-            path, media_type=media_type, headers={"content-security-policy": policy}
-        )
+        is_player = path.match("play.html") or path.match(name_player("*"))
+        headers = {"content-security-policy": PLAYER_POLICY if is_player else RESULT_POLICY}
+        if media_type == "text/html" and not is_player:
+            # The stored file has no such link, because it is also read without this server.
+            page = path.read_bytes().replace(b"<body>", b"<body>" + RESULTS_LINK, 1)
+            return Response(page, media_type=media_type, headers=headers)
+        return FileResponse(path, media_type=media_type, headers=headers)
 
     async def login_form(self, request: Request) -> Response:
         if "token" in request.query_params:

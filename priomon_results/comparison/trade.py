@@ -23,6 +23,7 @@ from priomon_results.measure.caveats import OVERLOADED, describe_caveats
 from priomon_results.measure.definitions import explain_redefinition, find_redefining
 from priomon_results.measure.entry import Missing, Summary
 from priomon_results.measure.headlines import (
+    AGREEMENT,
     Figure,
     Headline,
     read_figures,
@@ -181,10 +182,17 @@ def format_change(before: float, after: float, is_percent: bool) -> str:
 def weigh_change(before: Sequence[Run], after: Sequence[Run], is_brief: bool = False) -> Trade:
     """Compare the headlines of two groups of complete runs. See `judge_difference`."""
     first, second = (
-        Side(runs[0], [run.seed for run in runs], [run.summary for run in runs])
+        Side(
+            max(runs, key=_count_faults), [run.seed for run in runs], [run.summary for run in runs]
+        )
         for runs in (before, after)
     )
     return judge_difference(first, second, is_brief)
+
+
+def _count_faults(run: Run) -> int:
+    """Return a run's number of faults. A user's actions add them to single seeds of a live run."""
+    return len(run.parameters.get("faults") or ())
 
 
 def judge_difference(before: Side, after: Side, is_brief: bool = False) -> Trade:
@@ -218,17 +226,21 @@ def judge_difference(before: Side, after: Side, is_brief: bool = False) -> Trade
         *((side.source.code_version, side.summaries) for side in (before, after))
     )
     notes += map(str, corrections)
+    last_events = {_find_last_events(side.summaries) for side in (before, after)}
     for headline in max(old, new, key=len) | old | new:
         a, b = old.get(headline), new.get(headline)
         redefining = find_redefining(headline.name, paths)
         differs = redefining or any(each.rules_out(headline.name) for each in corrections)
-        if a and b and has_baseline and not (differs or a.is_pending or b.is_pending):
+        is_unlike = headline.name == AGREEMENT and len(last_events) > 1
+        if a and b and has_baseline and not (differs or is_unlike or a.is_pending or b.is_pending):
             pairs = _pair_values(a, before, b, after) if is_paired else []
             rows.append(TradeRow(headline, a, b, _judge(a, b, pairs, same_seed), pairs))
         else:
             rows.append(TradeRow(headline, a, b, "not comparable"))
         if a and b and (a.is_pending or b.is_pending):
             notes.append(f"The {headline.label} is not comparable: a run ended too soon for it.")
+        elif a and b and is_unlike:
+            notes.append(f"The {headline.label} is not comparable: it follows different events.")
         if a and b and redefining and headline.name != COMPUTED_SAVING_ENTRY.name:
             notes += _explain_redefined(headline, redefining[0])
     notes += _note_not_stored(rows, summaries)
@@ -243,6 +255,17 @@ def judge_difference(before: Side, after: Side, is_brief: bool = False) -> Trade
     is_moved = any(row.headline.entry.key == BYTES_KEY and row.effect != "same" for row in rows)
     purposes = PurposeChange(before.summaries, after.summaries) if is_moved else None
     return Trade(changes, rows, notes, doubtful, purposes)
+
+
+def _find_last_events(summaries: Sequence[Summary]) -> frozenset[str]:
+    """Return the kinds of events from which some runs measured their agreement time."""
+    events = set()
+    for summary in summaries:
+        if agreement := summary.get("agreement"):
+            groups = summary.get("fault_groups", ())
+            begun = {each["kind"] for each in groups if each["last_at"] == agreement["since"]}
+            events |= begun or {f"end of {each['kind']}" for each in groups if each["ended"]}
+    return frozenset(events)
 
 
 def _note_not_stored(rows: Sequence[TradeRow], summaries: Sequence[Summary]) -> list[str]:

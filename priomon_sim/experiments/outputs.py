@@ -6,7 +6,7 @@ All output of a scenario goes into one folder, which can be copied or deleted as
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -50,11 +50,12 @@ def write_outputs(
     command: Sequence[str],
     comparison: Comparison | None = None,
     add_cut: Callable[[], None] = lambda: None,
+    repeats: Mapping[int, str] | None = None,
 ) -> Path:
     """Write the runs' plots and report, and the last run's replay. Return the report's path.
 
     `add_cut` stores the last run's traffic cut. It is called as late as possible, because the twin
-    that measures the cut may still be running.
+    that measures the cut may still be running. `repeats` is as in `write_report`.
     """
     # These are imported here, because the runs of a sweep do not need them.
     from priomon_results.plots.run import draw_all, draw_saving
@@ -75,12 +76,18 @@ def write_outputs(
         command=shlex.join(command),
         player=player,
         comparison=comparison,
+        repeats=repeats,
     )
     return report
 
 
 def write_compared_outputs(
-    store: Store, runs: Sequence[int], compared: Sequence[int], folder: Path, command: Sequence[str]
+    store: Store,
+    runs: Sequence[int],
+    compared: Sequence[int],
+    folder: Path,
+    command: Sequence[str],
+    repeats: Mapping[int, str] | None = None,
 ) -> Comparison:
     """Compare the runs in `compared`, and write the outputs of `runs` with that verdict.
 
@@ -96,5 +103,5 @@ def write_compared_outputs(
     except CompareError:
         write_outputs(store, runs, folder, command)
         raise
-    write_outputs(store, runs, folder, command, comparison)
+    write_outputs(store, runs, folder, command, comparison, repeats=repeats)
     return comparison

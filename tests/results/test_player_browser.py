@@ -122,6 +122,28 @@ def test_followed_node_keeps_its_crash(page: Visitor, recording: bytes) -> None:
     assert page.read("#chapters li:last-child").endswith(" down")
 
 
+def test_crashed_node_changes_once_it_is_declared_dead(page: Visitor) -> None:
+    open_page(page, "reduce")
+    script = """document.getElementById("view").value = "dead";
+      return [25.1, 25.2, 39.9].map((time) => {
+        player.seek(time);
+        for (let frame = 0; frame < 50; frame++) player.frame(1000 * (100 * time + frame));
+        return player.stage.nodeLayer.toDataURL();
+      });"""
+    first, unnoticed, noticed = page.driver.execute_script(script)
+    assert first == unnoticed != noticed
+
+
+def test_list_of_events_follows_the_playback(page: Visitor) -> None:
+    open_page(page, "reduce")
+    script = """const list = document.getElementById("chapters");
+      list.style.maxHeight = "3rem";
+      player.seek(39.9);
+      const [box, item] = [list, list.querySelector(".now")].map((e) => e.getBoundingClientRect());
+      return box.top <= item.top + 1 && item.bottom <= box.bottom + 1;"""
+    assert page.driver.execute_script(script)
+
+
 def test_delivery_time_stops_when_all_have_the_update(page: Visitor) -> None:
     open_page(page, "reduce")
     script = """player.follow(3);

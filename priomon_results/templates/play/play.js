@@ -31,7 +31,8 @@ function sceneLabel(recording, scene) {
   if (scene.kind === "alarm") {
     const metric = recording.metrics[scene.metric];
     const level = recording.publishedLevel(scene.track, scene.version, scene.metric);
-    return `${metric.name} alarm, ${formatLevel(recording, level, metric)}`;
+    const event = level >= metric.alarm ? "alarm" : "all-clear";
+    return `${metric.name} ${event}, ${formatLevel(recording, level, metric)}`;
   }
   return describeUpdate(recording, scene.track, scene.version).text;
 }
@@ -94,7 +95,14 @@ function formatReached(count, total) {
 function stopProgress(recording, scene, time) {
   const { at, peers, noticed, seconds } = scene;
   if (!recording.detects) return { share: 0, text: "Failure detection is off." };
-  if (!noticed) return { share: 0, text: "No machine notices." };
+  if (!noticed) {
+    const { until } = recording.faults.find(
+      ({ kind, nodes, from }) => isStop(kind) && from === at && nodes.includes(scene.node),
+    );
+    const later = formatSeconds((until ?? recording.duration) - at);
+    const event = until === null ? "The run ends" : "It is back";
+    return { share: 0, text: `${event} ${later} later, before any machine notices.` };
+  }
   const isOver = time >= at + seconds;
   const reached = scene.arrivalTimes.filter((arrival) => arrival <= time).length;
   const count = isOver ? noticed : Math.min(reached, noticed - 1);
@@ -424,10 +432,18 @@ class Player {
     byId("timeline").style.setProperty("--position", time / recording.duration);
     const shown = this.story.chapters.indexOf(this.scene); // a crash outlasts later alarms
     const current = shown < 0 ? this.#currentChapter() : shown;
-    [...byId("chapters").children].forEach((item, i) =>
-      item.classList.toggle("now", i === current),
-    );
+    this.#markChapter(byId("chapters").children[current]);
     this.chart?.seek(time);
+  }
+
+  // Highlight an item of the list, and scroll only the list to it, as the page must stay still.
+  #markChapter(item) {
+    const list = byId("chapters");
+    const marked = list.querySelector(".now");
+    if (item === marked) return;
+    marked?.classList.remove("now");
+    item?.classList.add("now");
+    list.scrollTop = item ? item.offsetTop - (list.clientHeight - item.offsetHeight) / 2 : 0;
   }
 
   // Return the colour scale of a view: its `colours` from low to high, the `labels` of both ends,
@@ -445,10 +461,13 @@ class Player {
     }
     if (view === "dead") {
       const verdictCounts = recording.nodeValues("doubted", snapshot);
+      const { states } = recording.faultsAt(this.time);
+      const running = states.filter((state) => !isAbsent(state)).length;
+      const countPeers = (node) => Math.max(running - (isAbsent(states[node]) ? 0 : 1), 1);
       return {
         colours: [fill, bad],
         labels: ["all see it as up", "all see it as down"],
-        positionOf: (node) => verdictCounts[node] / recording.nodeCount,
+        positionOf: (node) => verdictCounts[node] / countPeers(node),
       };
     }
     const index = Number(view);
@@ -487,7 +506,7 @@ class Player {
       const lower = Math.min(Math.floor(position), colours.length - 2);
       return mixColours(colours[lower], colours[lower + 1], position - lower);
     };
-    return { key: `${view} ${snapshot}`, colourOf };
+    return { key: `${view} ${snapshot}`, colourOf, fillsRings: view === "dead" };
   }
 
   // Return the labels for the scene's node and the node under the pointer.

@@ -193,7 +193,7 @@ class Recording {
     return { arrivalTimes, senders, peers, noticed, seconds, firstDetection: times[0] };
   }
 
-  // Return the updates in which a metric rose to its threshold, as { track, version, metric }.
+  // Return the updates in which a metric crossed its threshold, as { track, version, metric }.
   listAlarms() {
     const alarms = [];
     for (const track of this.tracks) {
@@ -201,7 +201,7 @@ class Recording {
         if (alarm === null) return;
         const isAbove = (version) => this.publishedLevel(track, version, metric) >= alarm;
         for (let version = 2; version <= track.publishTicks.length; version++)
-          if (isAbove(version) && !isAbove(version - 1)) alarms.push({ track, version, metric });
+          if (isAbove(version) !== isAbove(version - 1)) alarms.push({ track, version, metric });
       });
     }
     return alarms;

@@ -133,7 +133,8 @@ class Stage {
 
   // Draw the run at `time`. `now` is in screen seconds, and `labels` are {node, text, colour}.
   // `colouring` is null to show the spread of the scene's update. Otherwise it has a function
-  // `colourOf(node)`, and a `key` that changes whenever those colours change.
+  // `colourOf(node)`, and a `key` that changes whenever those colours change. With `fillsRings`,
+  // the colours also apply to stopped and paused nodes.
   draw({ time, scene, speed, now, colouring, labels }) {
     const faults = this.recording.faultsAt(time);
     this.#moveNodes(faults.partitions, now);
@@ -334,6 +335,8 @@ class Stage {
       groups.get(key).push(node);
     });
     for (const [key, nodes] of groups) {
+      for (const node of colouring?.fillsRings && states[nodes[0]] ? nodes : [])
+        this.#drawDots(context, [node], colouring.colourOf(node), nodeRadius * 0.85);
       if (isStop(key)) {
         this.#drawDots(
           context,

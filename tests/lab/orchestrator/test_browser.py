@@ -218,8 +218,9 @@ def test_pages_fit_a_phone_and_are_legible(user: Visitor, path: str, colours: st
         "return [innerWidth, document.documentElement.scrollWidth]"
     )
     assert (width, scrolled) == (PHONE["width"], PHONE["width"])
-    if path == "/":  # no column hides behind a scroll
-        boxes = "[...document.querySelectorAll('#result .scroll')]"
+    if path != "/start":  # no column and no part of a plot hides behind a scroll
+        selector = {"/": "#result .scroll", "/runs/four/report.html": "figure"}.get(path)
+        boxes = f"[...document.querySelectorAll('{selector or 'figure, .scroll'}')]"
         assert user.evaluate(f"return {boxes}.every((box) => box.scrollWidth <= box.clientWidth)")
     user.until_legible()
     background = user.driver.execute_script(

@@ -77,7 +77,9 @@ def test_every_view_of_random_crashes_matches_the_tables(visitor, tmp_path):
                 until(lambda: visitor.evaluate("return !!window.player"))
                 events, closing = visitor.driver.execute_script(READ_PLAYER_SCRIPT)
                 assert f"sent {round(run.summary[BYTES_KEY]):,} bytes per second" in closing
-                assert "node6: cpu alarm, 95%" in dict(events)
+                alarms = [title for title, _ in events if re.search("alarm|all-clear", title)]
+                assert alarms == ["node6: cpu alarm, 95%", "node6: cpu all-clear, 20%"]
+                assert len(alarms) == run.summary["truth"]["alarms"]["count"]
                 rows = store.select("detection", "run = ?", run.id, order_by="t")
                 kinds |= {*compare_views(run, crashes, rows, dict(events))}
     assert kinds == {"none", "some", "all"}

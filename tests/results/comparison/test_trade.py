@@ -9,7 +9,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_lab.orchestrator.archive import Results
-from priomon_lab.orchestrator.records import Record, describe_latest
+from priomon_lab.orchestrator.records import Record, describe_latest, read_record
 from priomon_results.comparison.agreement import compare_groups
 from priomon_results.comparison.changes import SettingChange
 from priomon_results.comparison.runs import Comparison
@@ -284,3 +284,26 @@ def test_concluding_sentences_rarely_take_noise_for_a_difference(vary):
     assert sum(" ".join(each.sentences()).count("nothing") < 2 for each in trades) < 10
     cheaper = [draw(seed, 0.9) for seed in range(100, 106)]
     assert "traffic" in weigh_change(runs[:6], cheaper).sentences()[0]
+
+
+def test_agreement_times_after_different_events_are_not_comparable(vary):
+    crash = vary({"agreement.seconds": 9})
+    [group] = crash.summary["fault_groups"]
+    restart = {"agreement.since": group["at"] + 5, "fault_groups": [group | {"ended": 1}]}
+    for changes, effect in (({}, "better"), (restart, "not comparable")):
+        after = vary({"agreement.seconds": 1} | changes)
+        assert effects(weigh_change([crash], [after]))["agreement time"] == effect
+
+
+def test_faults_of_any_seed_count_as_a_change(vary):
+    plain, acted = vary({}), vary({}, seed=2)
+    acted.parameters["faults"].append({"kind": "restart", "at": "30 s"})
+    [change] = weigh_change([plain], [plain, acted]).changes
+    assert str(change) == "faults (added restart at 30 s)"
+
+
+def test_undecided_record_of_0_14_is_no_agreement(vary, tmp_path):
+    verdict = "over the tolerance, but not statistically significant: traffic"
+    path = tmp_path / "run.json"
+    path.write_text(json.dumps(asdict(Record(1, [vary({})], "agrees", verdict))))
+    assert read_record(path).outcome == "inconclusive"

@@ -10,10 +10,14 @@ export function create(tag, className = "", ...children) {
   return element;
 }
 
+// Return the parts of a sentence for the terminal, with its `commands` as code.
+export const markCode = (text) =>
+  text.split(/`([^`]+)`/).map((part, index) => (index % 2 ? create("code", "", part) : part));
+
 // Set text only if it differs, because screen readers announce every change.
 export function setText(target, text) {
   const element = typeof target === "string" ? byId(target) : target;
-  if (element.textContent !== text) element.textContent = text;
+  if (element.textContent !== text.replaceAll("`", "")) element.replaceChildren(...markCode(text));
 }
 
 // Return the value of a CSS variable, for drawing on a canvas.

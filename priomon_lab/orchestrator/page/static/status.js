@@ -1,6 +1,6 @@
 // Shows the phase of the run, its key figures, the links to its results, and its log.
 
-import { byId, create, setText } from "./dom.js";
+import { byId, create, markCode, setText } from "./dom.js";
 import { formatBytes, formatPercent, formatSeconds } from "./format.js";
 
 const PHASES = {
@@ -29,7 +29,8 @@ export function showStatus(state) {
   byId("status").dataset.tone = tone;
   setText("phase", headline);
   const difference = state.inside === false ? result?.verdict : null;
-  setText("reason", state.problem ?? state.inconclusive ?? difference ?? "");
+  const stopped = state.phase === "interrupted" ? state.log.at(-1).line : "";
+  setText("reason", state.problem ?? state.inconclusive ?? difference ?? stopped);
   setText("title", state.scenario);
   const losses = loss ? [`${Number((loss * 100).toPrecision(3))}% packet loss`] : [];
   const workload = state.workload ? [`${state.workload} workload`] : [];
@@ -65,7 +66,7 @@ function showLinks(state) {
   const links = byId("links");
   const folder = `/runs/${encodeURIComponent(state.folder)}`;
   const targets = [];
-  if (state.result) targets.push([`${folder}/${state.result.report}`, "Report", "button"]);
+  if (state.result?.report) targets.push([`${folder}/${state.result.report}`, "Report", "button"]);
   if (!state.running) targets.push(["/start", "Change settings", "button plain"]);
   const key = targets.join();
   if (links.dataset.shown === key) return;
@@ -83,7 +84,12 @@ function showLog({ number, log: lines }) {
   const isAtBottom = log.scrollTop + log.clientHeight >= log.scrollHeight - 4;
   log.replaceChildren(
     ...lines.map(({ unix_seconds: when, line }) =>
-      create("div", "reason", create("time", "", new Date(when * 1000).toLocaleTimeString()), line),
+      create(
+        "div",
+        "reason",
+        create("time", "", new Date(when * 1000).toLocaleTimeString()),
+        ...markCode(line),
+      ),
     ),
   );
   if (isAtBottom) log.scrollTop = log.scrollHeight;
