@@ -37,7 +37,7 @@ from priomon_results.formatting import (
 from priomon_results.measure.catalog import warmup_mismatch_warning
 from priomon_results.measure.caveats import describe_caveats
 from priomon_results.measure.entry import Summary
-from priomon_results.measure.headlines import read_leading_figures
+from priomon_results.measure.headlines import add_missed, read_leading_figures
 from priomon_results.measure.names import measure_label
 from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.purposes import PURPOSES_KEY
@@ -219,7 +219,7 @@ class Comparison:
         others = [row.measure.name for row in (self.rows if details else self.judged)]
         return [
             [cells[name][0], priorities.get(name, ""), *cells[name][1:]]
-            for name in dict.fromkeys([*priorities, *others])
+            for name in add_missed([*priorities, *others], self._summaries())
             if name in cells
         ]
 

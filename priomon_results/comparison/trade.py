@@ -338,7 +338,7 @@ def _explain_redefined(headline: Headline, path: str) -> list[str]:
 def _format_side(figure: Figure | None) -> str:
     if figure is None:
         return PLACEHOLDER
-    return f"{figure}, {figure.missed:.0%} missed" if figure.missed >= 0.01 else str(figure)
+    return f"{figure}, {figure.missed:.0%} missed" if figure.has_missed else str(figure)
 
 
 def _judge(before: Figure, after: Figure, pairs: Pairs, same_seed: bool) -> Effect:
@@ -386,6 +386,8 @@ def _is_small(before: Figure, after: Figure, same_seed: bool) -> bool:
     rule = before.headline.rule
     chance = (same_seed and rule.same_seed_chance) or rule.chance
     low, high = sorted((before.median, after.median))
+    if before.is_scarce and after.is_scarce and math.isinf(high):
+        return True  # the few changes of one side were all missed
     margins = 3 if before.is_scarce or after.is_scarce else 1
     if before.headline.is_percent:
         return high - low <= margins * chance

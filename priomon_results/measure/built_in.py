@@ -30,6 +30,7 @@ from priomon_results.measure.readers import (
     format_crashes,
     format_false_positives,
     format_precise_percent,
+    has_changes_reader,
     missed_reader,
     percent_reader,
     published_percent,
@@ -263,6 +264,16 @@ CRASH_ENTRIES = only_with(
         "Median time from a crash until all nodes that knew it declare it dead.",
     ),
 )
+FALSE_DEATHS_ENTRY = CatalogEntry(
+    false_positive_reader("deaths", "death"),
+    "false deaths",
+    "",
+    "Running, reachable nodes that were declared dead, counted at each observer.",
+    parts=FALSE_POSITIVE_PARTS,
+    formatter=format_false_positives,
+    network_tolerance=Tolerance(0, "deaths"),
+    judged_part="healthy",
+)
 DETECTION_ENTRIES = only_with(
     conditions.DETECTOR,
     CatalogEntry(
@@ -282,16 +293,7 @@ DETECTION_ENTRIES = only_with(
         parts=FALSE_POSITIVE_PARTS,
         formatter=format_false_positives,
     ),
-    CatalogEntry(
-        false_positive_reader("deaths", "death"),
-        "false deaths",
-        "",
-        "Running, reachable nodes that were declared dead, counted at each observer.",
-        parts=FALSE_POSITIVE_PARTS,
-        formatter=format_false_positives,
-        network_tolerance=Tolerance(0, "deaths"),
-        judged_part="healthy",
-    ),
+    FALSE_DEATHS_ENTRY,
 )
 
 QUERY_ENTRIES = only_with(
@@ -411,7 +413,7 @@ TRUE_ALARM_ENTRIES = only_with(
         "s",
         "Time from the true value crossing its alarm threshold until another node knows.",
         parts=QUANTILE_PARTS,
-        count_key="truth.alarms.reaction_seconds.count",
+        count_key=has_changes_reader("truth.alarms"),
         strict_tolerance=REACTION_TOLERANCE,
         headline=HeadlineRule(4, kind=REACTION, is_alarm=True),
         defined_by=ANY_THRESHOLD,

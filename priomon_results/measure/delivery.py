@@ -166,10 +166,10 @@ def comparable_priorities(runs: Sequence[Run]) -> list[str]:
 
 
 def reacting_priorities(runs: Sequence[Run]) -> list[str]:
-    """Return the priorities whose reaction time rests on enough updates, in all runs together."""
+    """Return the priorities that have enough changes, missed or not, in all runs together."""
     updates: dict[str, int] = defaultdict(int)
     for run in runs:
         for name, results in run.summary.get("priorities", {}).items():
             true = run.summary.get("truth", {}).get("priorities", {}).get(name)
-            updates[name] += true["changes"] - true["missed"] if true else results["updates"]
+            updates[name] += true["changes"] if true else results["updates"]
     return [name for name, count in updates.items() if count >= MIN_UPDATES_PER_PRIORITY]

@@ -13,6 +13,11 @@ from priomon_results.measure.entry import Summary
 UNTIMED_OUTCOMES = frozenset({"overridden", "unchanged", "untracked"})
 
 
+def list_events(summary: Summary) -> list[Summary]:
+    """Return the groups of faults, followed by the groups of spikes."""
+    return [*summary.get("fault_groups", ()), *summary.get("spike_groups", ())]
+
+
 def list_joins(summary: Summary) -> list[Summary]:
     """Return the groups of joins that were timed."""
     return [group for group in summary["fault_groups"] if "join_seconds" in group]

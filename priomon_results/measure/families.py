@@ -19,7 +19,12 @@ from priomon_results.measure.built_in import (
 from priomon_results.measure.conditions import TRUE_VALUES, has_priority, only_with
 from priomon_results.measure.entry import CatalogEntry, Condition, HeadlineRule, Tolerance, look_up
 from priomon_results.measure.names import ACCURACY, REACTION
-from priomon_results.measure.readers import missed_reader, percent_reader, worst_true_error_reader
+from priomon_results.measure.readers import (
+    has_changes_reader,
+    missed_reader,
+    percent_reader,
+    worst_true_error_reader,
+)
 
 PRIORITY_LATENCY = Tolerance(0.25, min_seconds=0.1)
 
@@ -131,7 +136,7 @@ def quality_entries(key: str, prefix: str, metric: str = "") -> list[CatalogEntr
             "s",
             "Time from the true value leaving its bound until another node knows.",
             parts=QUANTILE_PARTS,
-            count_key=f"{key}.reaction_seconds.count",
+            count_key=has_changes_reader(key),
             strict_tolerance=REACTION_TOLERANCE,
             headline=HeadlineRule(3, kind=REACTION, metric=metric) if metric else None,
             defined_by=bounds,

@@ -32,7 +32,14 @@ from priomon_results.measure.entry import (
     format_value,
     value_or_none,
 )
-from priomon_results.measure.names import ACCURACY, REACTION, SQL_LABELS, measure_label
+from priomon_results.measure.names import (
+    ACCURACY,
+    MIN_SHOWN_MISSED_PERCENT,
+    REACTION,
+    SQL_LABELS,
+    measure_label,
+    name_missed,
+)
 from priomon_results.stats.quantiles import median
 
 # The kinds of headlines that some view treats specially.
@@ -115,6 +122,11 @@ class Figure(NamedTuple):
         """The median of the runs."""
         return median(self.values)
 
+    @property
+    def has_missed(self) -> bool:
+        """Whether enough changes were missed to show their share beside the reaction time."""
+        return 100 * self.missed >= MIN_SHOWN_MISSED_PERCENT
+
     def __str__(self) -> str:
         if self.is_pending and math.isinf(self.median):
             return NOT_YET
@@ -190,6 +202,17 @@ def read_leading_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]
     """Return `read_figures` without the secondary headlines, for a summary or the live page."""
     figures = read_figures(summaries)
     return {each: figure for each, figure in figures.items() if not each.rule.is_secondary}
+
+
+def add_missed(names: Iterable[str], summaries: Sequence[Summary]) -> list[str]:
+    """Return the names of measures once each, with the missed changes after each reaction time."""
+    result = []
+    for name in names:
+        result.append(name)
+        if (other := name_missed(name)) and (missed := find_built_in(other)):
+            percentages = (each or 0 for each in missed.read_all(summaries))
+            result += [missed.name] * (max(percentages) >= MIN_SHOWN_MISSED_PERCENT)
+    return [*dict.fromkeys(result)]
 
 
 def read_mean_error(metric: str, summaries: Sequence[Summary]) -> dict[Headline, Figure]:

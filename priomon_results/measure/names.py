@@ -11,6 +11,7 @@ import re
 DETECTION_TIME = "99 % hold it dead"
 SETTLED_ERROR = "settled error"
 REACTION, ACCURACY = "reaction time", "accuracy"  # also kinds of headlines
+MIN_SHOWN_MISSED_PERCENT = 1  # fewer missed changes are not shown beside a reaction time
 NAME_ALIASES = {
     "bytes": "bytes per node",
     "error_max": SETTLED_ERROR,
@@ -86,6 +87,12 @@ def measure_label(name: str, unit: str = "") -> str:
     if match := re.fullmatch(r"(critical|high|medium|low) reaction time(?: p50)?( p99)?", name):
         return f"{match[1]} reaction to a sample{match[2] or ''}"  # unlike a reaction time
     return LABELS.get(name, name)
+
+
+def name_missed(name: str) -> str | None:
+    """Return the measure of the changes that a reaction time leaves out, or None for another."""
+    match = re.fullmatch(rf"(alarm |.+: |){REACTION} p\d+", name)
+    return match and ("missed alarms" if match[1] == "alarm " else f"{match[1]}missed changes")
 
 
 def measure_identifier(name: str) -> str:

@@ -20,6 +20,7 @@ from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.built_in import BYTES_KEY
 from priomon_results.measure.caveats import UNDELIVERED
 from priomon_results.measure.entry import Summary, spreads_metrics
+from priomon_results.measure.event_times import list_events
 from priomon_results.measure.observer import Observer
 
 CUT_KEY = "traffic_cut"
@@ -69,13 +70,15 @@ class TrafficCut:
     """The figures of a run with and without the filter.
 
     Both cover the `seconds` from the first to the second, or else each run after its warm-up.
-    `is_from_simulation` says that a live run has taken them from its simulation.
+    `is_from_simulation` says that a live run has taken them from its simulation, and
+    `precedes_faults` that the run has faults, but none in those seconds or before.
     """
 
     with_filter: Figures
     without_filter: Figures
     seconds: tuple[float, float] | None = None
     is_from_simulation: bool = False
+    precedes_faults: bool = False
 
     @property
     def factor(self) -> float:
@@ -85,11 +88,14 @@ class TrafficCut:
 
     def document(self) -> dict[str, Any]:
         """Return the value for a summary's `CUT_KEY`."""
-        return {"factor": self.factor, **asdict(self), "seconds": self.seconds and [*self.seconds]}
+        fields = asdict(self)
+        del fields["precedes_faults"]  # the summary has the times of the faults
+        return {"factor": self.factor, **fields, "seconds": self.seconds and [*self.seconds]}
 
     def describe_seconds(self) -> str:
         """Return " from 20 s to 30 s", or "" if the figures cover the whole runs."""
-        return " from {} to {}".format(*map(format_moment, self.seconds)) if self.seconds else ""
+        text = " from {} to {}".format(*map(format_moment, self.seconds)) if self.seconds else ""
+        return text + ", before the first fault" * self.precedes_faults
 
     def describe_price(self) -> str:
         """Return "; accuracy 92% (93% without)", or "" if the accuracy is unknown."""
@@ -112,11 +118,13 @@ def read_cut(summary: Summary) -> TrafficCut | None:
     stored = summary.get(CUT_KEY)
     if not stored or stored["factor"] is None:
         return None
+    first_fault = min((event["at"] for event in list_events(summary)), default=0)
     return TrafficCut(
         Figures(**stored["with_filter"]),
         Figures(**stored["without_filter"]),
         tuple(stored["seconds"]) if stored["seconds"] else None,
         stored["is_from_simulation"],
+        bool(stored["seconds"]) and stored["seconds"][1] <= first_fault,
     )
 
 

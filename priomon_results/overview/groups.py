@@ -15,6 +15,7 @@ from priomon_results.formatting import (
 )
 from priomon_results.measure.caveats import NOT_CONVERGED
 from priomon_results.measure.entry import Summary, spreads_metrics
+from priomon_results.measure.names import MIN_SHOWN_MISSED_PERCENT
 from priomon_results.overview.tables import METRIC_HEADINGS, format_results
 from priomon_results.schema import Run
 
@@ -89,7 +90,7 @@ def _name_late_groups(groups: Summary) -> list[str]:
 
 def _list_cells(name: str, results: Summary, unit: str, has_metrics: bool) -> dict[str, str]:
     """Return a group's cells by their headings. The `unit` of the monthly data is MB or GB."""
-    mean = worst = reaction = accuracy = in_time = PLACEHOLDER
+    mean = worst = reaction = missed = accuracy = in_time = PLACEHOLDER
     if monthly := results["monthly_bytes"]:
         size = {"MB": 1e6, "GB": 1e9}[unit]
         mean = format_number(monthly["mean"] / size)
@@ -98,7 +99,10 @@ def _list_cells(name: str, results: Summary, unit: str, has_metrics: bool) -> di
         in_time = f"{format_percent(alarms['in_time'])} of {alarms['count']:,}"
     if has_metrics and results["nodes"]:
         truth = results["truth"]
-        reaction, _, accuracy = format_results(truth, truth["changes"], truth["accuracy"])
+        reaction, *_, accuracy = format_results(truth)
+        percent = 100 * truth["missed"] / max(truth["changes"], 1)
+        if percent >= MIN_SHOWN_MISSED_PERCENT:
+            missed = f"{percent:.0f}%"
     budget, deaths = results["budget_used"], results["called_dead"]
     return {
         "\nGroup": name,
@@ -108,6 +112,7 @@ def _list_cells(name: str, results: Summary, unit: str, has_metrics: bool) -> di
         WORST_MACHINE: worst,
         "Budget\nused": format_percent(budget and budget / 100),
         "Reaction\ntime": reaction,
+        "\nMissed": missed,
         "\nAccuracy": accuracy,
         "Alarms\nin time": in_time,
         "Called\ndead": PLACEHOLDER if deaths is None else f"{deaths:,}",
@@ -141,7 +146,7 @@ def group_metric_section(run: Run) -> Section:
             group,
             metric,
             each["priority"],
-            *format_results(each, each["changes"], each["accuracy"]),
+            *format_results(each),
             format_percent(each["skipped"] / each["samples"] if each["samples"] else None),
         ]
         for group, results in groups.items()

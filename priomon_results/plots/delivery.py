@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from priomon_core.helpers.formatting import format_count
 from priomon_core.metrics import Priority
 from priomon_results.formatting import format_percent, format_seconds
 from priomon_results.measure.catalog import describe_yardstick
@@ -46,6 +47,7 @@ class Timing(NamedTuple):
 
     title: str
     axis: str
+    share: str
     series_prefix: str
     select: Callable[[Sequence[Run]], list[str]]
 
@@ -53,12 +55,14 @@ class Timing(NamedTuple):
 LATENCY = Timing(
     "Latency by priority: the share of updates that have reached a node",
     TIME_LABEL,
+    "updates delivered",
     "",
     comparable_priorities,
 )
 REACTION = Timing(
     "Reaction time by priority: the share of changes that another node knows",
     "time since the value left its bound or crossed its alarm threshold (s)",
+    "changes known",
     TRUE_PREFIX,
     reacting_priorities,
 )
@@ -95,13 +99,13 @@ def plot_compared_priorities(groups: Groups, timing: Timing = LATENCY) -> Chart:
         summaries = [rows.run.summary for runs in groups.values() for rows in runs]
         timing = timing._replace(axis=timing.axis + describe_yardstick(summaries))
         if not all("truth" in summary for summary in summaries):
-            timing = timing._replace(series_prefix=REACTION_PREFIX)
+            timing = timing._replace(series_prefix=REACTION_PREFIX, share="published changes known")
     names = timing.select([rows.run for rows in min(groups.values(), key=len)])
     curves = {
         (name, group): found
         for name in names
         for group, runs in groups.items()
-        if (found := _curves(runs, [Priority[name.upper()]], timing.series_prefix))
+        if (found := _priority_curves(runs, name, timing.series_prefix))
     }
     end = max((times[-1] for found in curves.values() for times, _ in found), default=0.0)
     if not end:
@@ -110,9 +114,7 @@ def plot_compared_priorities(groups: Groups, timing: Timing = LATENCY) -> Chart:
         times[shares > 0].min(initial=end) for found in curves.values() for times, shares in found
     )
     start = min(max(first, MIN_LATENCY_SECONDS), end / 10)
-    panel = Panel(
-        Axis(timing.axis, low=start, high=end, log=True), create_share_axis("updates delivered")
-    )
+    panel = Panel(Axis(timing.axis, low=start, high=end, log=True), create_share_axis(timing.share))
     styles = dict(zip(groups, cycle([(1.5, ""), (2.5, "6 3")]), strict=False))
     for (name, group), found in curves.items():
         colour = PRIORITY_COLOURS[name]
@@ -124,7 +126,32 @@ def plot_compared_priorities(groups: Groups, timing: Timing = LATENCY) -> Chart:
         panel.markers(x[marked], middle[marked], colour, name)
     for group in filter(None, groups):
         panel.line([start], [-1], TEXT, group, *styles[group])  # only for the legend
-    return make_chart(timing.title, groups, [panel])
+    note = _describe_missed(groups) if timing.series_prefix == TRUE_PREFIX else ""
+    return make_chart(timing.title, groups, [panel], note)
+
+
+def _priority_curves(runs: Sequence[RunRows], name: str, prefix: str) -> list[Curve]:
+    """Return each run's curve of a priority. Missed changes are never known, so they lower it."""
+    if prefix != TRUE_PREFIX:
+        return _curves(runs, [Priority[name.upper()]], prefix)
+    curves = []
+    for run in runs:
+        found = _curves([run], [Priority[name.upper()]], prefix)
+        results = run.run.summary["truth"]["priorities"].get(name)
+        if results and results["missed"]:
+            [(times, shares)] = found or [(np.zeros(1), np.zeros(1))]
+            found = [(times, shares * (1 - results["missed"] / results["changes"]))]
+        curves += found
+    return curves
+
+
+def _describe_missed(groups: Groups) -> str:
+    """Return the end of a caption, with the number of alarms that the curves cannot count."""
+    alarms = (run.run.summary["truth"]["alarms"] for runs in groups.values() for run in runs)
+    note = "a curve ends below 100% if changes were missed"
+    if overtaken := sum(each.get("overtaken", 0) for each in alarms if each):
+        note += f"; some nodes never saw {format_count(overtaken, 'overtaken alarm')}"
+    return note
 
 
 def has_deliveries(runs: Iterable[RunRows]) -> bool:

@@ -154,7 +154,8 @@ PLOTS = (
         "reaction",
         (
             "The further left a curve is, the sooner other nodes know of a change. "
-            "This includes the waits for a sample and for the filter. Missed changes are left out."
+            "This includes the waits for a sample and for the filter. A change that is over "
+            "before it is published is missed, and never becomes known."
         ),
         lambda runs: plot_priorities(runs, REACTION),
         lambda runs: has_several_priorities(runs[-1], REACTION),

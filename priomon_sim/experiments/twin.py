@@ -29,6 +29,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from priomon_core.config import NEVER
 from priomon_core.errors import PriomonError
 from priomon_results.measure.summary import Summary
 from priomon_results.measure.traffic_cut import (
@@ -61,10 +62,11 @@ MAX_SMALL_NODE_ROUNDS = 10_000
 # A large twin sends several times as much as its run, so it gets only a part of the time. That
 # part has some rounds more than the longest warm-up.
 SHORTENED_SHARE = 0.4
-MIN_SHORTENED_ROUNDS = MAX_WARMUP_ROUNDS + 8
+MEASURED_ROUNDS = 8
 # It shares a cold start with its run, which costs the most, but no steady rounds. On a lossy
 # network, those set a node's copies for tens of rounds; see `has_subtree_until` and redundancy.py.
 SHARED_ROUNDS = 5
+MIN_CALM_ROUNDS = 10  # before the first fault, once the shared rounds have had their effect
 MEMORY_FACTOR = 3  # the run, and a twin that keeps every sample
 OOM_SCORE = Path("/proc/self/oom_score_adj")
 
@@ -90,8 +92,7 @@ class Twin(RunObserver):
         self._display = display
         self._end = end
         if end is not None:
-            rounds = 0 if scenario.start == "known" else SHARED_ROUNDS
-            self.pause_at = min(rounds * scenario.gossip.period, end // 4)
+            self.pause_at = min(_count_shared_rounds(scenario) * scenario.gossip.period, end // 4)
         self._series = series
         self._quiet = quiet
         self._totals: dict[int, Totals] = {}  # of the run itself, if this twin has observed it
@@ -164,9 +165,10 @@ class Twin(RunObserver):
         self, simulation: ReplicaSimulation, prober: probes.ReplicaProber, end: int
     ) -> Measured:
         prober.detach()
-        for index, node in enumerate(simulation.driver.nodes):
+        for index in range(simulation.scenario.nodes):
             metrics = simulation.plan.fleet.metrics_of(index)
-            node.set_metrics([replace(m, filter="none", filter_parameters=()) for m in metrics])
+            unfiltered = [replace(m, filter="none", filter_parameters=()) for m in metrics]
+            simulation.driver.set_metrics(index, unfiltered)
         settled = 2 * simulation.now  # what was published earlier has arrived by then
         with self._display(self._scenario) as progress:  # it also restores the huge pages
             prober.listeners.append(progress)
@@ -187,9 +189,7 @@ def start_twin(
         yield None
         return
     is_large = not (scenario.has_user_code or _is_small(scenario))
-    # A shortened twin would miss some of the faults that the run's traffic includes.
-    is_worthwhile = wanted or (is_watched and not scenario.faults)
-    runs_beside = is_large and is_worthwhile and is_alone and _has_room(scenario)
+    runs_beside = is_large and (wanted or is_watched) and is_alone and _has_room(scenario)
     if is_large and not (runs_beside or wanted):
         yield None
         return
@@ -236,13 +236,29 @@ def remove_filters(scenario: Scenario) -> Scenario:
 
 
 def choose_end(scenario: Scenario) -> int:
-    """Return the time (ns) of the probe at which a shortened twin stops."""
-    start, every = scenario.measure.after or 0, scenario.measure.every
-    length = max(
-        int(SHORTENED_SHARE * (scenario.duration - start)),
-        MIN_SHORTENED_ROUNDS * scenario.gossip.period,
+    """Return the time (ns) of the probe at which a shortened twin stops.
+
+    That is before the first fault, unless only a few rounds, or less than a quarter of the usual
+    length, would be left. The twin then has the same faults as its run.
+    """
+    start, every, period = (
+        scenario.measure.after or 0,
+        scenario.measure.every,
+        scenario.gossip.period,
     )
-    return min(-(-(start + length) // every) * every, scenario.duration)
+    first_fault = min((fault.at for fault in scenario.faults), default=NEVER)
+    share, warmup = int(SHORTENED_SHARE * (scenario.duration - start)), MAX_WARMUP_ROUNDS * period
+    calm = max((MIN_CALM_ROUNDS + 2 * _count_shared_rounds(scenario)) * period, share // 4)
+    limit = scenario.duration
+    if first_fault >= start + calm:
+        warmup = min(warmup, first_fault // 2)  # see warmup.py
+        limit = min(limit, (first_fault - 1) // every * every)
+    length = max(share, warmup + MEASURED_ROUNDS * period)
+    return min(-(-(start + length) // every) * every, limit)
+
+
+def _count_shared_rounds(scenario: Scenario) -> int:
+    return 0 if scenario.start == "known" else SHARED_ROUNDS
 
 
 def _has_filters(scenario: Scenario) -> bool:

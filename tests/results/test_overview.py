@@ -122,7 +122,7 @@ def results(priority="high", accuracy=0.8):
         "error": {"mean": 1, "rms": 2, "p99": 3},
         "changes": 20,
         "missed": 4,
-        "reaction_seconds": {"count": 9, "p50": None, "longest": 30},
+        "reaction_seconds": {"count": 9, "p50": None, "p99": None, "longest": 30},
     }
 
 
@@ -130,6 +130,7 @@ TRUTH = results() | {
     "against": "workload",
     "origins": 8,
     "alarms": None,
+    "priorities": {},
     "metrics": {"cpu": results()},
 }
 
@@ -137,7 +138,7 @@ TRUTH = results() | {
 def test_lost_accuracy_is_split_by_cause(run):
     run = changed(run, truth=TRUTH)
     section = metric_section(run)
-    assert section.rows == [["cpu", "high", "over 30 s", "4 of 20", "80%"]]
+    assert section.rows == [["cpu", "high", "over 30 s", "over 30 s", "4 of 20", "80%"]]
     assert "sampling causes 60% of the rest, the filter 25% and the network 15%" in section.note
     assert error_section(run).rows == [["cpu", "%", "1", "2", "3", "12%", "5%", "3%"]]
 
@@ -145,7 +146,7 @@ def test_lost_accuracy_is_split_by_cause(run):
 def test_short_table_keeps_the_most_urgent_and_the_least_accurate_metric(run):
     metrics = {"a": results(), "b": results("low", 0.1), "c": results("critical", 1)}
     section = metric_section(changed(run, truth=TRUTH | {"metrics": metrics}), 2)
-    assert [row[0] for row in section.rows] == ["b", "c"]
+    assert [row[0] for row in section.rows] == ["c", "b"]
 
 
 def test_summary_shows_the_weak_side(run):
@@ -155,7 +156,7 @@ def test_summary_shows_the_weak_side(run):
     rows = {name: cells for name, *cells in overview_rows(run)}
     assert rows["Accuracy"] == ["80%", "mean; the least accurate, b, has 10%"]
     assert rows["Traffic"][1] == "mean; the busiest, oslo, sent 3 kB/s"
-    assert [row[3] for row in metric_section(run).rows] == ["4 of 20", "4 of 23, 3 held"]
+    assert [row[4] for row in metric_section(run).rows] == ["4 of 20", "4 of 20 (+3 held)"]
 
 
 @pytest.mark.parametrize(
@@ -173,20 +174,15 @@ def test_limit_of_the_measures_is_stated_only_where_it_applies(run, limit, text)
 
 
 @pytest.mark.parametrize(
-    ("seconds", "summary", "text"),
+    ("priorities", "summary", "is_said"),
     [
-        (1.1, {}, "Low can beat high, because they share rounds."),
-        (1.1, {"averaged_metrics": ["cpu"]}, "they share rounds, and cpu is averaged."),
-        (1.1, {"bottleneck": link()}, None),
-        (1.2499, {}, None),
-        (7, {}, None),
+        (["high", "low"], {}, True),
+        (["critical", "low"], {}, False),
+        (["high", "low"], {"bottleneck": link()}, False),
+        (["high", "low"], {"budget_used": {"max": 50}}, False),
     ],
 )
-def test_note_explains_a_low_priority_that_reacts_sooner(run, seconds, summary, text):
-    def metric(priority, median):
-        times = {"count": 9, "p50": median}
-        return TRUTH["metrics"]["cpu"] | {"priority": priority, "reaction_seconds": times}
-
-    metrics = {"cpu": metric("high", 1.25), "storage": metric("low", seconds)}
-    note = metric_section(changed(run, truth=TRUTH | {"metrics": metrics}, **summary)).note
-    assert text in note if text else "can beat" not in note
+def test_note_says_which_priorities_share_rounds(run, priorities, summary, is_said):
+    truth = TRUTH | {"priorities": dict.fromkeys(priorities)}
+    note = metric_section(changed(run, truth=truth, **summary)).note
+    assert ("The priorities high and low share rounds." in note) is ("rounds" in note) is is_said

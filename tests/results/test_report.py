@@ -324,10 +324,9 @@ def test_summary_always_mentions_false_deaths(make_run: MakeRun, detection, sent
 def test_footnotes_say_which_priorities_shared_datagrams(make_run: MakeRun) -> None:
     run = make_run(strategy="tree").run
     notes = " ".join(list_details(run))
-    assert "high and low updates leave with the same round; 40% of the low updates" in notes
+    assert "40% of the low updates also carried a more urgent change" in notes
     run.summary["priorities"]["low"]["shared"] = 0
-    run.summary["bottleneck"] = {"saturated": True}
-    assert "shared" not in " ".join(list_details(run))
+    assert "carried" not in " ".join(list_details(run))
 
 
 @pytest.mark.parametrize(("traffic", "is_explained"), [(2_900, False), (3_100, True)])

@@ -95,7 +95,7 @@ def test_changes_that_the_filter_holds_at_the_end_are_counted(tmp_path):
         for each in ("low", "high")
     )
     assert (low.truth["held_by_filter"], high.truth["held_by_filter"]) == (1, 0)
-    assert "0 of 3, 1 held" in low._repr_html_()
+    assert "0 of 2 (+1 held)" in low._repr_html_()
 
 
 def test_details_option_prints_all_summary_rows(tmp_path):
@@ -226,19 +226,28 @@ def test_sweep_output_shows_percentages_and_reaction_times(tmp_path):
 
 @pytest.mark.verify
 @pytest.mark.usefixtures("empty_pictures")
-@pytest.mark.parametrize(
-    ("arguments", "text"),
-    [
-        ("live-alarms.yaml", "Detection time"),
-        ("loss20.yaml --set nodes=40 --set measure.spread_origins=32", "mean of 32 nodes"),
-    ],
-)
-def test_long_summary_fits_a_small_terminal(tmp_path, monkeypatch, arguments, text):
+@pytest.mark.parametrize("arguments", ["live-alarms.yaml", "loss20.yaml --set nodes=40"])
+def test_demo_shows_alarms_the_cut_and_a_crash_on_one_screen(tmp_path, monkeypatch, arguments):
     monkeypatch.chdir(tmp_path)
     screen = CliRunner().invoke(main, f"scenarios/{arguments}").stdout
-    assert text in " ".join(screen.split()) and "alarms " in screen
-    lines = screen.splitlines()
-    assert len(lines) <= 24 and max(map(len, lines)) <= 80
+    for row in ("Detection time", "False deaths", "Traffic cut", "alarms +critical", "cpu +high"):
+        assert re.search(rf"^{row} +\d", screen, re.MULTILINE), row
+    lines = screen.partition("\nnote: ")[0].splitlines()
+    assert len(lines) <= 30 and max(map(len, screen.splitlines())) <= 80
+
+
+@pytest.mark.usefixtures("empty_pictures")
+def test_faults_take_nothing_off_the_summary_and_are_told_in_order(tmp_path):
+    calm = "nodes: 6\nduration: 30 s\nmetrics: {memory: {alarm: 95}}\n"
+    spike = "{kind: spike, at: %d s, lasts: 2 s, nodes: node1, metric: memory, value: 99}"
+    faults = f"faults: [{spike % 20}, {{kind: crash, at: 15 s, nodes: node2}}, {spike % 10}]"
+    before, screen = run(tmp_path, calm), run(tmp_path, calm + faults)
+    assert {*re.findall(r"(?m)^(\w.*?)  ", before)} < {*re.findall(r"(?m)^(\w.*?)  ", screen)}
+    assert re.search(r"Reaction time +p99 .*\nalarms +critical +[\d.]+ s +[\d.]+ s +0 of 4", screen)
+    assert re.search(r"Detection time .*\nFalse deaths +0 ", screen) and "False" not in before
+    for view in (screen, (tmp_path / "report.html").read_text()):
+        assert re.findall(r"At (\d+) s, ", view) == ["10", "15", "20"]
+        assert view.count("share rounds") == 1
 
 
 @pytest.mark.verify

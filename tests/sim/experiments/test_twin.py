@@ -23,6 +23,7 @@ from priomon_sim.runner.simulate import into, simulate
 TRAFFIC = "bytes_per_node_per_second"
 SMALL = {"defaults": "agent", "nodes": 6, "duration": "40 s"}
 CRASH = {"kind": "crash", "at": "25 s", "nodes": 1}
+EARLY_RESTART = {"kind": "crash", "at": "2 s", "nodes": 3, "back_after": "2 s"}
 PARTITION = {"kind": "partition", "at": "20 s", "lasts": "6 s", "nodes": 2}
 SHOPS = {"count": 3, "loss": "10%", "data": "1 GB/month", "reaches": "office"}
 FLEET = {"groups": {"office": {"count": 3}, "shops": SHOPS}}
@@ -124,17 +125,21 @@ def test_twin_also_removes_the_filter_of_a_single_metric(call):
 
 
 @pytest.mark.parametrize(
-    "settings", [{}, {"start": "known"}, FLEET | {"measure": {"after": "50 s"}}]
+    "settings",
+    [{}, {"start": "known"}, FLEET | {"measure": {"after": "50 s"}}, {"faults": [EARLY_RESTART]}],
 )
 def test_shortened_twin_is_compared_over_the_seconds_that_it_names(
     call, large, monkeypatch, settings
 ):
-    if "groups" in settings:  # after shared rounds, other datagrams would be lost
+    if (
+        "groups" in settings or "faults" in settings
+    ):  # after shared rounds, other datagrams would be lost
         monkeypatch.setattr(unfiltered, "SHARED_ROUNDS", 0)
     printed = call(duration="100 s", **settings)
-    shown = re.search(r"Traffic cut (\S+)x by the filter from (\S+) s to (\S+) s", printed)
+    shown = re.search(r"Traffic cut (\S+)x by the filter; .*?, from (\S+) s to (\S+) s", printed)
     factor, start, end = map(float, shown.groups())
     assert read_run().summary["start_up"]["seconds"] <= start < end < 80
+    assert "first fault" not in printed
 
     same = {"duration": end, "measure": {"after": start, "every": "900 ms"}}
     own, without = run_separately(**same), run_separately(filter="none", **same)
@@ -142,6 +147,22 @@ def test_shortened_twin_is_compared_over_the_seconds_that_it_names(
     cut = read_run().summary["traffic_cut"]
     for side, summary in (("with_filter", own), ("without_filter", without)):
         assert cut[side]["accuracy"] == pytest.approx(summary["truth"]["accuracy"])
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        CRASH | {"at": "20 s"},
+        {"kind": "spike", "at": "20.2 s", "nodes": 1, "metric": "cpu", "value": 99},
+    ],
+)
+def test_large_run_measures_its_cut_before_the_first_fault(call, large, fault):
+    printed = call(faults=[CRASH | {"at": "35 s"}, fault], duration="60 s")
+    shown = re.search(r"Traffic cut (\S+)x .* to 19.8 s, before the first fault", printed)
+    start, end = read_run().summary["traffic_cut"]["seconds"]
+    calm = {"faults": [], "duration": end, "measure": {"after": start, "every": "900 ms"}}
+    own, without = run_separately(**calm), run_separately(filter="none", **calm)
+    assert float(shown[1]) == pytest.approx(without[TRAFFIC] / own[TRAFFIC], rel=0.005)
 
 
 def test_forked_twin_leaves_its_run_alone_and_is_not_judged_by_shared_rounds(call, large):
@@ -159,7 +180,6 @@ def test_forked_twin_leaves_its_run_alone_and_is_not_judged_by_shared_rounds(cal
         (["--quiet"], {}, {}),
         (["--json"], {}, {}),
         (["--seeds", "1..2", "--jobs", "1"], {}, {}),
-        ([], {"faults": [CRASH | {"at": "8 s"}]}, {}),
         ([], {}, {"usable_cores": lambda: 1}),
         ([], {}, {"available_memory": lambda: 200_000_000}),
     ],

@@ -9,6 +9,8 @@ const MAX_METRICS_PER_PRIORITY = 4; // the summary has all metrics
 const AXIS_SECONDS = [0.1, 60]; // the axis always covers these, so that it stays still during a run
 
 const formatNumber = (count) => count.toLocaleString("en");
+const formatMissed = ({ missed, changes }) =>
+  `${formatNumber(missed)} of ${formatNumber(changes)} missed`;
 
 function createBar({ priority, subjects, share, value, detail }) {
   const row = create(
@@ -79,9 +81,7 @@ export function showLatencies({ truth, priorities }) {
       subjects: [name],
       share: time ? axis.locate(time) : 0,
       value: time == null ? "-" : prefix + formatLatency(time),
-      detail: result.missed
-        ? `${formatNumber(result.missed)} of ${formatNumber(result.changes)} missed`
-        : formatCount(result.changes, "change"),
+      detail: result.missed ? formatMissed(result) : formatCount(result.changes, "change"),
     });
     bar.classList.toggle("uncertain", result.updates < MIN_UPDATES);
     bar.classList.toggle("empty", time == null);
@@ -98,11 +98,13 @@ export function showLatencies({ truth, priorities }) {
 function compareLatencies(entries) {
   const medians = entries
     .filter(([, { updates }]) => updates >= MIN_UPDATES)
-    .map(([, result]) => [result.priority, result.reaction_seconds.p50])
+    .map(([, result]) => [result.priority, result.reaction_seconds.p50, result])
     .filter(([, median]) => median != null);
   if (new Map(medians).size < 2) return "Too few changes to compare";
-  const [[first, firstMedian], [last, lastMedian]] = [medians[0], medians.at(-1)];
-  return `A ${first} change takes ${formatLatency(firstMedian)}, a ${last} one ${formatLatency(lastMedian)}`;
+  const [first, last] = [medians[0], medians.at(-1)];
+  const describe = ([, median, result]) =>
+    formatLatency(median) + (result.missed ? ` (${formatMissed(result)})` : "");
+  return `A ${first[0]} change takes ${describe(first)}, a ${last[0]} one ${describe(last)}`;
 }
 
 export function showSamples({ priorities, truth }) {
