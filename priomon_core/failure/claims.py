@@ -16,7 +16,7 @@ _COUNT_BYTES = 2  # for the number of claims in a message
 
 
 class _Entry:
-    """A queued claim. Unlike the claim, it is hashed by its identity, which takes no time."""
+    """A queued claim, with its size and the number of its transmissions."""
 
     def __init__(self, claim: Claim) -> None:
         self.claim = claim
@@ -34,8 +34,7 @@ class ClaimQueue:
     def __init__(self, factor: int) -> None:
         self.count = 0
         self._factor = factor
-        # At index i are the claims that were sent i times. Each dict serves as an ordered set.
-        self._tiers: list[dict[_Entry, None]] = [{}]
+        self._tiers: list[list[_Entry]] = [[]]  # at index i: the claims that were sent i times
         self._entries: dict[int, list[_Entry]] = {}  # by the key of the claim's subject
 
     def add(self, claim: Claim) -> None:
@@ -51,9 +50,9 @@ class ClaimQueue:
             return
         if self.count >= MAX_CLAIMS:
             most_sent = [tier for tier in self._tiers if tier][-1]
-            self._remove(next(iter(most_sent)))
+            self._remove(most_sent[0])
         entry = _Entry(claim)
-        self._tiers[0][entry] = None
+        self._tiers[0].append(entry)
         self._entries.setdefault(claim.key, []).append(entry)
         self.count += 1
 
@@ -96,14 +95,20 @@ class ClaimQueue:
         return selected
 
     def _move_up(self, entry: _Entry) -> None:
-        del self._tiers[entry.times_sent][entry]
+        self._leave_tier(entry)
         entry.times_sent += 1
         if entry.times_sent == len(self._tiers):
-            self._tiers.append({})
-        self._tiers[entry.times_sent][entry] = None
+            self._tiers.append([])
+        self._tiers[entry.times_sent].append(entry)
+
+    def _leave_tier(self, entry: _Entry) -> None:
+        tier, index = self._tiers[entry.times_sent], 0
+        while tier[index] is not entry:  # once compiled, much quicker than `list.remove`
+            index += 1
+        del tier[index]
 
     def _remove(self, entry: _Entry) -> None:
-        del self._tiers[entry.times_sent][entry]
+        self._leave_tier(entry)
         self.count -= 1
         key = entry.claim.key
         self._entries[key].remove(entry)

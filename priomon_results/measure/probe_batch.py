@@ -64,7 +64,8 @@ class ProbeBatch:
             versions = np.array([each.versions for each in snapshots])
         self.versions = versions
         if not last.live.all():
-            versions, publications = versions[:, live[:, None], live], publications.select(live)
+            versions = versions.take(live, axis=1).take(live, axis=2)  # quicker than one index
+            publications = publications.select(live)
         newest = np.array([each.publications.newest for each in snapshots])
         samples = np.array([probe.samples for probe in probes])
         views = Views(self.times, versions, newest[:, live], samples[:, live])

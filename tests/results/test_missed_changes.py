@@ -32,7 +32,7 @@ def settings(lasting):
         "duration": "14 s",
         "start": "known",
         "measure": {"after": "0 s"},
-        "workload": {"kind": "synthetic", "cpu": CALM, "network": CALM},
+        "workload": {"kind": "synthetic"} | dict.fromkeys(["cpu", "memory", "network"], CALM),
         "faults": faults,
         "quiet": True,
     }

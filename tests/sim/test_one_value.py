@@ -107,7 +107,7 @@ LOSSY = {"network": {"loss": "10%", "latency": "30 ms"}, "duration": 20}
     [
         (LOSSY | {"faults": [JOIN, SPIKE]}, 9),
         (BUDGET | {"filter": "none", "queries": {"rate": 2}}, 7),
-        ({"faults": [{"kind": "crash", "at": 6, "nodes": 1}], "duration": 25}, 9),
+        ({"faults": [{"kind": "crash", "at": 6, "nodes": 1}], "duration": 25}, 10),
     ],
 )
 def test_every_figure_that_a_summary_leads_with_is_in_its_sweep_and_can_be_a_goal(

@@ -108,6 +108,7 @@ class ReplicaProber(Prober):
         self._start = StartWatch(simulation)
         self._simulation = simulation
         self._probed_at: int | None = None
+        self._changed_at: int | None = None
         self.on_detach: list[Callable[[], None]] = []
         strategy: type = type(driver.members[0].protocol)
         self._hooks = MeasureHooks(driver, strategy, plan.gossip)
@@ -148,7 +149,8 @@ class ReplicaProber(Prober):
         return [node for node, runs in enumerate(self._simulation.driver.running) if not runs]
 
     def _on_membership_change(self, event: object) -> None:
-        self._track_updates()
+        if self._changed_at != self._simulation.driver.now:  # one event applies all such actions
+            self._changed_at = self._track_updates().now
 
     def probe_if_stopped(self) -> None:
         """Take the last probe of a run that was stopped between two regular probes."""

@@ -58,10 +58,10 @@ def test_results_of_a_priority_are_those_of_the_group_that_has_it(run):
 
 def test_table_of_metrics_has_a_row_for_each_priority(run):
     rows = metric_section(run._rows.run).rows
-    expected = [["cpu of db", "critical"], ["cpu of kiosks", "low"], ["memory", "medium"]]
+    expected = [["cpu of db", "critical"], ["memory", "medium"], ["cpu of kiosks", "low"]]
     assert [row[:2] for row in rows] == expected
     by_group = group_metric_section(run._rows.run).rows
-    assert [row[2:-1] for row in by_group if row[1] == "cpu"] == [row[1:] for row in rows[:2]]
+    assert [row[2:-1] for row in by_group if row[1] == "cpu"] == [row[1:] for row in rows[::2]]
 
 
 def test_goals_know_the_values_of_each_group_and_the_priorities_in_use(run):
