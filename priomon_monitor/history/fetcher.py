@@ -56,8 +56,10 @@ class Fetcher:
         self._log = log
         self._worker = Worker()
 
-    async def fetch(self, url: str, since: float, until: float, node: str | None = None) -> Fetched:
-        """Fetch a period (Unix seconds), the newest span first. Any exception is a failure.
+    async def fetch(
+        self, peer: str, url: str, since: float, until: float, node: str | None = None
+    ) -> Fetched:
+        """Fetch a period (Unix seconds) from `peer`, newest span first. Any exception is a failure.
 
         The peer's values only fill holes. With `node`, the peer is that machine, and only its
         record of itself is fetched, which replaces this agent's.
@@ -65,7 +67,7 @@ class Fetcher:
         since = max(since, self._history.now() - MAX_BACKFILL_SECONDS)
         fetched = Fetched()
         for tier in TIERS[:2]:
-            await self._fetch_tier(url, tier, since, until, node, fetched)
+            await self._fetch_tier(peer, url, tier, since, until, node, fetched)
         if fetched.spans:
             self._log.info("history filled", peer=url, spans=fetched.spans)
         return fetched
@@ -77,7 +79,14 @@ class Fetcher:
         return list(decode_gaps(response["gaps"]))
 
     async def _fetch_tier(
-        self, url: str, tier: Tier, since: float, until: float, node: str | None, fetched: Fetched
+        self,
+        peer: str,
+        url: str,
+        tier: Tier,
+        since: float,
+        until: float,
+        node: str | None,
+        fetched: Fetched,
     ) -> None:
         history = self._history
         before = first = EXACT.span_start(until) + EXACT.span
@@ -89,6 +98,8 @@ class Fetcher:
             response, span = await self._worker.call(
                 partial(self._request_span, url, path, tier, before)
             )
+            if response.get("source", peer) != peer:
+                raise PriomonError(f"the agent at {url} belongs to a machine other than {peer}")
             if is_first:
                 fetched.gaps = list(decode_gaps(response.get("gaps")))
                 await history.add([], decode_earlier_incidents(response, since))

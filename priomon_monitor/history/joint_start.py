@@ -84,7 +84,8 @@ class JointStart:
         self._lacking = lacking - self._given_up
         if ready := [gap for gap in gaps if gap not in lacking]:
             await asyncio.shield(self._history.write())  # see `Returns._ask`
-            await self._fetcher.fetch(url, min(gap.since for gap in ready), self._history.now())
+            since = min(gap.since for gap in ready)
+            await self._fetcher.fetch(peer.name, url, since, self._history.now())
             for gap in ready:
                 self._history.gaps.close(gap)
 

@@ -140,7 +140,9 @@ class Returns:
             # After a crash, the backfill starts at the newest block, so save the older ones first.
             await asyncio.shield(self._history.write())
             try:
-                await self._fetcher.fetch(url, since, gap.until + SETTLE_NS / SECOND, gap.node)
+                await self._fetcher.fetch(
+                    peer.name, url, since, gap.until + SETTLE_NS / SECOND, gap.node
+                )
             except NoHistoryError:
                 self._gaps.close(gap)
             except Exception as error:  # a bad response from a peer must never stop this task

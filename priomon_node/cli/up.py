@@ -133,7 +133,7 @@ def down() -> None:
     """
     # A running agent imports this module too, and should not spend memory on the client.
     from priomon_node.cli.membership import leave
-    from priomon_node.client.http_client import UnreachableError
+    from priomon_node.client.http_client import ClientError, UnreachableError
 
     has_service = local_service().is_service_installed()
     if has_service:
@@ -142,7 +142,7 @@ def down() -> None:
         # Leave first: an agent whose service is stopped would remain a member of the cluster.
         leave.main([], standalone_mode=False)
     except PriomonError as error:
-        if not has_service and not isinstance(error, UnreachableError):
+        if not isinstance(error, ClientError if has_service else UnreachableError):
             raise
         _delete_invitations()
         click.echo(

@@ -11,6 +11,7 @@ from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.helpers.formatting import format_duration
+from priomon_core.shared.status import StatusItem
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.nat_addresses import nat_group_of
 
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 from priomon_node.network.peers import AgentView
 
 MAX_RESPONSE_BYTES = 16_000_000  # the size limit for an HTTP response from a peer
+HTTP_TOPIC = "http"  # in the status store
 REQUEST_BYTES = 1300  # the packets and headers around an answer
 TLS_BYTES = 4000  # a handshake with a certificate
 
@@ -32,9 +34,9 @@ def estimate_request_bytes(uses_tls: bool) -> int:
 class PeerClient:
     """An HTTP client for the API of other agents.
 
-    `http` returns this agent's HTTP address, or None if it has none; its port is the default for
-    peers. `tls` says whether it has a certificate of the user's own. Requests carry a short-lived
-    ticket instead of a token (see tokens.py).
+    `http` returns this agent's HTTP address, or None if it has none. `tls` says whether it has a
+    certificate of the user's own. Requests carry a short-lived ticket instead of a token (see
+    tokens.py).
     """
 
     def __init__(
@@ -50,26 +52,39 @@ class PeerClient:
         """Whether requests are encrypted."""
         return self._has_certificate or bool(self._tokens.keys)
 
+    def publish_port(self) -> None:
+        """Tell the peers at which port this agent serves HTTP."""
+        if http := self._http():
+            items = {"port": StatusItem(str(http.port), importance=100)}
+            self._agent.node.stores.status.publish(HTTP_TOPIC, items, self._agent.now_ns())
+
+    def find_port(self, peer: Identity) -> int | None:
+        """Return a peer's HTTP port, or None if it is unknown."""
+        announced = self._agent.node.stores.status.get(peer.name, HTTP_TOPIC).get("port", "")
+        if announced.isdecimal() and int(announced) < 1 << 16:
+            return int(announced)
+        # Most clusters use one port throughout, but on this host, that port is this agent's.
+        http, own_host = self._http(), self._agent.identity.address.host
+        return http.port if http and peer.address.host != own_host else None
+
     def find_obstacle(self, peer: Identity) -> str:
         """Return why a peer cannot be asked, or "" if it can."""
         own_group = nat_group_of(self._agent.identity.address.host)
-        if self._http() is None:
-            return f"{self._agent.identity.name} serves no HTTP, and so knows no port to ask"
         if nat_group_of(peer.address.host) not in (None, own_group):
             return f"{peer.name} is behind NAT"
         host = self._agent.routes.reached_at(peer.address).host
         if not self.uses_tls and ip_address(host).is_global:
             return f"{peer.name} has a public address, and the cluster has no key"
-        return ""
+        return "" if self.find_port(peer) else f"{peer.name} has announced no HTTP port"
 
     def url_of(self, peer: Identity, port: int | None = None) -> str | None:
         """Return the base URL of a peer's API, or None if there is an obstacle."""
-        http = self._http()
-        if http is None or self.find_obstacle(peer):
+        port = port or self.find_port(peer)
+        if not port or self.find_obstacle(peer):
             return None
         host = self._agent.routes.reached_at(peer.address).host
         scheme = "https" if self._has_certificate else "http"
-        return f"{scheme}://{Address(host, port or http.port)}"
+        return f"{scheme}://{Address(host, port)}"
 
     def get(self, url: str, path: str, field: str) -> dict[str, Any]:
         """Fetch `path` from the agent at `url`, and return a JSON object that contains `field`.

@@ -46,12 +46,6 @@ Value = float | str
 """A reading: a number, NaN if there is none now (as for a suspended GPU), or an error message."""
 
 
-class AccessDenied(str):
-    """An error message for a source that works, but that this user is not allowed to read."""
-
-    __slots__ = ()
-
-
 class Collector:
     """The base class for a source of measurements.
 

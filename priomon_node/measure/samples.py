@@ -30,7 +30,6 @@ from priomon_core.state.description import STORAGE_PREFIX, standard_metric
 from priomon_node.measure import (
     ROOT,
     SLOW_INTERVAL_NS,
-    AccessDenied,
     Collector,
     Value,
     count_cores,
@@ -485,10 +484,9 @@ class Sampler:
             self._log.info("metric vanished", metric=name, likely="its device is gone or suspended")
 
     def warnings(self) -> Iterator[str]:
-        """Yield a warning for each distinct measurement error, except permission errors."""
+        """Yield a warning for each distinct measurement error."""
         names_by_reason: dict[str, list[str]] = {}
         for name, reason in self.missing.items():
-            if not isinstance(reason, AccessDenied):
-                names_by_reason.setdefault(reason, []).append(name)
+            names_by_reason.setdefault(reason, []).append(name)
         for reason, names in names_by_reason.items():
             yield f"This agent cannot measure {format_names(names)}: {reason}."

@@ -11,15 +11,13 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-import time
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from priomon_core.config import SECOND
 from priomon_node.platform.zfs import LIST_ARGUMENTS, parse_pool_space
-from priomon_node.state.file import StoredError
-from priomon_node.state.root_snapshot import decode_pool_space, is_fresh, read_snapshot_file
+from priomon_node.state.root_snapshot import read_recorded_space
 
 DEVICE = "dev/zfs"
 LIST_INTERVAL_NS = 300 * SECOND  # a pool's size rarely changes, and starting a process is costly
@@ -60,16 +58,7 @@ def list_pools(root: Path) -> dict[str, Space]:
 
 def _read_recorded_pools(root: Path) -> dict[str, Space]:
     """Return each pool's space from the root service's last inspection, if that is recent."""
-    try:
-        return read_snapshot_file(root, _parse_recorded_pools) or {}
-    except StoredError:  # reported as a health item
-        return {}
-
-
-def _parse_recorded_pools(content: Any) -> dict[str, Space]:
-    if not is_fresh(float(content["monotonic_seconds"]), time.monotonic()):
-        return {}
-    return {name: Space(*space) for name, space in decode_pool_space(content).items()}
+    return {name: Space(*row) for name, row in read_recorded_space(root, "pool_space").items()}
 
 
 def datasets_without_quota(datasets: Mapping[str, Space]) -> list[str]:

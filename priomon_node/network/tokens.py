@@ -20,12 +20,12 @@ agent. A page's ticket names its *login*, and ends with it.
 
 from __future__ import annotations
 
+import os
 import re
 import secrets
 import time
 from base64 import b32encode
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from enum import IntEnum
 from hashlib import blake2b
 from hmac import compare_digest
@@ -268,12 +268,13 @@ def find_token(environment: Mapping[str, str], file: Path | None = None) -> str 
 
 
 def load_local_keys(environment: Mapping[str, str]) -> Sequence[Key]:
-    """Return the keys of this machine's agent, or an empty tuple if the user cannot read them."""
-    file = find_agent_paths(environment).resolve_key_file(environment)
-    with suppress(KeyringError, OSError):
-        keyring = Keyring.load(file if file and file.exists() else None, environment)
-        return keyring.keys if keyring else ()
-    return ()
+    """Return the keys of this machine's agent, if it has any. Raises `PriomonError`."""
+    paths = find_agent_paths(environment)
+    file = paths.resolve_key_file(environment)
+    if file == paths.key_file and not os.path.exists(str(file)):  # noqa: PTH110 (it never raises)
+        file = None
+    keyring = Keyring.load(file, environment)
+    return keyring.keys if keyring else ()
 
 
 def read_token(path: Path) -> str:

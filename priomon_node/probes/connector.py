@@ -6,6 +6,7 @@ import asyncio
 import errno
 import socket
 import sys
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
@@ -61,6 +62,8 @@ class Connector:
         """The failure reason to report if the probe times out now. Each step updates it."""
         self.addresses: list[str] = []
         """See `ProbeResult.addresses`."""
+        self.wasted_seconds = 0.0
+        """The time spent waiting for DNS about a member, whose own address was then used."""
 
     def on_connected(self, timeout_reason: str) -> None:
         """Record that the server accepted a connection, so that a timeout now counts as a stall.
@@ -78,11 +81,13 @@ class Connector:
         self.timeout_cause = Cause.RESOLVER
         self.timeout_reason = f"the lookup of {host} did not finish"
         address = None if self._fallback is None else self._fallback(host)
+        started = time.monotonic()
         try:
             async with asyncio.timeout(None if address is None else MEMBER_LOOKUP_SECONDS):
                 entries = await self._worker.call(partial(_look_up, host, port))
         except (ProbeError, OSError) as error:  # OSError: too slow, or the worker is unavailable
             if address is not None:
+                self.wasted_seconds += time.monotonic() - started
                 entries = _look_up(address, port)  # an IP address, so this does not block
             elif isinstance(error, ProbeError):
                 raise

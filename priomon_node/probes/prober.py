@@ -76,7 +76,7 @@ class Prober:
                         await connector.try_addresses(target, connect_tcp)
         except ProbeError as error:
             cause, reason = error.cause, str(error)
-        seconds = time.monotonic() - started
+        seconds = time.monotonic() - started - connector.wasted_seconds
         redirected_to = found = ""
         if request is not None:
             certificate, redirected_to = request.certificate, request.redirected_to

@@ -12,13 +12,14 @@ Every client subcommand imports this module, so it delays imports that only some
 from __future__ import annotations
 
 import json
+import os
 import warnings
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from priomon_core.errors import PriomonError
+from priomon_core.errors import SettingError
 from priomon_node.platform.files import SYSTEM_FOLDERS, user_folders
 from priomon_node.platform.processes import is_root
 from priomon_node.settings.secrets import KEY_VARIABLES
@@ -28,16 +29,18 @@ if TYPE_CHECKING:
 
 DEFAULT_URL = "http://127.0.0.1:7947"
 
+Value = TypeVar("Value")
+
 
 def local_agent_url(environment: Mapping[str, str]) -> str:
-    """Return PRIOMON_URL, or else the URL of this machine's agent. Raises `SettingError`."""
+    """Return PRIOMON_URL, or else the URL of this machine's agent. Raises `PriomonError`."""
     return environment.get("PRIOMON_URL") or configured_agent_url(environment)
 
 
 def configured_agent_url(environment: Mapping[str, str]) -> str:
     """Return the URL at which this machine's agent listens, according to its setting `http`.
 
-    Raises `SettingError` if PRIOMON_HTTP is invalid.
+    Raises `PriomonError` if PRIOMON_HTTP or the settings file is invalid.
     """
     listen_address = environment.get("PRIOMON_HTTP") or _read_http_setting(environment)
     if listen_address is None or listen_address == "off":
@@ -53,18 +56,30 @@ def configured_agent_url(environment: Mapping[str, str]) -> str:
 
 def _read_http_setting(environment: Mapping[str, str]) -> str | None:
     """Return the address that the agent's settings file or saved options give as `http`, if any."""
-    paths = AgentPaths(*SYSTEM_FOLDERS)  # if this user has no agent, the service may still run
+    paths = service = AgentPaths(*SYSTEM_FOLDERS)  # it may run if this user has no agent
     with suppress(OSError, RuntimeError):  # the home directory may be unreadable or unknown
         own = find_agent_paths(environment)
         if any(each.exists() for each in (own.settings_file, own.options_file, own.key_file)):
             paths = own
-    if raw := paths.read_setting("http", environment):
-        from priomon_node.settings.values import HTTP_PORT, parse_address, parse_text
+    # The service's settings may be root's secret. Other users then try the usual address.
+    is_private = paths is service and not os.access(paths.settings_file, os.R_OK)
+    may_read = environment.get("PRIOMON_CONFIG") or not is_private
+    address = paths.read_setting("http", _parse_http, environment) if may_read else None
+    return address or paths.read_saved_option("http")
 
-        with suppress(PriomonError):
-            parse_address(text := parse_text(raw), HTTP_PORT)
-            return text
-    return paths.read_saved_option("http")
+
+def _parse_http(raw: RawValue) -> str:
+    from priomon_node.settings.values import HTTP_PORT, parse_address, parse_text
+
+    if (text := parse_text(raw)) != "off":
+        parse_address(text, HTTP_PORT)
+    return text
+
+
+def _parse_path(raw: RawValue) -> Path | None:
+    from priomon_node.settings.values import OPTIONAL_PATH
+
+    return OPTIONAL_PATH(raw)
 
 
 class AgentPaths(NamedTuple):
@@ -104,19 +119,25 @@ class AgentPaths(NamedTuple):
             return str(json.loads(self.options_file.read_bytes())[name])
         return None
 
-    def read_setting(self, name: str, environment: Mapping[str, str]) -> RawValue | None:
+    def read_setting(
+        self, name: str, parse: Callable[[RawValue], Value], environment: Mapping[str, str]
+    ) -> Value | None:
         """Return a setting from the file that PRIOMON_CONFIG names, or else from `settings_file`.
 
-        An invalid file counts as none. A running agent keeps its previous settings then, and
-        `priomon reload` must still reach it to report the mistake.
+        Raises a `PriomonError` that names the file. A running agent keeps its previous settings
+        after a mistake, so a default could lead to another agent, or to none.
         """
         file = Path(environment.get("PRIOMON_CONFIG") or self.settings_file)
-        with suppress(OSError, PriomonError):
-            if file.is_file():
-                from priomon_node.settings.values import read_file
+        if not os.path.isfile(file):  # noqa: PTH113 (before Python 3.14, `Path.is_file` can raise)
+            return None
+        from priomon_node.settings.values import read_file
 
-                return read_file(file).get(name)
-        return None
+        if (raw := read_file(file).get(name)) is None:
+            return None
+        try:
+            return parse(raw)
+        except SettingError as error:
+            raise SettingError(f"{raw.location}: {name}: {error}") from None
 
     def resolve_key_file(self, environment: Mapping[str, str]) -> Path | None:
         """Return the key file to use, or None if an environment variable holds the keys."""
@@ -125,12 +146,7 @@ class AgentPaths(NamedTuple):
             return Path(path)
         if any(name in environment for name in KEY_VARIABLES):
             return None
-        if raw := self.read_setting("key_file", environment):
-            from priomon_node.settings.values import OPTIONAL_PATH
-
-            with suppress(PriomonError):
-                return OPTIONAL_PATH(raw) or self.saved_key_file
-        return self.saved_key_file
+        return self.read_setting("key_file", _parse_path, environment) or self.saved_key_file
 
     def read_joined_cluster(self) -> dict[str, str]:
         """Return the settings `cluster` and `seeds` that `priomon join` saved, if there are any.

@@ -10,6 +10,7 @@ import json
 import os
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -30,9 +31,11 @@ class LastRun(NamedTuple):
 
 
 def read_boot_id() -> str:
-    """Return a text that stays the same until the machine restarts."""
+    """Return a text that stays the same until the machine restarts, or "" if it is hidden."""
     if sys.platform == "linux":
-        return Path("/proc/sys/kernel/random/boot_id").read_text("ascii").strip()
+        with suppress(OSError):
+            return Path("/proc/sys/kernel/random/boot_id").read_text("ascii").strip()
+        return ""
     import psutil
 
     return str(round(psutil.boot_time(), -1))  # it varies by a second on Windows

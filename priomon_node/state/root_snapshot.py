@@ -1,10 +1,11 @@
 """Reads the file in which the optional root service leaves its results for the agent.
 
-A node needs only the space of ZFS pools from it. The monitor reads the rest, and writes the file.
+A node needs only the space of file systems and ZFS pools. The monitor does the rest.
 """
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
@@ -29,11 +30,6 @@ def is_fresh(written_at: float, now: float) -> bool:
     return abs(now - written_at) <= MAX_AGE_SECONDS
 
 
-def decode_pool_space(content: Any) -> dict[str, tuple[int, int]]:
-    """Return the used and free bytes of each ZFS pool."""
-    return {name: (int(used), int(free)) for name, (used, free) in content["pool_space"].items()}
-
-
 def read_snapshot_file(root: Path, parse: Callable[[Any], Content]) -> Content | None:
     """Return the parsed file, or None if there is none. Raises `StoredError`."""
     try:
@@ -46,3 +42,17 @@ def read_snapshot_file(root: Path, parse: Callable[[Any], Content]) -> Content |
     if len(text) > MAX_FILE_BYTES:
         raise StoredError(f"the file is larger than {MAX_FILE_BYTES:,} bytes")
     return snapshot_format(parse).read(text)
+
+
+def read_recorded_space(root: Path, key: str) -> dict[str, tuple[int, ...]]:
+    """Return the table "pool_space" or "mount_space" of a recent snapshot, or an empty one."""
+
+    def parse(content: Any) -> dict[str, tuple[int, ...]]:
+        if not is_fresh(float(content["monotonic_seconds"]), time.monotonic()):
+            return {}
+        return {name: tuple(map(int, row)) for name, row in dict(content.get(key, ())).items()}
+
+    try:
+        return read_snapshot_file(root, parse) or {}
+    except StoredError:  # reported as a health item
+        return {}

@@ -28,7 +28,7 @@ class PeerTrafficMiddleware:
             agent.count_http(len(message.get("body", b"")))
             await send(message)
 
-        agent.count_http(estimate_request_bytes(scope.get("scheme") == "https"))
+        agent.count_http(estimate_request_bytes(bool(scope.get("is_encrypted"))))
         return await self._app(scope, receive, count_and_send)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping
 
 from priomon_monitor.health.inspection import containers, systemd, zfs
@@ -90,7 +91,8 @@ class Inspector:
 
     def collect(self) -> Snapshot:
         """Run all collectors now, as the root service does."""
-        return self._collect(KINDS, measure_usage=True)
+        snapshot = self._collect(KINDS, measure_usage=True)
+        return snapshot._replace(mount_space=_measure_mounts(self._host))
 
     def _collect_due(self, kinds: Collection[str], measure_usage: bool) -> Snapshot:
         now = self._host.monotonic_time()
@@ -154,6 +156,16 @@ class Inspector:
                 "min"
             )
         return snapshot
+
+
+def _measure_mounts(host: Host) -> dict[str, list[int]]:
+    """Return `Snapshot.mount_space`. A command does that, because it can be killed if it hangs."""
+    try:
+        output = host.run("df", "--local", "-B1", "--output=used,avail,iused,iavail,target")
+    except ReadError:  # the agent goes on reporting the disks that it lacks
+        return {}
+    rows = re.findall(r"(?m)^ *(\d+) +(\d+) +(\d+|-) +(\d+|-) (/.*)$", output.stdout)
+    return {path: [int(each.replace("-", "0")) for each in counts] for *counts, path in rows}
 
 
 def _with_service_error(own: Snapshot, error: ReadError) -> Snapshot:

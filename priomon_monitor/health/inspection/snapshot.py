@@ -15,7 +15,6 @@ from priomon_monitor.health.inspection.usage import Usage
 from priomon_node.state.file import replace_file
 from priomon_node.state.root_snapshot import (
     SNAPSHOT_PATH,
-    decode_pool_space,
     is_fresh,
     read_snapshot_file,
     snapshot_format,
@@ -40,6 +39,8 @@ class Snapshot(NamedTuple):
     from_service: bool = False
     container_usage: Sequence[Usage] = ()
     """The load from each running container."""
+    mount_space: Mapping[str, Sequence[int]] = {}
+    """The used and free bytes and inodes by mount point, which only the agent's sampler reads."""
 
     def is_fresh(self, monotonic_seconds: float) -> bool:
         """Return whether the snapshot is recent enough to describe the machine."""
@@ -73,7 +74,7 @@ def _parse(content: Any) -> Snapshot:
         items=[_parse_item(entry) for entry in content["items"]],
         unread_kinds=frozenset(map(str, content["unread_kinds"])),
         busiest=[_parse_usage(entry) for entry in content["busiest"]],
-        pool_space=decode_pool_space(content),
+        pool_space={name: (int(a), int(b)) for name, (a, b) in content["pool_space"].items()},
         from_service=True,
         container_usage=[_parse_usage(entry) for entry in content.get("container_usage", ())],
     )
@@ -88,6 +89,7 @@ def write_snapshot(root: Path, snapshot: Snapshot) -> None:
         "busiest": [*map(_encode_usage, snapshot.busiest)],
         "container_usage": [*map(_encode_usage, snapshot.container_usage)],
         "pool_space": snapshot.pool_space,
+        "mount_space": snapshot.mount_space,
     }
     # The agent runs as a dynamic user, which has no fixed group that could be given access.
     replace_file(root / SNAPSHOT_PATH, snapshot_format(_parse).write(content), mode=0o644)

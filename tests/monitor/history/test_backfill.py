@@ -150,6 +150,7 @@ def test_backfill_fills_the_gap_from_a_peer_after_retries(
         return program, node_history
 
     (program, ours), (theirs, their_history) = history("ours", lambda: behind), history("theirs")
+    theirs.agent.identity = PEER
     peer_client = PeerClient(program.agent, Tokens(), lambda: Address("10.0.0.1", 7947), False)
     urls: list[str] = []
 

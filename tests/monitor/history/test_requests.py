@@ -102,3 +102,21 @@ def test_wrong_clock_of_a_peer_is_not_blamed_on_a_token(cluster, error, side):
     web = cluster["web"]
     with pytest.raises(ClientError, match=f"^the peer's clock is (29|30) min {side} this"):
         web.call(web.program.peer_client.get, cluster["db"].url, "/v1/history", "blocks")
+
+
+def test_member_is_asked_at_its_own_http_port(cluster):
+    cluster.start("old", http="10.0.0.1:8000")
+    cluster.wait(30)
+    cluster.start("new")
+    cluster.wait(40)
+    assert cluster.chart("new", "old")["metrics"]["cpu"]["mean"][10] == 10
+
+
+def test_history_from_another_machine_than_the_one_asked_is_refused(cluster):
+    cluster.start("old")
+    cluster.wait(30)
+    cluster.start("new")
+    new = cluster["new"]
+    new.program.peer_client.url_of = lambda peer: new.url
+    cluster.wait(20)
+    assert "belongs to a machine other than old" in new.history.backfill_error

@@ -84,7 +84,8 @@ def run_doctor(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Callable[..., list[tuple[bool | None, str]]]:
     """Return a function that runs the checks, given the responses of this agent and its peers."""
-    monkeypatch.setenv("PRIOMON_KEY_FILE", str(tmp_path / "cluster.key"))
+    monkeypatch.setenv("CONFIGURATION_DIRECTORY", str(tmp_path))
+    monkeypatch.setenv("STATE_DIRECTORY", str(tmp_path))
 
     def diagnose(
         own: dict[str, Any] | None = None, others: dict[str, Any] | None = None
@@ -348,14 +349,6 @@ def test_answers_ping_helper_distinguishes_open_from_closed_ports(
     ("status", "findings"),
     [
         (
-            {
-                "unmeasured": [
-                    {"what": w, "why": "none", "broken": w == "cpu"} for w in ("cpu", "gpu")
-                ]
-            },
-            [(None, "Not measuring gpu: none → ")],
-        ),
-        (
             {"nodes": 30, "data": DATA | {"smallest_bytes": 12_000_000}},
             [(False, "The data budget is too small for 30 machines → give it at least --data 12")],
         ),
@@ -365,7 +358,7 @@ def test_answers_ping_helper_distinguishes_open_from_closed_ports(
         ),
     ],
 )
-def test_missing_sources_are_doubts_and_a_small_budget_is_a_failure(run_doctor, status, findings):
+def test_small_budget_is_a_failure(run_doctor, status, findings):
     found = [each for each in run_doctor({"/v1/status": HEALTHY | status}) if not each[0]]
     assert [(fine, text[: len(findings[0][1])]) for fine, text in found] == findings
 

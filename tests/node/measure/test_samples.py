@@ -14,7 +14,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN, GPU, LOAD, STORAGE, Metric
-from priomon_node.measure import SLOW_INTERVAL_NS, AccessDenied, Value, samples
+from priomon_node.measure import SLOW_INTERVAL_NS, Value, samples
 from priomon_node.measure.samples import Sampler
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.metrics import CustomMetric
@@ -111,7 +111,7 @@ def test_failure_and_recovery_are_logged(
     story = Scenario(monkeypatch, DISK, LOAD, disable=("cpu",))
 
     async def scenario() -> None:
-        closed = AccessDenied("this user may not enter its parent directory")
+        closed = "Input/output error"
         story.machine.said |= {
             "cpu": "broken",
             "load": "the kernel is odd",
@@ -122,7 +122,8 @@ def test_failure_and_recovery_are_logged(
         assert math.isnan(found[0])
         assert found[1:] == [math.inf, 3, 80, 80, math.inf]
         assert [*story.samples.warnings()] == [
-            "This agent cannot measure memory and load: the kernel is odd."
+            "This agent cannot measure memory and load: the kernel is odd.",
+            "This agent cannot measure /srv/x: Input/output error.",
         ]
         assert story.samples.missing == {
             "load": "the kernel is odd",

@@ -13,7 +13,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from priomon_node.measure import AccessDenied, samples, storage
+from priomon_node.measure import samples, storage
 from priomon_node.measure.storage import FileSystem, Storage, group_mount_points, parse_mounts
 from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import AgentSettings
@@ -218,7 +218,16 @@ def test_inaccessible_mount_is_measured_at_another_mount_point_or_reported(
     found = disks.storage.read(0)
     assert (found["storage"], found["storage_srv_bound"]) == (30, 30)
     assert "/var" not in found
-    assert isinstance(found["/media/my disk"], AccessDenied)
+    assert "/media/my disk is in a folder that the agent may not" in found["storage_media_my_disk"]
+    assert disks.storage.broken == {"storage_media_my_disk": "/media/my disk"}
+
+
+def test_inaccessible_dataset_is_covered_by_its_pool(monkeypatch, machine) -> None:
+    mounts = "1 0 0:1 / / rw - zfs tank/a rw\n2 1 0:2 / /var/lib/docker/zfs/x rw - zfs tank/b rw\n"
+    disks = Disks(
+        monkeypatch, machine, mounts, {"/": 50, "/var/lib/docker/zfs/x": PermissionError()}
+    )
+    assert disks.storage.read(0) == {"storage_rootfs": 50, "storage": 50}
 
 
 @pytest.mark.linux

@@ -9,6 +9,7 @@ import ssl
 import threading
 from contextlib import ExitStack
 from threading import Event
+from types import SimpleNamespace
 
 import pytest
 
@@ -388,15 +389,20 @@ def test_member_is_reached_while_dns_does_not_answer(serve, monkeypatch):
     port, answered, look_up = serve().server_port, Event(), socket.getaddrinfo
 
     def hang_on_names(host, *arguments, **options):
-        assert host in ("127.0.0.1", b"127.0.0.1") or answered.wait(2 * WAIT_SECONDS)
+        if host not in ("127.0.0.1", b"127.0.0.1"):
+            assert answered.wait(2 * WAIT_SECONDS)
         return look_up("127.0.0.1", *arguments, **options)
 
     monkeypatch.setattr(socket, "getaddrinfo", hang_on_names)
     monkeypatch.setattr("priomon_node.probes.connector.MEMBER_LOOKUP_SECONDS", 0.01)
+    # The probe starts, the lookup takes 500 s, and the connection 1 s.
+    clock = SimpleNamespace(monotonic=iter([0, 0, 0, 500, 501]).__next__)
+    monkeypatch.setattr("priomon_node.probes.connector.time", clock)
+    monkeypatch.setattr("priomon_node.probes.prober.time", clock)
     prober = Prober(parse_target(f"db:{port}"), WAIT_SECONDS, fallback={"db": "127.0.0.1"}.get)
     result = asyncio.run(prober.probe(None))
     answered.set()
-    assert result.cause is None
+    assert (result.cause, result.seconds) == (None, 1)
 
 
 # The address guard

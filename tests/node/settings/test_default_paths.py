@@ -4,6 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from priomon_core.errors import PriomonError
+from priomon_node.network.tokens import load_local_keys
 from priomon_node.settings import default_paths
 from priomon_node.settings.default_paths import DEFAULT_URL, find_agent_paths, local_agent_url
 
@@ -28,9 +30,6 @@ def folders(tmp_path, monkeypatch):
         ("http: 10.0.0.1\nperiod: never", "http://10.0.0.1:7947"),
         ("http: off", DEFAULT_URL),
         ("name: web-1", DEFAULT_URL),
-        ("http: 8000", DEFAULT_URL),
-        ("http: [a, b]", DEFAULT_URL),
-        ("http: [", DEFAULT_URL),
     ],
 )
 def test_url_follows_the_settings_file(settings, url):
@@ -60,8 +59,6 @@ def test_variables_override_the_settings_file(environment, url):
         ("key_file: my.key", {"PRIOMON_CONFIG": "other.yaml"}, "other.key"),
         ("key_file: my.key", {"PRIOMON_KEY_FILE": "named.key"}, "named.key"),
         ("key_file: none", {}, "user/cluster.key"),
-        ("key_file: [a, b]", {}, "user/cluster.key"),
-        ("key_file: [", {}, "user/cluster.key"),
     ],
 )
 def test_key_file_follows_the_settings_file(settings, environment, file):
@@ -75,3 +72,22 @@ def test_settings_of_the_service_apply_unless_the_user_has_an_agent():
     assert local_agent_url({}) == "http://10.0.0.1:7947"
     Path("user/cluster.key").touch()
     assert local_agent_url({}) == DEFAULT_URL
+
+
+@pytest.mark.parametrize(
+    ("read", "settings", "file"),
+    [
+        (local_agent_url, "http: 8000", "agent.yaml:1"),
+        (local_agent_url, "http: [a, b]", "agent.yaml:1"),
+        (local_agent_url, "tags: {role: web", "agent.yaml:1"),
+        (load_local_keys, "key_file: [a, b]", "agent.yaml:1"),
+        (load_local_keys, "key_file: [", "agent.yaml:1"),
+        (load_local_keys, "key_file: missing.key", "missing.key"),
+        (load_local_keys, "name: web-1", "cluster.key"),
+    ],
+)
+def test_unusable_file_is_named(read, settings, file):
+    Path("user/agent.yaml").write_text(settings, "utf-8")
+    Path("user/cluster.key").touch(0o600)
+    with pytest.raises(PriomonError, match=file):
+        read({})

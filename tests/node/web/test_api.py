@@ -20,6 +20,7 @@ from priomon_core.state.nat_addresses import hashed_address, nat_address
 from priomon_node.cluster.diagnosis import NO_ANSWER_CAUSES
 from priomon_node.cluster.views import describe_agent, describe_capacity, describe_nodes
 from priomon_node.features import installed_features
+from priomon_node.network.peers import live_peers
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web import access, prometheus, streams
 from priomon_node.web import server as http_server
@@ -104,6 +105,7 @@ def test_nodes_and_status_describe_the_agent(agent: Any, app: App) -> None:
         "state_dir_trouble": None,
         "data": data,
         "paths": {},
+        "http_ports": dict.fromkeys(peer.name for peer in live_peers(agent)),
         "slow_lines": [],
         "traffic_by_purpose": {},
         "failing": [],

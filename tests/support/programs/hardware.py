@@ -34,6 +34,7 @@ class Hardware(FakeHost):
         self.has_root_service = False
         self.items = {}  # by name
         self.busiest = []
+        self.private_mounts = set()  # only root can measure these
         self._report_numbers = count()
         self.write("proc/stat", "".join(f"cpu{number}\n" for number in range(CORES)))
         self.write("proc/filesystems", "\text4\n")
@@ -60,6 +61,8 @@ class Hardware(FakeHost):
         self.write("proc/self/mountinfo", "".join(mounts))
 
     def stat_filesystem(self, path):
+        if path in self.private_mounts:
+            raise PermissionError
         percent = self._disks[path]
         return FileSystem(path, DISK_BYTES * percent // 100, DISK_BYTES, float(percent), 10.0)
 
