@@ -25,17 +25,17 @@ its own times for them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from math import inf
 from typing import TYPE_CHECKING
 
 from priomon_core.alerting.episodes import Episode
-from priomon_core.alerting.incidents import CUT_OFF, Incident, rule_of
+from priomon_core.alerting.incidents import CUT_OFF, DOWN, Incident, rule_of
 from priomon_core.alerting.ledger import EPISODE, Ledger
 from priomon_core.cluster.renames import NamePeriod
 from priomon_monitor.history.blocks import HistoryEvent
 from priomon_monitor.history.recoveries import Recoveries, index_healthy_periods, subtract_periods
-from priomon_monitor.history.timeline import shorten, subject_key
+from priomon_monitor.history.timeline import date_returns, shorten, subject_key
 from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.runtime.types import Json
 
@@ -44,6 +44,7 @@ if TYPE_CHECKING:
 
 KIND_PREFIX = "incident "
 CONTEXT_PREFIX = "context "
+RECOVERED = "recovered"
 MAINTENANCE, UNPLANNED = "maintenance", "unplanned"
 INTERVAL_SECONDS = 2.0
 TOLERANCE_SECONDS = 30  # agents that open one episode at once disagree on its start by less
@@ -112,7 +113,7 @@ class IncidentLog:
         # With a higher phase, the writer knew of the previous episode, and has recorded its end.
         is_rival = previous is not None and current.phase <= previous.phase + 1
         if previous and is_rival and current.since > previous.since + TOLERANCE_SECONDS:
-            yield previous._replace(ended=current.since, reason="recovered")
+            yield previous._replace(ended=current.since, reason=RECOVERED)
         if current.ended and not current.is_firing:
             yield current
 
@@ -122,7 +123,7 @@ class IncidentLog:
         for incident, episode in self._open.items() if self._history.gaps.by_node else ():
             end = int(self._find_own_end(incident))
             if end > self._own_ends.get(incident, episode.since) + 1:  # rounding can add a second
-                ends[incident] = episode._replace(ended=end, reason="recovered")
+                ends[incident] = episode._replace(ended=end, reason=RECOVERED)
         return ends
 
     async def query(self, since: float, until: float, about: str | None = None) -> Json:
@@ -137,8 +138,11 @@ class IncidentLog:
             episode = self._read_episode(key)
             found[key, episode.since] = incident = _describe(key, episode)
             end = self._recoveries and self._recoveries.find_end(key)
-            if end and end >= episode.since:  # or else the alert belongs to an earlier episode
-                incident |= {"ended": end, "is_recovering": True}
+            if self._recoveries and end and end >= episode.since:  # else it is an earlier episode's
+                reason = self._recoveries.find_reason(key)
+                incident |= {"ended": end, "is_recovering": reason == RECOVERED}
+                incident["reason"] = None if reason == RECOVERED else reason
+        await self._adopt_witnessed_returns(found.values())
         # Agents may disagree on an end. The latest counts, because its agent has seen the most.
         rows = await self._history.read_incidents(since)
         for key, episode in _decode_events(rows[::-1]):
@@ -164,6 +168,17 @@ class IncidentLog:
             "omitted": max(len(incidents) - MAX_INCIDENTS_PER_ANSWER, 0),
             "oldest_unix_seconds": self._history.status()["oldest_unix_seconds"],
         }
+
+    async def _adopt_witnessed_returns(self, incidents: Iterable[Json]) -> None:
+        """End the recovering outages when a witness saw them end. This agent may have been off."""
+        outages = [each for each in incidents if each["is_recovering"] and each["rule"] == DOWN]
+        if outages:
+            since = min(each["started"] for each in outages)
+            events, _ = await self._history.read_events(since, self._history.now())
+            returns = date_returns(events)
+            for each in outages:
+                if returns.get(each["node"], 0) > each["started"]:
+                    each["ended"] = round(returns[each["node"]])
 
 
 def encode_episode(incident: str, episode: Episode) -> HistoryEvent:

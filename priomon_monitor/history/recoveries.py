@@ -29,11 +29,19 @@ Period = tuple[int, int | None]  # the end is None while it lasts
 
 
 class Recoveries:
-    """Follows the alerts of the open episodes. `find_period` returns an alert's times (ns)."""
+    """Follows the alerts of the open episodes.
+
+    `find_period` returns an alert's times (ns), and `find_reason` why it has ended.
+    """
 
     def __init__(
-        self, agent: Agent, ledger: Ledger, find_period: Callable[[str], Period | None]
+        self,
+        agent: Agent,
+        ledger: Ledger,
+        find_period: Callable[[str], Period | None],
+        find_reason: Callable[[str], str],
     ) -> None:
+        self.find_reason = find_reason
         self._agent = agent
         self._ledger = ledger
         self._find_period = find_period
@@ -47,8 +55,8 @@ class Recoveries:
         """Return a row for each condition that has returned since the last call."""
         periods = {key: it for key in self._ledger.firing if (it := self._find_period(key))}
         rows = []
-        for key, (since, _) in periods.items():
-            if since > self._ended_at.get(key, since):
+        for key, (since, ended) in periods.items():
+            if since > self._ended_at.get(key, since) and since != ended:
                 start, end = self._to_unix(self._ended_at[key]), self._to_unix(since)
                 rows.append(HistoryEvent(float(end), "", shorten(HEALTHY_PREFIX + key), str(start)))
         self._ended_at = {key: end for key, (_, end) in periods.items() if end is not None}

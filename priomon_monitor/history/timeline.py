@@ -22,7 +22,9 @@ from priomon_monitor.history.blocks import HistoryEvent
 from priomon_node.runtime.logs import EVENTS, UP
 
 DUPLICATE_SECONDS = 30.0  # two agents' records of one event can differ by their clock skew
-GROUP_SECONDS = 60.0  # the same event on several machines within this time is one entry
+# The same event on several machines is one entry within this time, or within a minute of the clock.
+GROUP_SECONDS = 10.0
+LATE_SECONDS = 3.0  # an agent that dates a return this much later than a peer has missed it
 RESTART_SECONDS = 300.0  # a machine that is back within this time has restarted
 CRASH_SECONDS = 60.0  # an agent crashes within this time of its last write
 MAX_TEXT_LENGTH = 200  # of an event's text, in characters
@@ -30,6 +32,7 @@ MAX_TEXT_LENGTH = 200  # of an event's text, in characters
 # Event kinds. These strings are stored in the history, so they cannot change.
 START_KINDS = ("started", "joined", "restarted", "returned")  # peers record all but "started"
 DIED = "died"
+RETURNED = "returned"
 INTERRUPTED = "interrupted"  # the machine went off without shutting down, as in a power cut
 KILLED = "killed"  # the agent ended without shutting down, and the machine kept running
 OUTAGE = "outage"  # no machine was running; recorded at the time when the first one started again
@@ -72,11 +75,29 @@ def remove_duplicates(events: Iterable[HistoryEvent]) -> Iterator[HistoryEvent]:
     An event that both this agent and a peer recorded is yielded once.
     """
     previous_key, previous_time = "", 0.0
-    for event in sorted(_date_crashes(sorted(events)), key=lambda event: event.at):
+    dated = sorted(_date_crashes(sorted(events)), key=lambda event: event.at)
+    for event in _drop_late_returns(dated):
         key = _identity(event)
         if key != previous_key or event.at > previous_time + DUPLICATE_SECONDS:
             yield event
         previous_key, previous_time = key, event.at
+
+
+def _drop_late_returns(events: Iterable[HistoryEvent]) -> Iterator[HistoryEvent]:
+    """Leave out a return that follows another. An agent that was off has noticed it late."""
+    is_back: dict[str, bool] = {}
+    for event in events:
+        if not (event.kind == RETURNED and is_back.get(event.node)):
+            yield event
+        if event.kind in (RETURNED, DIED, "missed", *RESTART_TEXTS):
+            is_back[event.node] = event.kind == RETURNED
+
+
+def date_returns(events: Iterable[HistoryEvent]) -> dict[str, float]:
+    """Return when each machine came back from its latest outage, if an agent has recorded that."""
+    turns = (each for each in sorted(events) if each.kind in (RETURNED, DIED, "missed"))
+    latest = {event.node: event for event in _drop_late_returns(turns)}
+    return {node: event.at for node, event in latest.items() if event.kind == RETURNED}
 
 
 def _date_crashes(events: list[HistoryEvent]) -> Iterator[HistoryEvent]:
@@ -115,7 +136,8 @@ def find_missing(
         alike = missing[event.node, _identity(event)]
         if alike and event.node:  # all agents make the same rows of incidents, which have no node
             distance, nearest = min((abs(each.at - event.at), each) for each in alike)
-            if distance <= DUPLICATE_SECONDS:
+            is_witness = nearest.kind == RETURNED and nearest.at < event.at - LATE_SECONDS
+            if distance <= DUPLICATE_SECONDS and not is_witness:
                 alike.remove(nearest)
     return sorted(event for events in missing.values() for event in events)
 
@@ -193,7 +215,8 @@ def _move_starts_into_outages(
 def _group(events: Iterable[HistoryEvent]) -> list[dict[str, Any]]:
     """Combine the same event on several machines into one entry.
 
-    An event stays separate if combining would list it before an earlier event of its machine.
+    An event stays separate if combining would list it before an earlier event of its machine, or
+    if something else has happened to a machine of the entry since.
     """
     entries: list[dict[str, Any]] = []
     newest_by_text: dict[str, dict[str, Any]] = {}
@@ -209,9 +232,10 @@ def _group(events: Iterable[HistoryEvent]) -> list[dict[str, Any]]:
         entry = newest_by_text.get(plural)
         if (
             entry is not None
-            and event.at - entry["unix_seconds"] < GROUP_SECONDS
+            and event.at
+            < max((first := entry["unix_seconds"]) + GROUP_SECONDS, first // 60 * 60 + 60)
             and event.node not in entry["nodes"]
-            and listed_at.get(event.node, 0.0) <= entry["unix_seconds"]
+            and all(listed_at.get(node, 0.0) <= first for node in (event.node, *entry["nodes"]))
         ):
             entry["nodes"].append(event.node)
             if plural != text:

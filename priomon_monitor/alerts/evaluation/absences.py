@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from priomon_core.alerting.freshness import Freshness
+from priomon_core.alerting.freshness import CATCH_UP_NS, Freshness
 from priomon_core.alerting.incidents import CUT_OFF, DOWN, Incident, Subject
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.alerting.outages import Outages
@@ -21,6 +21,7 @@ from priomon_core.config import NEVER, SECOND
 from priomon_core.state.identity import origin_key
 from priomon_core.state.messages import State
 from priomon_monitor.alerts import wording
+from priomon_monitor.alerts.evaluation.return_times import ReturnTimes
 from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_monitor.alerts.wording import Reason, Statement
@@ -33,6 +34,7 @@ from priomon_node.settings.rules import AWAY, Rule
 
 RULE_BY_STATE = {State.DEAD: DOWN, State.LEFT: AWAY}  # both rules share the incident `down`
 REFUTATION_NS = 5 * SECOND  # how long a machine that sends again may take to refute its death
+DETECTION_PERIODS = 10  # a running machine is heard within this time
 
 
 class Absences:
@@ -41,7 +43,12 @@ class Absences:
     rules = (DOWN, CUT_OFF)
 
     def __init__(
-        self, agent: Agent, rulebook: Rulebook, freshness: Freshness, ledger: Ledger
+        self,
+        agent: Agent,
+        rulebook: Rulebook,
+        freshness: Freshness,
+        ledger: Ledger,
+        returns: ReturnTimes,
     ) -> None:
         self.outages = Outages(agent.node, agent.registry, freshness)
         self.is_cut_off: bool | None = False
@@ -50,6 +57,7 @@ class Absences:
         self._rulebook = rulebook
         self._freshness = freshness
         self._ledger = ledger
+        self._returns = returns
         self._inputs: object = None  # from which the two sets below were computed
         self._permanent: set[str] = set()
         self._transient_keys: set[int] = set()
@@ -86,6 +94,8 @@ class Absences:
             if machine.state == State.DEAD and machine.name in self._permanent
         )
         self.is_cut_off = self.outages.evaluate(now).get(CUT_OFF, False)
+        blind_at = now if self.outages.lacks_majority else self._freshness.resumed_at
+        self._returns.update(self._ledger.firing, blind_at)
         address = self._agent.identity.address
         if address != self._address:
             self._address, self._moved_at = address, now
@@ -112,6 +122,7 @@ class Absences:
         """Return whether a machine is down or cut off."""
         name = incident.subject.node
         if incident.rule == CUT_OFF and name == self._agent.identity.name and self.is_cut_off:
+            self._returns.note_absence(incident.key)
             return self._describe_cut_off(incident, view)
         if not view.has_majority:
             return Unknown("this machine sees no majority")
@@ -123,7 +134,8 @@ class Absences:
         if machine.state == State.ALIVE:
             # Until it last came back, the machine may have been cut off again.
             back_at = machine.state_since_ns if incident.rule == CUT_OFF else None
-            return Clear(Reason.RECOVERED, last_held=back_at)
+            end = self._returns.note_return(incident, machine, view)
+            return Clear(Reason.RECOVERED, last_held=back_at, since=end)
         if incident.rule == CUT_OFF or machine.state not in RULE_BY_STATE:
             return Unknown("the machine does not answer")
         if self._agent.registry.is_held_by_copy(name):  # the original has an incident of its own
@@ -132,6 +144,15 @@ class Absences:
         rule = self._rulebook.of_machine(machine).get(RULE_BY_STATE[machine.state])
         if rule is None or rule.metric:
             return Clear(Reason.RULE_OFF)
+        if not machine.version and self._awaits_first_contact(view.now):
+            return Unknown("only the saved state says that the machine is missing")
+        since = machine.state_since_ns or 0
+        is_recovering = (
+            incident.key in view.reported and self._returns.find(incident.key) is not None
+        )
+        if is_recovering and machine.state == State.LEFT and view.now - since < rule.wait * SECOND:
+            return Unknown("the machine was stopped after its return, and may be restarting")
+        self._returns.note_absence(incident.key)
         if view.now - self._silent_at.get(name, -NEVER) <= REFUTATION_NS:
             machine = machine._replace(only_sends=False)  # it may just be coming back
         episode = self._ledger.firing.get(incident.key)
@@ -148,13 +169,17 @@ class Absences:
             reason, statement = Reason.UNREACHABLE, Statement("", predicate, episode.details)
         if reason == Reason.AGENT_DEAD and "severity" not in rule.explicit_keys:
             rule = replace(rule, severity="warning")
-        since = machine.state_since_ns or 0
         holds = Holds(statement, None, since, reason, rule=rule, may_report=view.is_permanent)
         started = self._agent.started_ns
         if machine.state == State.LEFT and since < started:
             # The whole cluster may have been shut down, so the machine gets time to boot.
             return holds._replace(not_before=started + RETURN_TIMEOUT_SECONDS * SECOND)
         return holds._replace(began=machine.failed_at_ns)
+
+    def _awaits_first_contact(self, now: int) -> bool:
+        """Return whether this agent has started too recently to know which members are running."""
+        timeout = DETECTION_PERIODS * self._agent.period if self._agent.is_alone else 0
+        return now - self._agent.started_ns < max(timeout, CATCH_UP_NS)
 
     def _has_lost_all_peers(self, view: View) -> bool:
         """Return whether other permanent machines should be running, but none is alive."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from priomon_core.alerting.episodes import RESOLVE_DELAY_NS, Cleared, Episode, Firing, severity_rank
-from priomon_core.alerting.incidents import CUT_OFF, DOWN, Incident, Subject
+from priomon_core.alerting.episodes import Cleared, Episode, Firing, severity_rank
+from priomon_core.alerting.incidents import CUT_OFF, DOWN, Incident
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.alerting.outages import Outages
 from priomon_core.alerting.recorder import Observations, Recorder
@@ -14,6 +14,7 @@ from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_monitor.alerts.evaluation.causes import Causes
 from priomon_monitor.alerts.evaluation.lifecycle import Alert
+from priomon_monitor.alerts.evaluation.return_times import ReturnTimes
 from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, View
 from priomon_monitor.alerts.evaluation.texts import AlertTexts
@@ -41,6 +42,7 @@ class EpisodeWriter:
         rulebook: Rulebook,
         causes: Causes,
         texts: AlertTexts,
+        returns: ReturnTimes,
     ) -> None:
         self.verdicts: Observations = {}
         """The observations that the last `write` passed on, by incident."""
@@ -51,6 +53,7 @@ class EpisodeWriter:
         self._rulebook = rulebook
         self._causes = causes
         self._texts = texts
+        self._returns = returns
         self._recorder = Recorder(agent.node, ledger, outages)
 
     def reset(self) -> None:
@@ -165,17 +168,15 @@ class EpisodeWriter:
             max((at for at in held_at if at is not None), default=None),
             # A metered machine may not have noticed yet that it is cut off too.
             view.has_majority and (incident.rule == CUT_OFF or _needs_majority(incident, seen)),
-            self._find_earlier_end(incident, alert, view.now),
+            self._find_earlier_end(incident, alert, view),
         )
 
-    def _find_earlier_end(self, incident: Incident, alert: Alert | None, now: int) -> int | None:
+    def _find_earlier_end(self, incident: Incident, alert: Alert | None, view: View) -> int | None:
         """Return when a condition ended (ns), if that was before this agent could record it."""
         if alert is not None and alert.ended_before_restart:
             return alert.ended_at
-        started = self._agent.started_ns
-        is_own_outage = incident == Incident(DOWN, Subject(self._agent.identity.name))
-        was_open = self._ledger.episode_stamp(incident.key).at <= started
-        return started if is_own_outage and was_open and now - started < RESOLVE_DELAY_NS else None
+        is_absence = incident.rule in (DOWN, CUT_OFF)
+        return self._returns.find_final(incident, view) if is_absence else None
 
 
 def _needs_majority(incident: Incident, seen: Holds | Clear) -> bool:

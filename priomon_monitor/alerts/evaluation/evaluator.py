@@ -37,6 +37,7 @@ from priomon_monitor.alerts.evaluation.metric_rules import MetricRules, filesyst
 from priomon_monitor.alerts.evaluation.muting import MAX_RECHECK_NS, Muting
 from priomon_monitor.alerts.evaluation.observer import Observer
 from priomon_monitor.alerts.evaluation.reboots import rebooting_machines, record_reboot
+from priomon_monitor.alerts.evaluation.return_times import ReturnTimes
 from priomon_monitor.alerts.evaluation.rotation import Rotation
 from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_monitor.alerts.evaluation.sources import AlertSource, Clear, Holds, Observation, View
@@ -93,7 +94,8 @@ class AlertEvaluator:
         agent.before_leaving = self._record_shutdown
         self._agent = agent
         self._report = report
-        self._absences = Absences(agent, self.rulebook, self.freshness, self.ledger)
+        self.returns = ReturnTimes(agent, self._find_alert, self.read_episode)
+        self._absences = Absences(agent, self.rulebook, self.freshness, self.ledger, self.returns)
         self._metric_rules = MetricRules(
             self.rulebook, self.ledger, stores.status, read_history, self._find_alert
         )
@@ -105,7 +107,7 @@ class AlertEvaluator:
         )
         self.texts = AlertTexts(stores.status, self.rulebook, self.causes, agent.registry)
         self._writer = EpisodeWriter(
-            agent, self.ledger, self.outages, self.rulebook, self.causes, self.texts
+            agent, self.ledger, self.outages, self.rulebook, self.causes, self.texts, self.returns
         )
         self._clock_corrections = 0
         self._unix_offset = 0  # ns
@@ -294,6 +296,9 @@ class AlertEvaluator:
                 has_fired = key in previous and previous[key].state != "pending"
                 if not has_fired and self._is_old_news(key):
                     fields["fired"] = "earlier"
+                late = self._agent.now_ns() - alert.ended_at
+                if alert.state == "resolved" and rule_of(key) == DOWN and late > 2 * SECOND:
+                    fields["seconds_ago"] = str(late // SECOND)
                 self._report(event, **fields)
 
     def _is_old_news(self, key: str) -> bool:

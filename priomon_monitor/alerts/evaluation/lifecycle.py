@@ -115,6 +115,7 @@ def advance_alerts(
             del alerts[incident]
         elif before.state == "firing":
             ended = before.last_held if now - before.last_held <= MAX_GAP_NS else now
+            ended = ended if seen.since is None else seen.since
             alerts[incident] = replace(before, state="resolved", reason=seen.reason, ended=ended)
     return alerts
 

@@ -65,6 +65,8 @@ class Clear(NamedTuple):
     is_first_hand: bool = False
     last_held: int | None = None
     """When the condition may last have held (ns), if this agent could not see that itself."""
+    since: int | None = None
+    """When the condition ended (ns), if the source can tell."""
 
 
 class Unknown(NamedTuple):

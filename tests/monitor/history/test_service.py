@@ -445,9 +445,9 @@ def test_repeated_crash_is_not_treated_as_a_duplicate() -> None:
 def test_different_start_events_for_one_restart_are_listed_once() -> None:
     events = [
         HistoryEvent(START + at, "b", kind, "is up")
-        for at, kind in ((0, "restarted"), (1, "returned"), (100, "returned"))
+        for at, kind in ((0, "restarted"), (1, "returned"), (50, "died"), (100, "returned"))
     ]
-    assert [event.at - START for event in remove_duplicates(events)] == [0, 100]
+    assert [event.at - START for event in remove_duplicates(events)] == [0, 50, 100]
 
 
 def test_cut_off_agent_records_its_own_alert_and_no_deaths(harness: Harness) -> None:

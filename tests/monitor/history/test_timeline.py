@@ -11,8 +11,8 @@ from priomon_monitor.history.timeline import build_timeline, find_missing, short
     [
         ("0 a died, 30 a died", "a died"),
         ("0 a died, 31 a died", "a died, a died"),
-        ("0 a died, 59 b died", "ab died"),
-        ("0 a died, 60 b died", "a died, b died"),
+        ("20 a died, 79 b died", "ab died"),  # the clock's minute begins at 20
+        ("20 a died, 80 b died", "a died, b died"),
         ("0 a died, 1 b alert, 2 b died", "a died, b alert, b died"),
         ("0 a left, 300 a started", "a restarted"),
         ("0 a left, 301 a started", "a left, a started"),
@@ -59,3 +59,17 @@ def test_own_record_of_a_start_stands_for_the_nearest_one_of_a_peer(offered, own
         [HistoryEvent(at, "a", "returned", "") for at in own],
     )
     assert [event.at for event in found] == missing
+
+
+@pytest.mark.parametrize(
+    ("events", "entries"),
+    [
+        ([(0, "a", "died"), (20, "b", "died")], [["a", "b"]]),
+        ([(0, "a", "died"), (9, "a", "returned"), (20, "b", "died")], [["a"], ["a"], ["b"]]),
+        ([(58, "a", "joined"), (61, "b", "joined"), (99, "c", "joined")], [["a", "b"], ["c"]]),
+        ([(0, "a", "died"), (9, "a", "returned"), (50, "a", "returned")], [["a"], ["a"]]),
+    ],
+)
+def test_entry_holds_only_what_happened_at_its_time(events, entries):
+    timeline = build_timeline(HistoryEvent(*each, each[2]) for each in events)
+    assert [entry["nodes"] for entry in timeline] == entries

@@ -3,7 +3,7 @@
 import { useFold } from "../../components/fold.js";
 import { Card } from "../../components/layout.js";
 import { ErrorLine, Message } from "../../components/text.js";
-import { agentTime } from "../../lib/cluster.js";
+import { agentTime, checkKey, useCluster } from "../../lib/cluster.js";
 import { formatTime } from "../../lib/format.js";
 import { html } from "../../lib/preact.js";
 import { machineHash } from "../../lib/router.js";
@@ -17,14 +17,20 @@ const MAX_NAMES = 3; // per event
 
 /**
  * An event of machines has their names and the rest of a sentence. Others have a whole sentence.
+ * Whatever has been removed gets no link.
  * @param {PastEvent} event
+ * @param {Cluster} cluster
  */
-function describeEvent({ kind, nodes, subject, text }) {
+function describeEvent({ kind, nodes, subject, text }, { machines, checks }) {
   const message = html`<${Message} text=${text} />`;
-  if (!nodes.length) return html`<a class="sentence" href=${subjectHash(subject)}>${message}</a>`;
+  if (!nodes.length) {
+    if (!subject || !checks.has(checkKey(subject))) return message;
+    return html`<a class="sentence" href=${subjectHash(subject)}>${message}</a>`;
+  }
   const links = nodes.slice(0, MAX_NAMES).map((name, index) => {
     const separator = index === nodes.length - 1 ? " and " : ", ";
-    return html`${index > 0 && separator}<a href=${machineHash(name)}>${name}</a>`;
+    const link = machines.has(name) ? html`<a href=${machineHash(name)}>${name}</a>` : name;
+    return html`${index > 0 && separator}${link}`;
   });
   const others = nodes.length > MAX_NAMES && ` and ${nodes.length - MAX_NAMES} more`;
   // The text of an alert has a subject of its own, as in "memory is 96% full".
@@ -36,6 +42,7 @@ function describeEvent({ kind, nodes, subject, text }) {
  * @param {{ query: string, since: number }} props
  */
 export function Events({ query, since }) {
+  const cluster = useCluster();
   const { data, error } = useApi(`v1/happened?${query}`, 15);
   /** @type {PastEvent[]} */
   const events = data?.events.toReversed() ?? [];
@@ -44,7 +51,7 @@ export function Events({ query, since }) {
     (event) => html`
       <li key="${event.unix_seconds} ${event.nodes[0]} ${event.text}">
         <time>${formatTime(event.unix_seconds, agentTime())}</time>
-        <span class="text">${describeEvent(event)}</span>
+        <span class="text">${describeEvent(event, cluster)}</span>
       </li>`,
   );
   const isCutShort =

@@ -46,7 +46,8 @@ function dateOf(time) {
 function summarize(groups) {
   const incidents = groups.filter((incident) => !incident.in_maintenance);
   const ended = incidents.filter((incident) => incident.ended !== null);
-  const longest = Math.max(...ended.map(durationOf));
+  const resolved = ended.filter(({ reason }) => (reason ?? "recovered") === "recovered");
+  const longest = Math.max(...resolved.map(durationOf));
   return [
     { label: "Incidents", value: incidents.length },
     {
@@ -54,7 +55,7 @@ function summarize(groups) {
       value: incidents.filter(({ severity }) => severity === "critical").length,
     },
     { label: "Still open", value: incidents.length - ended.length },
-    { label: "Longest resolved", value: ended.length ? formatLength(longest) : "–" },
+    { label: "Longest resolved", value: resolved.length ? formatLength(longest) : "–" },
   ];
 }
 
