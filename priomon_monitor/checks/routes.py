@@ -94,7 +94,7 @@ class ChecksApi:
 
         rejection = None if clashes() else await self._try_out(request, definition)
         if clashes():  # also if somebody has added one during the trial
-            advice = "choose another name, or change that check with Edit or --replace"
+            advice = "choose another name, or change that check"
             return refuse_clash("name", f"a different check named {name} exists; {advice}", name)
         return {"replaced": name in catalog.definitions} | (
             rejection or await self._save(definition)
@@ -120,7 +120,7 @@ class ChecksApi:
 
     @endpoint("DELETE /v1/checks/{name}")
     def remove_check(self, request: Request) -> Json:
-        """Remove a shared check or a heartbeat, and the dependencies on it and its silences."""
+        """Remove a shared check or a heartbeat, and everything that refers to it."""
         name, key = request.path_params["name"], self._find_section(request)
         return remove_subject(self.configuration, self.agent, key, name)
 
@@ -239,7 +239,9 @@ class ChecksApi:
             if existing.target.without_password == target and name.startswith(definition.name):
                 return name
         taken = {row["name"] for row in self.service.rows() if row["node"] is None}
-        return _unused_name(definition.name, taken)
+        machines, name = self.agent.registry.members, definition.name
+        stem = f"{name}-{definition.target.kind}" if name in machines else name
+        return _unused_name(truncate_utf8(stem, MAX_NAME_BYTES), {*taken, *machines})
 
 
 def list_check_rows(checks: CheckService | None, supervisor: Supervisor) -> list[CheckView]:

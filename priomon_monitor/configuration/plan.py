@@ -245,6 +245,16 @@ class Plan:
         others = (item for each, item in items[key].items() if each != label)
         yield from section.find_conflicts(items[key][label], others)
 
+    def refuse_machine_names(self) -> None:
+        """Raise `NameTakenError` if a new check or heartbeat is called like a machine.
+
+        A silence or dependency would mean both. A file may have such names, so that a backup opens.
+        """
+        for key, label in self.listed:
+            is_new = self.sections[key].has_subjects and label not in self.current[key]
+            if is_new and label in self._agent.registry.members:
+                raise NameTakenError("name", f"a machine has the same name, {label}")
+
     def _find_excess(self) -> None:
         for key, items in self.wanted.items():
             limit = self.sections[key].limit

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Any, ClassVar, Generic, TypeVar
 
 from priomon_core.errors import SettingError
@@ -134,6 +135,14 @@ class Section(ABC, Generic[Item]):
     def list_check_fields(self, item: Item) -> tuple[str, ...]:
         """Return the fields of an item that list checks or heartbeats, but never machines."""
         return ()
+
+    def without_subject(self, item: Any, name: str) -> Item | None:
+        """Return an item that no longer lists a removed check or heartbeat, or None to remove it.
+
+        Raises `SettingError` if only the user can decide that.
+        """
+        changed: Item = replace(item, depends=tuple(each for each in item.depends if each != name))
+        return changed
 
     def list_references(self, item: Item) -> list[str]:
         """Return the names and patterns in an item that may match machines."""

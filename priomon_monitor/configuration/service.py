@@ -52,6 +52,7 @@ class Configuration:
                 plan.put(section, item, (key, section.name(item)))
             for label in remove:
                 plan.drop(section, label)
+            plan.refuse_machine_names()
             # The estimate is cautious, so use it only if a failed write could lose a removed item.
             self.execute(plan, dry_run, estimates_room=bool(save and remove))
         except DocumentError as error:

@@ -12,6 +12,7 @@ from priomon_monitor.heartbeats.definitions import Heartbeat
 from priomon_monitor.heartbeats.pings import RESUMED, Pings
 from priomon_monitor.heartbeats.runs import FAILURE, first_failure, last_success
 
+FIRST_PING = "waiting for the first ping"
 MAX_EXCERPT_LINES = 5
 MAX_EXCERPT_CHARACTERS = 400
 
@@ -70,7 +71,7 @@ def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus
     if running is not None:
         activity = f"started {_ago(running)}"
     elif pings.end_age is None:
-        activity = "waiting for the first ping"
+        activity = "resumed, and waiting for a ping" if pings.outcome == RESUMED else FIRST_PING
     state: CheckState = "unknown" if pings.end_age is None else "up"
     return JobStatus(state, activity, None, due_in, late_in_seconds=-late_seconds)
 

@@ -61,6 +61,11 @@ class LoginPages:
         tokens = self._tokens.permissions
         return next((token for token in tokens if tokens[token] is Permission.READ), None)
 
+    def _show(self, request: Request, problem: str = "") -> Response:
+        has_access = any(access.list_logins(request, self._tokens))
+        page = render_login_form(request, problem, has_access)
+        return HTMLResponse(page, 401 if problem else 200)
+
     async def show_form(self, request: Request) -> Response:
         redirect = RedirectResponse(root_path(request), 303)
         ticket, code = (request.query_params.get(name, "") for name in ("ticket", "code"))
@@ -68,12 +73,12 @@ class LoginPages:
             access.set_ticket_cookie(request, redirect.headers, ticket)
             return redirect
         if not code or request.method == "HEAD":
-            return HTMLResponse(render_login_form(request))
+            return self._show(request)
         is_valid, token = self._logins.use_link(code), self._find_read_token()
         if any(access.list_logins(request, self._tokens)):  # a link must not lower the role
             return redirect
         if not (is_valid and token):
-            return HTMLResponse(render_login_form(request, USED_LINK), 401)
+            return self._show(request, USED_LINK)
         access.set_login_cookie(request, redirect, token)
         return redirect
 
@@ -82,7 +87,7 @@ class LoginPages:
         password = form.get("password", [""])[0].strip()
         is_logout = "logout" in form
         if not is_logout and self._tokens.permission_of(password) is None:
-            return HTMLResponse(render_login_form(request, "Wrong password."), 401)
+            return self._show(request, "Wrong password.")
 
         # A new login replaces the earlier ones, which the browser could otherwise not end any more.
         failure = await self._end_logins(request, is_logout)

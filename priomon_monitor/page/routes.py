@@ -82,9 +82,10 @@ def error_response(request: Request, status: int, reason: str) -> Response:
     return HTMLResponse(page, status)
 
 
-def render_login_form(request: Request, problem: str = "") -> str:
-    """Return the login form, with a sentence about what went wrong."""
+def render_login_form(request: Request, problem: str = "", has_access: bool = False) -> str:
+    """Return the login form, with a sentence about what went wrong, and a reader's way back."""
     page = _render(request, "login").replace("{problem}", problem)
+    page = page.replace('id="way-back" hidden', 'id="way-back"') if has_access else page
     return page.replace('role="alert" hidden', 'role="alert"') if problem else page
 
 

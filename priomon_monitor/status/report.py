@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Sequence
 from enum import StrEnum
+from itertools import chain, count
 from typing import TYPE_CHECKING, NamedTuple
 
 from priomon_core.alerting.freshness import Standing
@@ -76,8 +77,8 @@ def build_report(
     )
     verdicts = checks.verdicts() if is_current else {}
     all_windows = _list_windows(agent, unix_now)
-    services = []
-    for name, check in checks.catalog.definitions.items():
+    services: list[Service] = []
+    for name, check in sorted(checks.catalog.definitions.items()):
         if not check.public:
             continue
         subject = Subject.of_cluster(CHECK, name)
@@ -92,7 +93,11 @@ def build_report(
         if is_current and is_in_maintenance and state is not State.OPERATIONAL:
             state = State.MAINTENANCE
         record = checks.uptime.copy_record(name)
-        services.append(Service(check.public, check.group, state, record, windows))
+        # Each service needs a name of its own, for its badges and incidents.
+        taken = {each.name for each in services if each.group == check.group}
+        numbered = (f"{check.public} ({number})" for number in count(2))
+        public = next(each for each in chain([check.public], numbered) if each not in taken)
+        services.append(Service(public, check.group, state, record, windows))
     services.sort(key=lambda service: (service.group.casefold(), service.name.casefold()))
     settings = read_cluster_settings(agent.node.stores.config, now)
     return Report(

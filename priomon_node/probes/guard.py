@@ -186,7 +186,8 @@ class NetworkPolicy:
             # Listing the prefix of a tunnel or a local translator allows the hosts behind it.
             if address_class in DEFAULT_CLASSES and self._is_listed(address):
                 continue
-            return f"the setting check_networks does not include this {address_class} address"
+            setting = "in this machine's settings file, check_networks"
+            return f"{setting} does not include this {address_class} address"
         return None
 
     def _is_listed(self, address: IpAddress) -> bool:

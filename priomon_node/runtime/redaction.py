@@ -8,6 +8,7 @@ parts of a URL in their answers and errors, and those parts are removed too.
 from __future__ import annotations
 
 import re
+from base64 import b64encode
 from urllib.parse import quote, unquote
 
 HIDDEN = "***"
@@ -75,4 +76,6 @@ def _secret_parts(url: re.Match[str]) -> list[str]:
     secrets = [part for part in parts if len(part) >= MIN_SECRET_LENGTH]
     if password:
         secrets += [password, *filter(None, re.split(r"[/?#]", password))]
+    if login:  # as in a header for basic authentication
+        secrets.append(b64encode(unquote(f"{user}:{password}").encode(errors="replace")).decode())
     return secrets

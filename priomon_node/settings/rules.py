@@ -456,10 +456,10 @@ def _build_rule(name: str, entry: RawValue) -> Rule:
     rule = Rule(name, **fields)
     if not rule.metric or not rule.has_threshold:
         names = ", ".join(each.name for each in BUILT_IN_RULES)
-        raise FieldError(
-            "above" if rule.metric else "metric",
-            f"a custom rule needs `metric`, and `above` or `below`; the built-in rules are {names}",
-        )
+        problem = "a custom rule needs `metric`, and `above` or `below`"
+        if rule.metric:
+            raise FieldError("above", problem)
+        raise FieldError("metric", f"{problem}; the built-in rules are {names}")
     if rule.within is not None and rule.above is None:
         raise FieldError(
             "above",

@@ -57,6 +57,7 @@ class AlertsApi:
         """Change a rule: {"rule": "memory_full", "above": 90} or {"remove": "memory_full"}.
 
         Both forms accept "nodes" and "subjects". With "replace": false, the rule must be new.
+        "edits" has the name, nodes and subjects of a rule that it takes the place of.
         """
         body = await read_json_body(request)
         may_replace = pop_flag(body, "replace", default=True)
@@ -70,14 +71,17 @@ class AlertsApi:
 
     def _set_rule(self, body: Json, may_replace: bool) -> Json | Response:
         """Add or change a rule. `replaced` in the answer has the values that it no longer has."""
-        wanted = read_scope(body)
+        edits = body.pop("edits", None)
+        if not (edits is None or (isinstance(edits, dict) and "rule" in edits)):
+            raise FieldError("edits", 'expected {"rule": name, "nodes": ..., "subjects": ...}')
+        wanted, edited = read_scope(body), read_scope(edits) if edits else None
         self.shared.apply()
         before = self._find_rule(wanted)
-        if before and not may_replace:
+        if before and not may_replace and not (edited and edited.scope == wanted.scope):
             reason = f"the rule {describe_scope(wanted)} exists; choose another name, or edit it"
             return refuse_clash("rule", reason, before)
         try:
-            warnings = self.shared.set_rule(body, inherits=may_replace)
+            warnings = self.shared.set_rule(body, inherits=may_replace, edits=edited)
         except FieldError:
             raise  # the response names the field
         except SettingsError as error:

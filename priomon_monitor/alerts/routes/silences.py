@@ -67,7 +67,8 @@ class SilencesApi:
 
         "subject" and "rule" narrow it down, and "at" or "cron" plan it. 0 seconds ends what is in
         effect, and "remove" removes plans. A silence with the same target and start is only ever
-        extended, unless "replace" is true. If that is false, the request is refused.
+        extended, unless "replace" is true. If that is false, the request is refused. "edits" is the
+        silence or plan that the new ones take the place of.
         """
         body = await read_json_body(request)
         silences = self._read_silences(body)
@@ -79,10 +80,14 @@ class SilencesApi:
         else:
             may_replace = pop_flag(body, "replace") if "replace" in body else None
             plans = self._prepare(silences, {key: body.get(key) for key in SCHEDULE_KEYS})
-            existing = [self._find_existing(plan) for plan in plans]
-            if may_replace is False and (clash := next(filter(None, existing), None)):
+            existing = [self._find(plan.id) for plan in plans]
+            edited = self._find_edited(body.get("edits"))
+            others = (old for old in existing if old and not (edited and old.id == edited.id))
+            if may_replace is False and (clash := next(others, None)):
                 return self._refuse(clash)
-            result = self._save(plans, existing, bool(may_replace))
+            result = self._save(plans, existing, bool(may_replace or edited))
+            if edited and all(plan.id != edited.id for plan in plans):
+                self._discard(edited)
         self._agent.flush()
         return views.list_silences(self._agent) | result
 
@@ -124,11 +129,32 @@ class SilencesApi:
             raise FieldError("at", "this maintenance would be over already")
         return plans
 
-    def _find_existing(self, plan: Plan) -> Plan | None:
-        """Return the silence that has the same target and start."""
+    def _find_edited(self, row: object) -> Plan | None:
+        """Return the silence or plan that a row of GET /v1/silences describes, if one is given."""
+        match row:
+            case None:
+                return None
+            case {"id": str(plan_id)}:
+                found = self._find(plan_id)
+            case {"nodes": str(nodes), "subject": str(subject), "rule": str(rule)}:
+                found = self._find(Plan(Silence(nodes, 0, "", subject, rule)).id)
+            case _:
+                raise FieldError("edits", "expected the id of a plan, or nodes, subject and rule")
+        if found is None:
+            raise HTTPException(404, "the edited silence has ended, or was removed")
+        return found
+
+    def _discard(self, plan: Plan) -> None:
+        if plan.is_planned:
+            self._configuration.change("silences", remove=[self._section.label(plan)])
+        else:
+            self._agent.node.stores.config.remove([plan.silence.key], self._agent.now_ns())
+
+    def _find(self, plan_id: str) -> Plan | None:
+        """Return the silence with the target and start that an id stands for."""
         running = map(Plan, active_silences(self._agent.node, self._agent.now_ns()))
         return next(
-            (each for each in (*running, *self._section.read()) if each.id == plan.id), None
+            (each for each in (*running, *self._section.read()) if each.id == plan_id), None
         )
 
     def _refuse(self, clash: Plan) -> Response:
@@ -147,7 +173,7 @@ class SilencesApi:
             if old is None:
                 plans.append(plan)
             elif may_shorten:  # an edit, which leaves an ended window closed
-                plans.append(replace(old, silence=plan.silence))
+                plans.append(replace(plan, skip_until=old.skip_until))
             elif old.silence.seconds > plan.silence.seconds:
                 warnings.append(f"{_describe(old)}, and stays so; to shorten that, end it first")
             else:

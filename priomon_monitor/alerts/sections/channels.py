@@ -125,6 +125,17 @@ class ChannelSection(Section[NamedChannel]):
     def remove(self, items: Sequence[NamedChannel]) -> None:
         self._store.remove_channels(channel for _, channel in items)
 
+    def without_subject(self, item: NamedChannel, name: str) -> NamedChannel:
+        channel = item.channel
+        subjects = tuple(each for each in channel.filter.subjects if each != name)
+        if not subjects:  # an empty filter passes everything, and the address may exist only here
+            raise SettingError(
+                f"the channel {channel.given_name or channel} gets only the alerts of {name}; "
+                "edit or remove that channel first"
+            )
+        narrower = channel.filter._replace(subjects=subjects)
+        return item._replace(channel=replace(channel, filter=narrower))
+
     def list_expected_names(self, item: NamedChannel) -> list[str]:
         """Return nothing, because a subject may also be a container or a file system."""
         return []

@@ -9,9 +9,4 @@ if (!document.cookie.includes("probe=1")) {
   error.hidden = false;
 }
 
-// Only a link on the page leads to this path. At any other, the form is all there is to see.
-if (location.pathname.endsWith("/login") && history.length > 1) {
-  const wayBack = /** @type {HTMLElement} */ (document.getElementById("way-back"));
-  wayBack.hidden = false;
-  /** @type {HTMLAnchorElement} */ (wayBack.firstChild).hash = location.hash;
-}
+/** @type {HTMLAnchorElement} */ (document.querySelector("#way-back a")).hash = location.hash;

@@ -259,3 +259,7 @@ def test_busy_server_may_ask_for_a_pause(hook, monkeypatch, status, header, advi
     with pytest.raises(ChannelError) as raised:
         post(f"http://{hook.address}/{status}", {})
     assert str(raised.value).partition("thanks")[2] == advice
+
+
+def test_echoed_authorization_header_is_redacted():
+    assert redact("got Basic YTpiQA==", "https://a:b%40@chat.example/") == "got Basic ***"

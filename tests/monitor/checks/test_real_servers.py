@@ -213,7 +213,8 @@ def test_loopback_and_link_local_are_reached_only_if_the_settings_allow_it(serve
     assert {results[target][0] for target in (*checks, "tls:other.test")} == {"blocked"}
     assert all(cause is not None for cause, _ in results.values())
     assert results[urls[-1]][1] == (
-        "169.254.7.7 is not allowed: the setting check_networks does not include this "
+        "169.254.7.7 is not allowed: in this machine's settings file, "
+        "check_networks does not include this "
         "link-local address"
     )
     assert "GET /secret" not in access_log.read_text()

@@ -110,3 +110,75 @@ def test_removed_check_leaves_no_dependency_and_no_silence(cluster):
     document, silences = read_everything(host)
     assert document["heartbeats"]["job"]["depends"] == ["n1"]
     assert not (document["silences"] or silences)
+
+
+def test_removed_check_leaves_no_rule_and_no_filter(cluster):
+    host = cluster["n0"]
+    host.expect("POST", "/v1/checks", SHOP)
+    rules = [("check_down", "shop"), ("check_slow", "shop, blog"), ("container_failing", "shop")]
+    for rule, subjects in rules:
+        host.expect("POST", "/v1/alerts/rules", {"rule": rule, "subjects": subjects, "for": "9m"})
+    channel = {"set": "ntfy:secret", "name": "ops", "filter": {"subjects": "shop"}}
+    host.expect("POST", "/v1/alerts/channels", channel)
+    before = read_everything(host)
+    status, answer = host.request("DELETE", "/v1/checks/shop")
+    assert (status, read_everything(host)) == (400, before)
+    assert "the channel ops gets only the alerts of shop" in answer["error"]
+
+    host.expect("POST", "/v1/alerts/channels", channel | {"filter": {"subjects": "shop, n1"}})
+    host.expect("DELETE", "/v1/checks/shop")
+    document, _ = read_everything(host)
+    assert document["channels"]["ops"]["subjects"] == ["n1"]
+    subjects = {name: rule["subjects"] for name, rule in document["rules"].items()}
+    assert subjects == {"check_slow": ["blog"], "container_failing": ["shop"]}
+
+
+def test_only_a_file_may_give_a_check_the_name_of_a_machine(cluster):
+    host = cluster["n0"]
+    for path, body in (
+        ("checks", SHOP | {"name": "n1"}),
+        ("heartbeats", {"name": "n1", "every": "1h"}),
+    ):
+        assert (
+            "a machine has the same name" in host.request("POST", f"/v1/{path}", body)[1]["error"]
+        )
+    assert host.expect("POST", "/v1/checks", {"target": "ping:n1"})["check"]["name"] == "n1-ping"
+    host.expect("POST", "/v1/configuration", {"configuration": {"checks": {"n1": "ping:n1"}}})
+    host.expect("PATCH", "/v1/checks/n1", {"every": "5m"})
+
+
+@pytest.mark.parametrize("start", [{}, PLAN, {"at": "2027-02-01 02:00"}])
+def test_edited_silence_clashes_only_with_others(cluster, start):
+    host = cluster["n0"]
+
+    def save(nodes, **fields):
+        body = start | {"nodes": nodes, "seconds": 600, "replace": False} | fields
+        status, _ = host.request("POST", "/v1/silences", body)
+        listed = host.expect("GET", "/v1/silences")
+        return status, {row["nodes"]: row for row in listed["silences"] + listed["maintenance"]}
+
+    _, rows = save("n1")
+    zone = {"timezone": "Africa/Abidjan"} if start else {}  # the same times as in UTC
+    _, rows = save("n0, n1", edits=rows["n1"], **zone)
+    assert {name: row.get("timezone") for name, row in rows.items()} == dict.fromkeys(
+        ("n0", "n1"), zone.get("timezone")
+    )
+    assert save("n0", edits=rows["n1"], **zone)[0] == 409
+    assert save("n*", edits=rows["n1"], **zone)[1].keys() == {"n0", "n*"}
+
+
+@pytest.mark.parametrize(
+    ("narrow", "broad"),
+    [("n1", "n1, web-2"), ("n1, n2", "role=database"), ("n*", "n*, webserver-*")],
+)
+def test_narrower_exception_applies_and_is_edited_in_place(cluster, narrow, broad):
+    host = cluster["n0"]
+
+    def save(nodes, **fields):
+        body = {"rule": "memory_full", "nodes": nodes, "above": 98, "replace": False} | fields
+        rules = host.expect("POST", "/v1/alerts/rules", body)["rules"]
+        return [", ".join(rule["nodes"]) for rule in rules if rule["shared"]]
+
+    save(broad)
+    assert save(narrow) == [narrow, broad]
+    assert save("n0", edits={"rule": "memory_full", "nodes": narrow}) == ["n0", broad]

@@ -7,7 +7,7 @@ import pytest
 
 from priomon_core.errors import SettingError
 from priomon_monitor.heartbeats.definitions import Heartbeat, parse_heartbeat
-from priomon_monitor.heartbeats.pings import Pings, parse_event
+from priomon_monitor.heartbeats.pings import RESUMED, Pings, parse_event
 from priomon_monitor.heartbeats.schedule import Cron, Interval
 from priomon_monitor.heartbeats.status import job_status
 
@@ -49,6 +49,7 @@ def test_next_run_follows_from_the_cron_schedule(expression, last_ping, due):
     [
         (Pings(), "unknown", "this machine has not received the job's pings yet"),
         (Pings(reset_age=HOUR + 600), "unknown", "waiting for the first ping"),
+        (Pings(reset_age=60, outcome=RESUMED), "unknown", "resumed, and waiting for a ping"),
         (Pings(reset_age=HOUR + 601), "down", "late, has never reported"),
         (Pings(2 * HOUR, None, "resumed"), "down", "late, has not reported since it was resumed"),
         (Pings(9 * HOUR, HOUR + 600, "ok"), "up", "last ran 70 min ago"),

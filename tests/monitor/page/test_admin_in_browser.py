@@ -4,11 +4,13 @@ The tests share the agents and the browser, and each uses names of its own. The 
 cluster to be empty.
 """
 
+import json
 import os
 import subprocess
 from contextlib import ExitStack, closing
 from datetime import date, timedelta
 from types import SimpleNamespace
+from urllib.parse import urlsplit
 
 import pytest
 from selenium.webdriver.common.by import By
@@ -48,6 +50,13 @@ window.fetch = (url, options) => {
 CHANGE_ELSEWHERE_SCRIPT = """
 const { send } = await import("./static/lib/api.js");
 await send("v1/settings", { public_url: "https://a.example" });
+"""
+HOLD_REQUEST_SCRIPT = """
+const original = fetch;
+window.fetch = (url, options) =>
+  options?.body
+    ? new Promise((resolve) => (window.refuse = () => resolve(new Response("{}", { status: 401 }))))
+    : original(url, options);
 """
 IS_ALERT_IN_VIEW_SCRIPT = """
 const alert = document.querySelector("dialog [role=alert]");
@@ -286,7 +295,8 @@ def test_heartbeat_is_edited_but_never_replaced_by_a_new_one(admin, cluster):
     admin.press("Edit the existing one")
     admin.until("dialog h2", "Edit sync")
     fill(admin, every="1d\n")
-    until(lambda: find_sync()["grace_seconds"] == 3600)
+    until(lambda: find_sync()["every_seconds"] == 86400)
+    assert find_sync()["grace_seconds"] == 360  # as the form has shown
     admin.open("/#check=sync")
     admin.press("Edit")
     fill(admin, grace="20m\n")
@@ -515,3 +525,118 @@ def test_stale_form_undoes_no_change_of_another_admin(admin, cluster):
         send(cluster, "DELETE", "checks/wiki")
         fill(admin, every="9m\n")
         until_listed(admin, "dialog [role=alert]", "somebody has removed this")
+
+
+def test_stale_settings_undo_no_change_of_another_admin(admin, cluster):
+    go_to(admin, "settings")
+    fill(admin, status_notice="mine")
+    admin.driver.execute_script(CHANGE_ELSEWHERE_SCRIPT.replace("public_url", "status_notice"))
+    admin.press("Save settings")
+    until_listed(admin, "#cluster-settings [role=alert]", "somebody has just changed")
+    assert control(admin, "status_notice").get_property("value") == "https://a.example"
+
+
+NEXT_WEEK = date.today() + timedelta(days=7)
+# For each form: the request that adds its item, the view and the label of the button that opens it,
+# and one edit after the other. The agent spells the values as they are typed here.
+FORMS = {
+    "check": (
+        ("checks", {"name": "every-field", "target": "http://127.0.0.1:{port}/"}),
+        ("check=every-field", None),
+        "target=http://127.0.0.1:{port}/a|every=5m|status=200, 302|contains=ok|expect=a == 1"
+        "|headers=X-Key: ***|follow_redirects|verify_tls|timeout=3s|slow=2s|nodes=pi|probes=1"
+        "|depends=nas|group=Web|public=Fields",
+    ),
+    "heartbeat": (
+        ("heartbeats", {"name": "every-job", "every": "1d", "grace": "1h"}),
+        ("check=every-job", None),
+        "every=2h|grace=5m|depends=nas|notify_output|token=",
+    ),
+    "cron heartbeat": (
+        ("heartbeats", {"name": "every-cron", "cron": "0 3 * * *"}),
+        ("check=every-cron", None),
+        "cron=0 * * * *|timezone=Asia/Tokyo|grace=5m|depends=nas|notify_output|token=",
+    ),
+    "channel": (
+        ("alerts/channels", {"add": "http://127.0.0.1:{port}/hook", "name": "every-hook"}),
+        ("page=settings", "Edit every-hook"),
+        "severity=warning|subjects=nas, pi|rules=down|quiet_hours=22:00-07:00 UTC"
+        "|name=every-hook2|hasAddress=",
+    ),
+    "rule": (
+        ("alerts/rules", {"rule": "every_rule", "metric": "cpu", "above": 99, "nodes": "x-*"}),
+        ("page=settings", "Edit every_rule"),
+        "metric=memory|above=98|resolve_at=90|severity=off|for=5m|average|nodes=y-*, z-*"
+        "|advice=Look.|average|resolve_at=|within=2h|within=|below=1|rule=every_rule",
+    ),
+    "plan": (
+        ("silences", {"nodes": "every-p*", "seconds": 3600, "at": f"{NEXT_WEEK} 02:00"}),
+        ("page=settings", "Edit every-p"),
+        f"at={NEXT_WEEK}T03:00|timezone=Africa/Abidjan|timezone=Asia/Tokyo|length=3|unit=86400"
+        "|reason=disks|subject=/srv|rule=disk_full|nodes=every-pl*",
+    ),
+    "recurring plan": (
+        ("silences", {"nodes": "every-r*", "seconds": 3600, "cron": "0 2 * * sun"}),
+        ("page=settings", "Edit every-r"),
+        "repeat=mon|time=04:30|timezone=Asia/Tokyo|length=3|unit=60|reason=disks|subject=/srv"
+        "|rule=disk_full|nodes=every-re*",
+    ),
+}
+READ_FORM_SCRIPT = """
+const controls = [...document.querySelectorAll("dialog [name]")];
+const read = (it) => (it.type === "checkbox" ? it.checked : it.value);
+return Object.fromEntries(controls.map((it) => [it.name, read(it)]));
+"""
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_form_saves_what_it_shows_in_every_field(admin, cluster, form):
+    (path, body), (view, label), edits = FORMS[form]
+
+    def open_form():
+        until_closed(admin)
+        admin.driver.refresh()  # so that no list is outdated
+        admin.click(f"[aria-label^='{label}']") if label else admin.press("Edit")
+        return until(lambda: admin.evaluate(READ_FORM_SCRIPT))
+
+    with Site(lambda request: request.reply(200, b'{"a": 1, "ok": 1}')) as site:
+        port = str(urlsplit(site.url).port)
+        body = json.loads(json.dumps(body).replace("{port}", port))
+        with closing(Client(cluster.url, cluster.password)) as client:
+            client.request("POST", f"/v1/{path}", "warnings", body, WAIT_SECONDS)
+        admin.open(f"/#{view}")
+        steps = [step.partition("=") for step in edits.replace("{port}", port).split("|")]
+        assert open_form().keys() == {name for name, _, _ in steps}
+        for name, has_value, value in steps:
+            if has_value:  # a secret is saved as typed, and shown as ***
+                typed = value.replace("***", "secret")
+                admin.driver.execute_script(PICK_SCRIPT, control(admin, name), typed)
+            else:
+                admin.driver.execute_script("arguments[0].click()", control(admin, name))
+            shown = admin.evaluate(READ_FORM_SCRIPT)
+            admin.press("Save")
+            until(lambda: not admin.evaluate(READ_FORM_SCRIPT))
+            admin.strike(Keys.ESCAPE)  # closes any warning
+            assert open_form() == json.loads(json.dumps(shown).replace("secret", "***")), name
+        admin.press("Cancel")
+
+
+def test_mail_server_may_have_a_scheme(admin, cluster):
+    go_to(admin, "settings")
+    admin.press("Add channel")
+    admin.press("E-mail")
+    fill(admin, to="a@example.org", name="mail", address="https://localhost/\n")
+    until_error_at(admin, "address", "expected a server")
+    fill(admin, address=f"smtp://localhost:{free_port()}\n")
+    until_listed(admin, "#channels", "through smtp localhost")
+
+
+def test_form_stays_open_while_it_saves_and_offers_a_login_when_that_has_ended(admin):
+    go_to(admin, "jobs")
+    admin.press("Add heartbeat")
+    admin.driver.execute_script(HOLD_REQUEST_SCRIPT)
+    fill(admin, name="late", every="1h\n")
+    until(lambda: admin.evaluate("return Boolean(window.refuse)"))
+    admin.strike(Keys.ESCAPE * 2)
+    admin.driver.execute_script("refuse()")
+    until_listed(admin, "dialog [role=alert]", "your login has ended. Log in as admin")

@@ -211,3 +211,10 @@ def test_static_files_are_cached_by_etag(site: Callable[[Tokens], App]) -> None:
     assert (status, headers["cache-control"]) == (200, "no-cache")
     assert "@import" in style
     assert ask(app, "/static/page.css", **{"if-none-match": headers["etag"]})[0] == 304
+
+
+def test_only_a_reader_is_offered_the_way_back(site: Callable[[Tokens], App]) -> None:
+    app = site(known(reader=Permission.READ))
+    cookie = ask(app, "/login", "password=reader")[1]["set-cookie"].partition(";")[0]
+    assert 'id="way-back" hidden' in ask(app, "/login")[2]
+    assert 'id="way-back">' in ask(app, "/login", cookie=cookie)[2]

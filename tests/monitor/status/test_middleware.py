@@ -300,3 +300,12 @@ def test_outage_of_the_cluster_is_listed_once_as_not_observed(site):
     site.agent.node.stores.incidents.put(records, site.agent.now_ns(), None)
     site.wait(20)
     assert site.get().text.count("not observed for 10 min 1 Jun 2026, 11:50 to 12:00 UTC") == 1
+
+
+@pytest.mark.verify
+def test_services_with_one_name_have_their_own_badges(site):
+    site.add_check("shop", public="Online shop")
+    site.add_check("shop2", public="Online shop").failure = Cause.STATUS
+    site.wait(60)
+    assert site.badge() == "Online shop: operational"
+    assert site.badge("/status/badges/online-shop-2.svg") == "Online shop (2): down"

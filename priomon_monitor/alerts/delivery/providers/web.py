@@ -165,7 +165,8 @@ def _describe_response(response: Any, url: str) -> Answer:
         body = redact(response.read(MAX_RESPONSE_BYTES).decode(errors="replace"), url)
     except (OSError, HTTPException):
         body = ""  # the status alone decides whether the message was delivered
-    text = " ".join([str(response.status), response.reason, *body[:MAX_ANSWER_LENGTH].split()])
+    reason = redact(response.reason, url)
+    text = " ".join([str(response.status), reason, *body[:MAX_ANSWER_LENGTH].split()])
     return Answer(text, f"{response.status} {responses.get(response.status, '')}".rstrip())
 
 

@@ -66,16 +66,18 @@ const SEVERITIES = [
   ["critical", "Only critical alerts"],
   ["warning", "Only warnings"],
 ];
+const MAIL_SERVER = /^(?:(smtps?):\/\/)?([^\s/@?#]+)\/?$/i;
 const FILTER_KEYS = ["severity", "rules", "subjects"];
 const TIME_ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
 const HOURS_WITHOUT_ZONE = /^[\d:]+\s*(-|–|to)\s*[\d:]+$/;
 
 /**
- * @param {string} server
+ * @param {string} text
  * @param {Form} form
  */
-function toMailAddress(server, form) {
-  const scheme = /:(?!465$)\d+$/.test(server) ? "smtp" : "smtps";
+function toMailAddress(text, form) {
+  const [, given, server] = text.match(MAIL_SERVER) ?? [];
+  const scheme = given?.toLowerCase() ?? (/:(?!465$)\d+$/.test(server) ? "smtp" : "smtps");
   const user = form.text("user");
   const login = user
     ? `${encodeURIComponent(user)}:${encodeURIComponent(form.values.password)}@`
@@ -172,8 +174,10 @@ export function ChannelDialog({ channel }) {
   }
   const form = useForm(toValues(channel), { source: channel && { path: "v1/alerts", read } });
 
-  function save() {
+  async function save() {
     const { hasAddress, kind } = form.values;
+    if (hasAddress && kind === "mail" && !MAIL_SERVER.test(form.text("address") ?? ""))
+      return { field: "address", error: "expected a server, such as `smtp.example.org:587`" };
     const address = hasAddress ? KINDS[kind].toAddress(form.text("address") ?? "", form) : null;
     const filter = Object.fromEntries(FILTER_KEYS.map((key) => [key, form.text(key)]));
     const hours = (form.text("quiet_hours") ?? "").replace(HOURS_WITHOUT_ZONE, `$& ${TIME_ZONE}`);

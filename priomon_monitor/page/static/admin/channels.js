@@ -27,12 +27,12 @@ function describeDelivery({ arrived, answer, warning, seconds, delivered_seconds
 }
 
 /** @param {{ channel: Json }} props */
-function RemoveChannelDialog({ channel: { id, label } }) {
+function RemoveChannelDialog({ channel: { id, name, label } }) {
   return html`
     <${ConfirmDialog}
-      title="Remove ${label}?"
+      title="Remove ${name ?? label}?"
       action="Remove channel"
-      command="priomon alerts notify ${shellQuote(label)} --remove"
+      command="priomon alerts notify ${shellQuote(name ?? label)} --remove"
       onConfirm=${() => send("v1/alerts/channels", { remove: id })}
     >
       <p>No machine will send alerts there. To add it again, you need its address.</p>

@@ -7,7 +7,7 @@ import { ErrorLine, ReadOnlyAlternative } from "../components/text.js";
 import { agentUrl, send } from "../lib/api.js";
 import { useCluster, useIsAdmin } from "../lib/cluster.js";
 import { formatCount } from "../lib/format.js";
-import { html, useState } from "../lib/preact.js";
+import { html, useLayoutEffect, useState } from "../lib/preact.js";
 import { useApi } from "../lib/use_api.js";
 import { useForm } from "./use_form.js";
 
@@ -31,7 +31,9 @@ const FIELDS = {
 /** @param {{ settings: Json }} props */
 function SettingsForm({ settings }) {
   const isAdmin = useIsAdmin();
-  const form = useForm(settings);
+  const source = { path: "v1/settings", read: (/** @type {Json} */ response) => response.settings };
+  const form = useForm(settings, { source });
+  useLayoutEffect(() => form.follow(settings), [JSON.stringify(settings)]);
   const [isSaved, setSaved] = useState(false);
   const changed = Object.keys(FIELDS).filter(form.isChanged);
 
@@ -40,7 +42,7 @@ function SettingsForm({ settings }) {
     const body = Object.fromEntries(changed.map((name) => [name, form.text(name)]));
     const result = await form.submit(() => send("v1/settings", body));
     setSaved(result !== undefined);
-    if (result) form.reset();
+    if (result) form.reset(result.settings);
   }
 
   const actions = html`

@@ -40,7 +40,7 @@ export function FormDialog({ title, action, command, form, save, onSaved, onEdit
   }
   // A disabled button would lose the focus, so the busy one is only marked as such.
   return html`
-    <${Dialog} title=${title}>
+    <${Dialog} title=${title} isBusy=${form.isBusy}>
       <form class="admin-form" ref=${form.element} onSubmit=${onSubmit}>
         ${children}
         <${ErrorLine} error=${form.error} />

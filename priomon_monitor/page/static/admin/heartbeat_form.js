@@ -42,13 +42,14 @@ function toValues(heartbeat) {
 }
 
 /**
- * Return the fields that differ from the form's first values. A schedule counts as a whole.
+ * Return the fields that differ from the form's first values. A schedule counts as a whole, with
+ * its grace period, which the agent would otherwise adapt to it.
  * @param {import("./use_form.js").Form} form
  */
 function toChanges(form) {
   const schedule = form.values.schedule === "cron" ? ["cron", "timezone"] : ["every"];
   const keys = ["name", "grace", "depends", "token"].filter(form.isChanged);
-  if (["schedule", ...schedule].some(form.isChanged)) keys.push(...schedule);
+  if (["schedule", ...schedule].some(form.isChanged)) keys.push(...schedule, "grace");
   const changes = /** @type {Json} */ (
     Object.fromEntries(keys.map((key) => [key, form.text(key)]))
   );

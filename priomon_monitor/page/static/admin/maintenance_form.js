@@ -28,7 +28,6 @@ const UNIT_SECONDS = { days: DAY_SECONDS, hours: 3600, minutes: 60 };
 const UNITS = Object.entries(UNIT_SECONDS).map(([name, seconds]) => [String(seconds), name]);
 const WEEKDAYS = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 const TARGET_KEYS = ["nodes", "subject", "rule"];
-const START_KEYS = ["start", "at", "repeat", "time", "cron", "timezone"];
 const CUSTOM_CRON = "cron";
 /** Each value but the last is the day of the week in a cron expression. */
 const REPEATS = [
@@ -142,19 +141,16 @@ export function MaintenanceDialog({ nodes, plan }) {
   });
   const { machines, tags, checks } = useNames();
 
-  async function save() {
+  function save() {
     const { length, unit } = form.values;
     const texts = [...TARGET_KEYS, "reason"].map((key) => [key, form.text(key) ?? ""]);
-    // With another target or start, it is another silence.
-    const isMoved = [...TARGET_KEYS, ...START_KEYS].some(form.isChanged);
-    const saved = await send("v1/silences", {
+    return send("v1/silences", {
       ...Object.fromEntries(texts),
       seconds: Math.round(length * unit),
       ...toSchedule(form),
-      replace: plan !== undefined && !isMoved,
+      replace: false,
+      edits: plan,
     });
-    const error = plan && isMoved && saved.result && (await removePlan(plan)).error;
-    return error ? { error: `the new silence is saved, but the old one remains: ${error}` } : saved;
   }
 
   let action = form.values.start === "now" ? "Start silence" : "Plan silence";

@@ -133,6 +133,9 @@ export function RuleDialog({ rule }) {
   }
   const form = useForm(toValues(rule ?? NEW_RULE), { source: rule && { path: "v1/alerts", read } });
   const isSameRule = rule !== undefined && !IDENTITY_KEYS.some(form.isChanged);
+  // An exception can get other machines or subjects. A general rule stays, and gets an exception.
+  const isException = rule?.shared && rule.nodes.length + rule.subjects.length > 0;
+  const isNew = !isSameRule && !(isException && !form.isChanged("rule"));
   const hasThreshold = keys.includes("metric");
   const isReminder = rule?.rule === "reminder" && !hasThreshold;
 
@@ -141,7 +144,8 @@ export function RuleDialog({ rule }) {
     // Even for some machines only, it would override the rule that has this name.
     const rules = body.rule === rule?.rule ? [] : ((await get("v1/alerts")).result?.rules ?? []);
     const existing = rules.findLast((/** @type {Json} */ each) => each.rule === body.rule);
-    if (!existing) return send("v1/alerts/rules", isSameRule ? body : { ...body, replace: false });
+    const asNew = isSameRule ? {} : { replace: false, edits: isNew ? undefined : rule };
+    if (!existing) return send("v1/alerts/rules", { ...body, ...asNew });
     const error = `the rule ${body.rule} exists; choose another name, or edit it`;
     const twin = rules.find(
       (/** @type {Json} */ each) => identityOf(each) === identityOf(existing),
@@ -150,7 +154,7 @@ export function RuleDialog({ rule }) {
   }
 
   let action = "Add rule";
-  if (rule) action = isSameRule ? "Save" : "Save as new rule";
+  if (rule) action = isNew ? "Save as new rule" : "Save";
   const heading = hasThreshold
     ? html`<${Field} label="Name" placeholder="high_cpu" required ...${form.field("rule")} />`
     : html`<p class="note">Applies when <${Message} text=${rule?.condition} />.</p>`;
@@ -172,6 +176,6 @@ export function RuleDialog({ rule }) {
       ${keys.includes("average") && html`<${Field} label="Compare the average over that time" ...${form.field("average")} />`}
       <${ScopeFields} form=${form} keys=${keys} />
       ${keys.includes("advice") && html`<${Field} label="Advice in the notification" ...${form.field("advice")} />`}
-      ${rule && !isSameRule && html`<p class="note">This adds a rule, and keeps the one that you opened. Of two rules with one name, the more specific one applies.</p>`}
+      ${rule && isNew && html`<p class="note">This adds a rule, and keeps the one that you opened. Of two rules with one name, the more specific one applies.</p>`}
     <//>`;
 }

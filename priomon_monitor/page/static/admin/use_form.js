@@ -93,7 +93,19 @@ export function useForm(given, { aliases = {}, source } = {}) {
     error: failure.name ? undefined : failure.text,
     /** The item that the last request has clashed with. */
     existing: failure.existing,
-    reset: () => setEdits({}),
+    /** Show new values, without any edits. */
+    reset(/** @type {Json} */ saved) {
+      setShown(saved);
+      setEdits({});
+    },
+    /** Show the current values of the controls that the user has not edited. */
+    follow(/** @type {Json} */ current) {
+      const edited = Object.keys(edits).filter((key) => edits[key] !== shown[key]);
+      setShown({ ...current, ...Object.fromEntries(edited.map((key) => [key, shown[key]])) });
+      setEdits((old) =>
+        Object.fromEntries(Object.entries(old).filter(([key]) => old[key] !== shown[key])),
+      );
+    },
     isChanged: (/** @type {string} */ name) => values[name] !== initial[name],
 
     /** Return a text without surrounding spaces, or null if it is empty. */

@@ -31,19 +31,22 @@ export const DialogOutlet = () => useStore(dialogStore);
 
 /**
  * The first control in `children` gets the focus, unless another has `autofocus`.
- * @param {{ title: string, children: Children }} props
+ * A busy dialog stays open, because closing it would not stop its request.
+ * @param {{ title: string, isBusy?: boolean, children: Children }} props
  */
-export function Dialog({ title, children }) {
+export function Dialog({ title, isBusy, children }) {
   const element = useRef(/** @type {HTMLDialogElement | null} */ (null));
   const id = useId();
   useLayoutEffect(() => element.current?.showModal(), []);
   // The event is late, so another dialog may have replaced this one.
   const onClose = () => element.current?.isConnected && closeDialog();
+  const onCancel = (/** @type {Event} */ event) => isBusy && event.preventDefault();
   return html`
-    <dialog ref=${element} aria-labelledby=${id} onClose=${onClose}>
+    <dialog ref=${element} aria-labelledby=${id} onClose=${onClose}
+      closedby=${isBusy ? "none" : "closerequest"} onCancel=${onCancel}>
       <h2 id=${id}>${title}</h2>
       ${children}
-      <${Button} kind="quiet" icon="close" aria-label="Close" onClick=${closeDialog} />
+      <${Button} kind="quiet" icon="close" aria-label="Close" disabled=${isBusy} onClick=${closeDialog} />
     </dialog>`;
 }
 

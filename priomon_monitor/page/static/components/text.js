@@ -1,6 +1,6 @@
 // Messages from the agent, errors, and commands to copy.
 
-import { agentUrl } from "../lib/api.js";
+import { agentUrl, LOGIN_ENDED } from "../lib/api.js";
 import { html, useRef, useState } from "../lib/preact.js";
 import { useRoute } from "../lib/router.js";
 import { Button } from "./button.js";
@@ -20,7 +20,10 @@ export function Message({ text }) {
  * @param {{ error?: string, prefix?: string }} props
  */
 export function ErrorLine({ error, prefix = "That did not work" }) {
-  return error && html`<p class="error" role="alert">${prefix}: <${Message} text=${error} /></p>`;
+  const login = error === LOGIN_ENDED && html`. <${LoginLink} />`;
+  return (
+    error && html`<p class="error" role="alert">${prefix}: <${Message} text=${error} />${login}</p>`
+  );
 }
 
 /** @param {string} word */

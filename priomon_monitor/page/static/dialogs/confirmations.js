@@ -38,7 +38,7 @@ export function RemoveCheckDialog({ check }) {
     <${ConfirmDialog} title="Remove ${name}?" action="Remove ${name}"
       command="${commandFor(check)} remove ${shellQuote(name)}"
       onConfirm=${() => remove(`v1/checks/${pathSegment(name)}`, isJob(check) ? "jobs" : "checks")}>
-      <p>This removes it from all machines, together with its silences and all dependencies on it. ${isJob(check) && "Its ping URL stops working."}</p>
+      <p>This removes it from all machines, together with its silences and its own rules, and from all dependencies and filters. ${isJob(check) && "Its ping URL stops working."}</p>
     <//>`;
 }
 

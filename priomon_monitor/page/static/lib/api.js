@@ -3,6 +3,7 @@
 import { Store } from "./store.js";
 
 const READ_TIMEOUT_MS = 30000;
+export const LOGIN_ENDED = "your login has ended";
 
 /** Counts the changes that the user has made, so that `useApi` can fetch their effects. */
 export const changeCount = new Store(0);
@@ -41,6 +42,7 @@ async function request(path, options) {
   const { ok, status } = response;
   const body = await response.json().catch(() => null); // a proxy may respond with HTML
   if (ok && body) return { result: body };
+  if (status === 401) return { error: LOGIN_ENDED, status };
   const error = body?.error ?? (ok ? "the response is not JSON" : `HTTP ${status}`);
   return { error, status, field: body?.field, existing: body?.existing };
 }

@@ -71,6 +71,14 @@ function FoundValue({ check }) {
 }
 
 /** @param {{ check: Check }} props */
+function RuleOffNote({ check }) {
+  const query = new URLSearchParams({ rule: "check_down", subject: check.name });
+  const isOff = useApi(`v1/alerts/route?${query}`).data?.alert.severity === "off";
+  const text = "The rule `check_down` is off for this check, so an outage sends no alert.";
+  return isOff && html`<p class="callout" data-tone="warn"><${Message} text=${text} /></p>`;
+}
+
+/** @param {{ check: Check }} props */
 export function CheckView({ check }) {
   const hasHistory = useCluster().has_history && !check.node;
   const stripOf = useRecentStrips();
@@ -89,6 +97,7 @@ export function CheckView({ check }) {
   ];
   return html`
     <${CheckHeader} check=${check} description=${description} />
+    ${!check.node && html`<${RuleOffNote} check=${check} />`}
     ${check.state === "down" && !check.node && html`<${FoundValue} check=${check} />`}
     <${Figures} figures=${figures} />
     <div class="cards">
