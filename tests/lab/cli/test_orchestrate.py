@@ -51,6 +51,7 @@ def test_signal_stops_the_server_and_stores_the_run_as_interrupted(
         listener.request("GET", "/api/events", headers=process.headers)
         assert listener.getresponse().status == 200  # an open stream must not delay shutdown
         process.until("all nodes know each other")
+        assert process.token in process.stderr.readline()  # the link is the last line
         process.send_signal(signal_number)
         assert process.wait(WAIT_SECONDS) == 0
     with Store(folder / "results/two/two.db", readonly=True) as store:

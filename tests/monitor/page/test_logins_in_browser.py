@@ -77,5 +77,5 @@ def test_logout_says_that_it_has_failed_while_the_agent_is_dead(visitor, start, 
     agent.kill()
     agent.wait()
     visitor.click("#session button")
-    visitor.until("dialog", "you are still logged in")
+    visitor.until("dialog p", "The agent is not responding, so you are still logged in")
     visitor.keep("failed-logout")
