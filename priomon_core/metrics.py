@@ -17,15 +17,14 @@ The quantized value `ABSENT + n` means that the metric has not been measured for
 
 from __future__ import annotations
 
-import json
 import math
-from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import Any, Literal, NoReturn
 
 from priomon_core.config import FILTERS, SECOND
 from priomon_core.errors import SettingError
+from priomon_core.helpers.parameters import read_values
 
 STEPS_PER_BOUND = 10
 MAX_METRICS = 56  # an update marks its metrics in a bit mask, and all must fit in one datagram
@@ -160,11 +159,7 @@ class Metric:
     @property
     def parameter_values(self) -> dict[str, Any]:
         """The filter's parameters, by name. A value is read as JSON, or else stays text."""
-        values: dict[str, Any] = dict(self.filter_parameters)
-        for name, text in self.filter_parameters:
-            with suppress(ValueError):
-                values[name] = json.loads(text)
-        return values
+        return read_values(self.filter_parameters)
 
     @property
     def longest_silence(self) -> float:

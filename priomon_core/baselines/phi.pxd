@@ -2,7 +2,8 @@
 
 cimport cython
 
-from priomon_core.state.table cimport LongRow, Row
+cdef class Rhythm:
+    cdef public long long version, last, mean, deviation
 
-@cython.locals(slot=cython.Py_ssize_t, version=int, silence=cython.longlong, error=cython.longlong, silent=int)
-cpdef int find_silent(Row versions, LongRow seen, LongRow last, LongRow mean, LongRow deviation, long long now, long long factor, long long grace, Row out)
+@cython.locals(rhythm=Rhythm, version=cython.longlong, silence=cython.longlong, error=cython.longlong)
+cpdef list find_silent(dict members, dict rhythms, long long now, long long factor, long long grace)

@@ -48,6 +48,14 @@ class DetectorActions(Protocol):
     replica: Replica
     """This node's copy of the state of all nodes."""
 
+    def members(self) -> dict[int, int]:
+        """Return the latest version of each other node that has published, by its key."""
+        ...
+
+    def send_heartbeat(self, now: int) -> None:
+        """Publish a new version, unless this node has done so within the setting `heartbeat`."""
+        ...
+
     def ping(self, key: int) -> None:
         """Send a ping to a node."""
         ...

@@ -29,6 +29,8 @@ if sys.version_info >= (3, 14):
 else:
     from inspect import get_annotations as _read_annotations
 
+Texts = tuple[tuple[str, str], ...]  # names and values, which can be hashed
+
 TYPE_NAMES = {int: "a whole number", float: "a number", bool: "true or false", str: "text"}
 LIMIT_NAMES = {"ge": "at least", "gt": "more than", "le": "at most", "lt": "less than"}
 
@@ -77,7 +79,7 @@ def parameter(
     le: float | None = None,
     lt: float | None = None,
 ) -> Any:
-    """Declare a class attribute of a filter as a parameter, which `filter_parameters` can set.
+    """Declare a class attribute of a filter or a detector as a parameter, which settings can set.
 
     Its type is `int`, `float`, `bool`, `str`, a `Literal`, or a list of one of these. A value must
     be at least `ge`, more than `gt`, at most `le` and less than `lt`.
@@ -103,19 +105,43 @@ def derive_class(cls: type, values: Mapping[str, Any]) -> type:
     return type(cls.__name__, (cls,), {**values, "__module__": cls.__module__})
 
 
-def bind_filter(cls: type, texts: Mapping[str, str]) -> type:
-    """Return a filter's class with its parameters set from `texts`. Raises `SettingError`."""
-    declared = find_declarations(cls)
+def read_values(texts: Texts) -> dict[str, Any]:
+    """Return parameters by name. A value is read as JSON, or else stays text."""
+    values: dict[str, Any] = dict(texts)
+    for name, text in texts:
+        with suppress(ValueError):
+            values[name] = json.loads(text)
+    return values
+
+
+def write_values(values: Mapping[str, Any]) -> Texts:
+    """Return parameters as the core's settings hold them."""
+    return tuple((name, json.dumps(values[name])) for name in sorted(values))
+
+
+def bind_texts(cls: Any, pairs: Texts, setting: str, label: str) -> Any:
+    """Return a plug-in's class with its parameters set. Errors name the `setting` and `label`.
+
+    Raises `SettingError`.
+    """
+    # `priomon_sim.parameter` adds this method, so only agents that use it need its libraries.
+    if hasattr(cls, "_priomon_bind"):
+        return cls._priomon_bind(read_values(pairs), setting)
+    texts, declared = dict(pairs), find_declarations(cls)
+    if not declared:
+        if texts:
+            raise SettingError(f"{setting}: the {label} declares no parameters")
+        return cls
     for name in sorted(texts.keys() - declared):
         advice = did_you_mean(name, list(declared)) or f"expected {join_words(sorted(declared))}"
-        raise SettingError(f"filter_parameters.{name}: unknown parameter {name!r}; {advice}")
+        raise SettingError(f"{setting}.{name}: unknown parameter {name!r}; {advice}")
     values = {}
     for name, declaration in declared.items():
         try:
             place = f"{cls.__name__}.{name}: the declaration is invalid"
             values[name] = declaration.parse(json.dumps(declaration.find_default(cls), default=str))
             if name in texts:
-                place = f"filter_parameters.{name}"
+                place = f"{setting}.{name}"
                 values[name] = declaration.parse(texts[name])
         except SettingError as error:
             raise SettingError(f"{place}: {error}") from None

@@ -15,6 +15,7 @@ from priomon_core.alarm_checks import MEAN_METRICS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.helpers.formatting import format_names
+from priomon_core.helpers.parameters import read_values
 from priomon_core.metrics import BUILT_IN, DEFAULT_FILTER, NETWORK, Metric
 from priomon_core.state.description import format_description
 from priomon_monitor.recording.result import METRIC_FIELDS, Recording
@@ -78,6 +79,8 @@ class CommonSettings:
         chosen = {}
         for field in fields(section):
             values = {name: own.get(field.name, field.default) for name, own in by_machine.items()}
+            if field.name == "parameters":  # JSON has turned them into lists
+                values = {name: own and tuple(map(tuple, own)) for name, own in values.items()}
             chosen[field.name] = self._choose(field.name, values)
         return chosen
 
@@ -112,7 +115,9 @@ def _format_section(section: type, values: Json) -> Json:
     formatted = {}
     for field in fields(section):
         value = values[field.name]
-        if value != field.default or field.name in ALWAYS_WRITTEN:
+        if field.name == "parameters" and value:
+            formatted[field.name] = read_values(value)
+        elif value != field.default or field.name in ALWAYS_WRITTEN:
             is_time = field.metadata["unit"] == "ns"
             formatted[field.name] = format_seconds(value / SECOND) if is_time else value
     return formatted

@@ -46,6 +46,7 @@ from priomon_node.settings.values import (
     optional,
     parse_bool,
     parse_number,
+    parse_parameters,
     parse_path,
     parse_text,
     plugin_name,
@@ -176,12 +177,6 @@ def _parse_check(raw: RawValue) -> tuple[str, ...]:
     return _parse_shell(raw) if needs_shell(text) else arguments
 
 
-def _parse_filter_parameters(raw: RawValue) -> tuple[tuple[str, str], ...]:
-    if not isinstance(raw.value, dict):
-        raise SettingError("expected names and values, such as {factor: 2}")
-    return tuple(sorted((name, parse_text(value)) for name, value in raw.value.items()))
-
-
 # The keys that are fields of `Metric`.
 METRIC_READERS: dict[str, Callable[[RawValue], Any]] = {
     "unit": parse_text,
@@ -195,7 +190,7 @@ METRIC_READERS: dict[str, Callable[[RawValue], Any]] = {
     "alarm": parse_number,
     "jump": optional("off", parse_number),
     "filter": plugin_name(FILTERS),
-    "filter_parameters": _parse_filter_parameters,
+    "filter_parameters": parse_parameters,
 }
 # The keys that name a source. Their readers return a `CustomMetric.target`.
 SOURCE_KINDS: dict[str, SourceKind] = {

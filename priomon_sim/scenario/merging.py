@@ -25,7 +25,7 @@ def merge(earlier: Any, later: Any, key: object = None) -> Any:
 
     if any(map(names_another, TAG_KEYS)) or (key in COLLECTIONS and not later):
         return later
-    if names_another("strategy"):
+    if names_another("strategy") or names_another("detector"):
         earlier = {name: value for name, value in earlier.items() if name != "parameters"}
     return earlier | {name: merge(earlier.get(name), value, name) for name, value in later.items()}
 

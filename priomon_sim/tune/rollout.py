@@ -6,6 +6,7 @@ from dataclasses import fields, replace
 from typing import Any
 
 from priomon_core.config import SECOND, DetectionSettings
+from priomon_core.helpers.parameters import read_values
 from priomon_core.metrics import DEFAULT_SILENCE_SECONDS, Metric, Priority
 from priomon_core.state.description import default_metric
 from priomon_sim.scenario.document import Scenario
@@ -88,6 +89,8 @@ def list_machine_settings(scenario: Scenario) -> dict[str, Any]:
         "suspicion_unit": (detection.suspicion_unit or 0) / SECOND or "period",
         **{name: getattr(detection, name) / SECOND for name in DETECTION_TIMES},
     }
+    if parameters := detection.settings().parameters:
+        settings["detector_parameters"] = read_values(parameters)
     for metric in scenario.enabled_metrics():
         for key, value in _dump_metric(metric).items():
             if key not in _list_shared_keys(metric):

@@ -1,5 +1,6 @@
 """Each failure detector in isolation: what it sends, and when it accuses a node."""
 
+from functools import partial
 from math import erfc, log10, sqrt
 
 import pytest
@@ -7,9 +8,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.baselines.count import Count
-from priomon_core.baselines.phi import Phi, z_score
+from priomon_core.baselines.phi import Phi, Rhythm, find_silent, z_score
 from priomon_core.config import NEVER, SECOND, DetectionSettings
 from priomon_core.errors import SettingError
+from priomon_core.failure.heartbeats import Heartbeats, list_members
 from priomon_core.failure.swim import Awareness, Detector, Swim
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.identity import Address, Identity
@@ -193,8 +195,10 @@ def phi(**settings: object) -> tuple[Phi, RecordingActions, Replica]:
     for other in (others[0], others[2]):
         replica.introduce(other)
     actions = RecordingActions()
-    actions.replica = replica
-    return Phi(actions, DetectionSettings(**settings), SECOND), actions, replica
+    chosen = DetectionSettings(**settings)
+    actions.members = partial(list_members, replica)
+    actions.send_heartbeat = Heartbeats(replica, chosen.heartbeat, SECOND).send_if_due
+    return Phi(actions, chosen, SECOND), actions, replica
 
 
 def test_phi_adapts_to_the_observed_update_interval() -> None:
@@ -214,6 +218,25 @@ def test_phi_adapts_to_the_observed_update_interval() -> None:
         silences.append((actions.accused[0][1] - last) // SECOND)
     assert silences[0] > 5 + 5 // 2 * 7
     assert 5 < silences[1] < silences[0] // 2
+
+
+def test_phi_keeps_a_moving_average_of_the_intervals_between_updates() -> None:
+    """Only the first of two members keeps publishing."""
+    rhythms = {0: (first := Rhythm(1, 0, 5000)), 1: Rhythm(1, 0, 5000)}
+
+    def listen(version: int, now: int, grace: int = 0) -> list[int]:
+        return find_silent({0: version, 1: 1}, rhythms, now, 2000, grace)
+
+    assert listen(1, 9999) == []
+    assert listen(1, 10_001) == [0, 1]
+    assert listen(1, 10_001, grace=1) == []
+    assert listen(2, 13_000) == [1]
+    assert (first.version, first.last) == (2, 13_000)
+    assert (first.mean, first.deviation) == (5000 + 8000 // 8, 2500 + (8000 - 2500) // 4)
+    assert listen(3, 14_001) == [1]
+    assert (first.mean, first.deviation) == (6000 + (1001 - 6000) // 8, 3875 + (4999 - 3875) // 4)
+    silent = rhythms[1]
+    assert (silent.version, silent.last, silent.mean, silent.deviation) == (1, 0, 5000, 2500)
 
 
 def test_phi_waits_longer_with_a_higher_threshold() -> None:

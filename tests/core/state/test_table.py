@@ -9,7 +9,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core.baselines import phi
 from priomon_core.state import table
 from priomon_core.state.table import (
     MAX_VERSION,
@@ -378,29 +377,3 @@ def test_drop_superseded_keeps_only_the_newest_generation(origins: list[tuple[in
     count = table.drop_superseded(versions, row_of(younger), dropped)
     assert list(versions) == expected
     assert list(dropped)[:count] == [i for i, v in enumerate(known) if v and not expected[i]]
-
-
-def test_silence_detection_keeps_a_moving_average_of_the_intervals_between_updates() -> None:
-    """Only the first of two origins keeps publishing."""
-    heard, last, mean, deviation = (long_row_of([fill] * 2) for fill in (1, 0, 5000, 2500))
-    silent = Row(2)
-
-    def listen(version: int, now: int, grace: int = 0) -> list[int]:
-        found = phi.find_silent(
-            row_of([version, 1]), heard, last, mean, deviation, now, 2000, grace, silent
-        )
-        return list(silent)[:found]
-
-    assert listen(1, 9999) == []
-    assert listen(1, 10_001) == [0, 1]
-    assert listen(1, 10_001, grace=1) == []
-    assert listen(2, 13_000) == [1]
-    assert [row[0] for row in (heard, last, mean, deviation)] == [
-        2,
-        13_000,
-        5000 + 8000 // 8,
-        2500 + (8000 - 2500) // 4,
-    ]
-    assert listen(3, 14_001) == [1]
-    assert (mean[0], deviation[0]) == (6000 + (1001 - 6000) // 8, 3875 + (4999 - 3875) // 4)
-    assert (heard[1], last[1], mean[1], deviation[1]) == (1, 0, 5000, 2500)

@@ -92,6 +92,7 @@ examples:
       network.tcp: true
       shared_state: isolated
       measure.custom_after: 3 s
+      detection.parameters: {a: 1}
       filter_parameters: {a: 1}
       metrics.cpu.filter_parameters: {a: 1}
     refused:
