@@ -29,11 +29,7 @@ CASES = {
         "--set=faults=[{kind: churn, at: 0, per_minute: 600000, down: 5 s, steady: false}]",
     ],
     "ten-million": [MILLION, "--set=nodes=10000000"],
-    "lean": [
-        MILLION,
-        "--set=nodes=100000",
-        "--set=gossip={strategy: 'examples.epidemics:PushSumNode'}",
-    ],
+    "lean": [str(OWN_SCENARIOS / "lean.yaml")],
     "loss20": ["scenarios/loss20.yaml"],
     "loss20-calm": [str(ROOT / "scenarios/loss20-calm.yaml")],
     "ten-thousand": [

@@ -10,7 +10,11 @@ import gc
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
+import psutil
+
 MAX_PROBES_BETWEEN_CHECKS = 16
+MANY_OBJECTS = 200_000  # scanning these takes longer than a small run
+TOLERATED_GROWTH = 1.5  # of the memory of a large cluster, before its first check
 
 
 @contextmanager
@@ -27,13 +31,19 @@ def gc_disabled() -> Iterator[None]:
 def watch_for_garbage() -> Callable[[int], None]:
     """Return a listener for probes that enables the collector once there is garbage.
 
-    A check scans only the objects that were created since the previous one.
+    A check scans only the objects that were created since the previous one. The first one scans
+    the whole cluster, so in a large one it waits until the memory has grown.
     """
     probes = 0
     next_check = 1
+    limit = 0.0
 
     def after_probe(now: int) -> None:
-        nonlocal probes, next_check
+        nonlocal probes, next_check, limit
+        if not probes and gc.get_count()[0] > MANY_OBJECTS:
+            used = psutil.Process().memory_info().rss
+            if used < (limit := limit or TOLERATED_GROWTH * used):
+                return
         probes += 1
         if probes == next_check:
             next_check += min(probes, MAX_PROBES_BETWEEN_CHECKS)

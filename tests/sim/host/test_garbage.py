@@ -2,11 +2,13 @@
 
 import gc
 import weakref
+from types import SimpleNamespace
 
 import networkx as nx
 import pytest
 
 import priomon_sim as sim
+from priomon_sim.host.garbage import gc_disabled, watch_for_garbage
 from tests.support import bare
 
 GRAPHS = weakref.WeakSet()
@@ -48,3 +50,17 @@ def test_reference_cycles_do_not_pile_up(protocol):
 
 def test_collector_stays_off_for_a_protocol_without_garbage():
     assert measures_of(Tidy)["collecting"]["max"] == 0
+
+
+def test_large_cluster_is_scanned_only_after_its_memory_has_grown(monkeypatch):
+    memory = SimpleNamespace(rss=100)
+    monkeypatch.setattr("psutil.Process.memory_info", lambda self: memory)
+    monkeypatch.setattr("priomon_sim.host.garbage.MANY_OBJECTS", -1)
+    after_probe, enabled = watch_for_garbage(), []
+    with gc_disabled():
+        for memory.rss in (100, 120, 149, 150, 150):
+            (cycle := []).append(cycle)
+            del cycle
+            after_probe(0)
+            enabled.append(gc.isenabled())
+    assert enabled == [False] * 4 + [True]
