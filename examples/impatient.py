@@ -6,17 +6,18 @@ Unlike SWIM, it does not ask other nodes to probe first.
         --set detection.detector=examples.impatient:Impatient
 """
 
-from priomon.plugins import NEVER, DetectionSettings, DetectorActions
+from priomon.plugins import NEVER, DetectionSettings, DetectorActions, parameter
 
 
 class Impatient:
     """A detector with a fixed timeout and no indirect probes."""
 
     probes = True  # every contacted node must answer
+    periods: int = parameter(2, ge=1)
 
     def __init__(self, actions: DetectorActions, settings: DetectionSettings, period: int) -> None:
         self._actions = actions
-        self._timeout = 2 * period
+        self._timeout = self.periods * period
         self._due: dict[int, int] = {}  # by node key: the deadline for its answer
         self.deadline = NEVER
 
@@ -35,7 +36,7 @@ class Impatient:
         """
         for key in [key for key, due in self._due.items() if due <= now]:
             del self._due[key]
-            self._actions.accuse(key, now, "it did not answer within two periods")
+            self._actions.accuse(key, now, f"it did not answer within {self.periods} periods")
 
     def stalled(self, late: int) -> None:
         """Cancel all timeouts, because this node was paused and may have missed the answers."""

@@ -120,6 +120,8 @@ def repair_key(path: YamlPath, source: Source, known: Collection[str]) -> tuple[
 
 def repair_value(path: YamlPath, source: Source) -> str:
     """Return a line that works in place of an invalid or missing value, or ""."""
+    if any(str(step).endswith("parameters") for step in path[:-1]) and path[0] != "sweep":
+        return ""  # only their class can judge a value
     written = None
     with suppress(LookupError, TypeError):  # the value is missing
         written = source.value_at(path[:-1] or path)

@@ -92,7 +92,6 @@ examples:
       network.tcp: true
       shared_state: isolated
       measure.custom_after: 3 s
-      detection.parameters: {a: 1}
       filter_parameters: {a: 1}
       metrics.cpu.filter_parameters: {a: 1}
     refused:
@@ -103,6 +102,10 @@ examples:
       gossip.strategy: demon
       gossip.step: 10 ms
       gossip.parameters: {a: 1}
+
+  - given: {detection.detector: "examples.impatient:Impatient"}
+    applied:
+      detection.parameters: {periods: 3}
 
   - given: {data: {budget: 10 MB/month}, queries: {rate: 5}}
     applied:

@@ -61,7 +61,7 @@ def test_threshold_and_heartbeat_set_the_time_to_detect_and_nobody_else_is_suspe
 
 
 def test_unknown_parameter_is_refused_with_the_known_one():
-    with pytest.raises(PriomonError, match=r"detection\.parameters.*threshold"):
+    with pytest.raises(PriomonError, match=r"detection\.parameters.*threshold'\?$"):
         sim.load(nodes=3, duration=5, detection=detection(parameters={"treshold": 1}))
 
 
