@@ -23,6 +23,7 @@ from priomon_results.schema import RunRows
 
 TITLE = "Timeline of the faults"
 PANEL_HEIGHT_PX = 135
+MIN_NODES_SPAN = 10
 TICK_CHARACTERS = 7  # as in "1.25 kB"; equal margins align the panels
 
 
@@ -37,7 +38,7 @@ def plot_timeline(groups: Groups) -> Chart:
     if not sampled:
         return make_chart(TITLE, groups, reason="Fewer than two samples were stored.")
     runs = [*chain(*sampled.values())]
-    alive = Panel(y=Axis(high=1.05 * max(run.run.nodes for run in runs)), title="Nodes")
+    alive = Panel(y=_fit_nodes_axis(runs), title="Nodes")
     lag = Panel(title="Lag of the node that is furthest behind (s)")
     traffic = Panel(y=Axis(formatter=format_bytes), title="Mean traffic per node and second")
     if len(runs) == 1:
@@ -60,6 +61,19 @@ def plot_timeline(groups: Groups) -> Chart:
         mark_faults(panel, *sampled.values())
         _mark_agreement(panel, runs)
     return make_chart(TITLE, sampled, panels, height=PANEL_HEIGHT_PX)
+
+
+def _fit_nodes_axis(runs: Sequence[RunRows]) -> Axis:
+    """Return an axis on which even a few stopped nodes of a large cluster can be seen."""
+    most = fewest = max(run.run.nodes for run in runs)
+    for run in runs:
+        belief, first_fault = run.rows("belief"), run.rows("fault")["t"].min(initial=math.inf)
+        counts = np.append(run.rows("sample")["live"], belief["low"][belief["t"] >= first_fault])
+        fewest = min(fewest, int(counts.min()))
+    span = max(2 * (most - fewest), MIN_NODES_SPAN)
+    return (
+        Axis(low=most - span, high=most + span / 10) if 2 * span < most else Axis(high=1.05 * most)
+    )
 
 
 def _draw_column(panel: Panel, groups: Groups, table: str, column: str) -> None:

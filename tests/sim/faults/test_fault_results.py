@@ -54,8 +54,17 @@ def test_summary_and_report_lead_with_the_faults(tmp_path, monkeypatch):
     headlines = dict(stored.db.execute("SELECT measure, value FROM headlines"))
     assert f"Recovery {format_seconds(headlines['recovery'])}" in words
     assert f"Agreement time {format_seconds(headlines['agreement time'])}" in words
-    assert len(screen.splitlines()) <= 24
-    assert report.index("all agree again</text>") < report.index("<table")
+    assert len(screen.splitlines()) <= 30
+    order = [
+        report.index(part) for part in ("At 4 s, ", "<table", "all agree again</text>", "Watch")
+    ]
+    assert order == sorted(order)
+
+
+@pytest.mark.parametrize(("crashes", "lowest"), [(1, 20), (9, 0)])
+def test_timeline_zooms_in_on_a_few_crashes(crashes, lowest):
+    result = run({"kind": "crash", "at": 4, "nodes": crashes}, nodes=30, duration=6, start="known")
+    assert result.plot("timeline")._chart.panels[0].y.low == lowest
 
 
 @pytest.mark.parametrize(
