@@ -40,7 +40,7 @@ from priomon_results.plots.faults import plot_alive, plot_detection
 from priomon_results.plots.groups import Groups, group_by_scenario, has_cold_start, make_chart
 from priomon_results.plots.node_groups import has_node_groups, split_by_group
 from priomon_results.plots.purposes import has_purposes, plot_purposes, plot_purposes_over_time
-from priomon_results.plots.render import save_chart
+from priomon_results.plots.render import remove_plots, save_chart
 from priomon_results.plots.saving import plot_saving
 from priomon_results.plots.timeline import has_faults, plot_timeline
 from priomon_results.plots.traffic import (
@@ -408,6 +408,12 @@ def draw_all(store: Store, runs: Sequence[int], folder: Path, **options: Any) ->
     return files + save_run_plots(group_by_scenario(loaded), folder, **options)
 
 
+def remove_earlier_plots(store: Store, folder: Path) -> None:
+    """Delete the plots that any of a store's runs may have left in `folder`."""
+    own = store.query("SELECT DISTINCT key FROM run, json_each(parameters, '$.plots')")
+    remove_plots(folder, {*(plot.name for plot in PLOTS), *chain(*own)}, "values-")
+
+
 def draw_saving(store: Store, run: int, folder: Path, **options: Any) -> list[Path]:
     """Save the plot `saving` again, if a run has gained a traffic cut since `draw_all`."""
     rows = store.load(run)
@@ -456,6 +462,7 @@ OVERLAY_PLOTS = {"coverage": "convergence", "dissemination": "spread"}
 def draw_comparison(groups: Groups, folder: Path) -> list[Path]:
     """Save the plots that overlay two groups in `folder`, as SVG and PNG, and return the files."""
     folder.mkdir(parents=True, exist_ok=True)
+    remove_plots(folder, OVERLAYS)
     runs = list(chain(*groups.values()))
     applies = {
         "coverage": has_cold_start(runs),

@@ -51,17 +51,21 @@ def write_outputs(
     comparison: Comparison | None = None,
     add_cut: Callable[[], None] = lambda: None,
     repeats: Mapping[int, str] | None = None,
+    is_new: bool = True,
 ) -> Path:
     """Write the runs' plots and report, and the last run's replay. Return the report's path.
 
     `add_cut` stores the last run's traffic cut. It is called as late as possible, because the twin
     that measures the cut may still be running. `repeats` is as in `write_report`.
+    If the run `is_new`, earlier plots are deleted.
     """
     # These are imported here, because the runs of a sweep do not need them.
-    from priomon_results.plots.run import draw_all, draw_saving
+    from priomon_results.plots.run import draw_all, draw_saving, remove_earlier_plots
     from priomon_results.recording import write_run_player
     from priomon_results.report import write_report
 
+    if is_new:
+        remove_earlier_plots(store, folder / "plots")
     # Leaving out the PNG files halves the time. The `plot` command writes them.
     pictures = draw_all(store, runs, folder / "plots", png=False)
     report = folder / "report.html"
@@ -88,6 +92,7 @@ def write_compared_outputs(
     folder: Path,
     command: Sequence[str],
     repeats: Mapping[int, str] | None = None,
+    is_new: bool = True,
 ) -> Comparison:
     """Compare the runs in `compared`, and write the outputs of `runs` with that verdict.
 
@@ -101,7 +106,7 @@ def write_compared_outputs(
     try:
         comparison = compare_stores(store.path, None, compared, folder / "compare", strict)
     except CompareError:
-        write_outputs(store, runs, folder, command)
+        write_outputs(store, runs, folder, command, is_new=is_new)
         raise
-    write_outputs(store, runs, folder, command, comparison, repeats=repeats)
+    write_outputs(store, runs, folder, command, comparison, repeats=repeats, is_new=is_new)
     return comparison

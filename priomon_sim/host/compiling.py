@@ -14,7 +14,6 @@ compiled.
 
 from __future__ import annotations
 
-import gc
 import os
 import platform
 import shlex
@@ -78,7 +77,13 @@ COLD_MODULES = (
 )
 COLD_FLAGS = ["-Og", "-fno-inline"]
 CACHE_DAYS = 30  # a cached module is deleted when no build has used it for this long
-GC_THRESHOLD = 200_000  # Cython's syntax trees are large and hold little garbage
+# A translator starts with this text, because it cannot import a file that setup.py has loaded.
+START_TRANSLATOR = """
+import gc, multiprocessing, os, threading
+gc.set_threshold(200_000)  # Cython's syntax trees are large and hold little garbage
+parent = multiprocessing.parent_process()  # which may be killed
+threading.Thread(target=lambda: (parent.join(), os._exit(0)), daemon=True).start()
+"""
 
 Progress = Callable[[int, int], None]  # takes the numbers of finished modules and of all modules
 
@@ -137,7 +142,7 @@ class CompileCommand(build_ext):  # type: ignore[misc]
         self._stopping = Event()
         # Cython holds the GIL, so each thread hands the translation to a process.
         translators = ProcessPoolExecutor(
-            self.jobs, get_context("spawn"), gc.set_threshold, (GC_THRESHOLD,)
+            self.jobs, get_context("spawn"), exec, (START_TRANSLATOR, {})
         )
         with translators, ThreadPoolExecutor(self.jobs) as threads:
             tasks = [threads.submit(self._provide, each, translators) for each in self.extensions]

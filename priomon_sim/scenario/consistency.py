@@ -26,6 +26,8 @@ from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.workload import Synthetic, Trace
 from priomon_sim.scenario.yaml_source import YamlPath
 
+MAX_SAMPLE_INTERVAL_NS = 24 * 3600 * 10**9  # a node draws its rows up to its next sample
+MAX_ROUNDS = 10**9  # and probes
 RESERVED_METRIC_NAMES = ("kind", "node", "time")  # the workload uses these as keys
 
 Conflict = tuple[YamlPath, str]  # the path of a setting, and a message
@@ -232,6 +234,13 @@ def _check_duration(scenario: Scenario) -> Iterator[Conflict]:
                 ("duration",),
                 f"found {duration}, expected at least {DURATION.format(interval)} ({name})",
             )
+        elif scenario.duration > MAX_ROUNDS * interval:
+            least = DURATION.format(-(-scenario.duration // MAX_ROUNDS))
+            message = f"found {DURATION.format(interval)}, expected at least {least}"
+            yield tuple(name.split(".")), f"{message}, or a run of {duration} would never finish"
+    if (scenario.sample_every or 0) > max(scenario.duration, MAX_SAMPLE_INTERVAL_NS):
+        found = DURATION.format(scenario.sample_interval)
+        yield ("sample_every",), f"found {found}, expected at most 24 h, or the duration"
     for name in ("after", "custom_after"):
         warmup = getattr(scenario.measure, name)
         if warmup is not None and warmup >= scenario.duration:

@@ -13,6 +13,7 @@ from pydantic import Field, field_validator, model_validator
 from priomon_core.errors import SettingError
 from priomon_core.reads import parse_level
 from priomon_sim.scenario.fields import (
+    MetricValue,
     OrNone,
     Settings,
     Shorthand,
@@ -223,7 +224,7 @@ class Pareto(Lifetime):
     """Lifetimes with a Pareto distribution, of at least mean * (shape - 1) / shape."""
 
     kind: Literal["pareto"]
-    shape: float = Field(gt=1)
+    shape: float = Field(gt=1, le=1e6)
     """The tail index. Near 1, the tail is heavy. No default."""
 
     def draw(self, random: np.random.Generator, count: int) -> NDArray[np.float64]:
@@ -247,7 +248,7 @@ class Churn(TimedFault):
     kind: Literal["churn"]
     nodes: Targets = "all"
     """The nodes that can go down. A random sample is drawn once. Default: all."""
-    per_minute: OrNone[Annotated[float, Field(gt=0, le=1e8)]] = yaml_default("none")
+    per_minute: OrNone[Annotated[float, Field(ge=1e-9, le=1e8)]] = yaml_default("none")
     """The mean number of departures per minute in the whole cluster, as a Poisson process.
 
     Default: none.
@@ -312,7 +313,7 @@ class Spike(TimedFault):
     kind: Literal["spike"]
     metric: str
     """The name of the metric. No default."""
-    value: float
+    value: MetricValue
     """The value, in the metric's unit. No default."""
     exact: bool = True
     """Whether samples can miss or average the spike, like a real load. Otherwise, a sample sees it
@@ -347,7 +348,7 @@ Faults = Annotated[
 class Queries(Settings):
     """Quorum reads: at random times (a Poisson process), a node asks others for a node's state."""
 
-    rate: float = Field(default=1.0, gt=0, le=1e5)
+    rate: float = Field(default=1.0, ge=1e-9, le=1e5)
     """The mean number of reads per second in the whole cluster. Default: 1."""
     level: str = "from(3)"
     """The consistency level: local, from(N), agree(N), majority or all.

@@ -48,6 +48,7 @@ def check_printable(text: str) -> str:
 
 
 Label = Annotated[str, AfterValidator(check_printable)]
+MetricValue = Annotated[float, Field(ge=-1e100, le=1e100)]  # the squares of errors must be finite
 
 
 class Settings(BaseModel):

@@ -7,7 +7,7 @@ from abc import abstractmethod
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from random import Random
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, Self
 
 from pydantic import (
     Field,
@@ -15,8 +15,10 @@ from pydantic import (
     ValidationInfo,
     field_validator,
     model_serializer,
+    model_validator,
 )
 
+from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import parse_targets
 from priomon_sim.inputs.trace import read_delays
 from priomon_sim.network import links
@@ -42,6 +44,8 @@ from priomon_sim.scenario.fields import (
 from priomon_sim.scenario.units import DURATION, Duration, PositiveDuration, Rate, Share, Size
 
 QUEUE_NEEDS_BANDWIDTH = "a queue has no effect without a bandwidth; set both or neither"
+
+MIN_BURST_CYCLE_NS = 10_000  # a run draws every burst, also between datagrams
 
 Locate = Callable[[str], Path]  # resolves a file path that is relative to the scenario file
 
@@ -172,6 +176,15 @@ class Bursts(Settings):
     together: bool = False
     """Whether all nodes, links or groups have their bursts at the same time. Default: false."""
 
+    @model_validator(mode="after")
+    def _check_cycle(self) -> Self:
+        if self.lasts + self.apart < MIN_BURST_CYCLE_NS:
+            raise SettingError(
+                "expected lasts and apart to add up to at least 10 us; "
+                "for shorter bursts, give the loss as a percentage"
+            )
+        return self
+
     def model(self, names: Sequence[str]) -> links.Loss:
         """Return the loss model that links use. Raises `SettingError` for an unknown node name."""
         parameters = self.usual, self.heavy, self.lasts, self.apart
@@ -215,8 +228,10 @@ class GilbertElliott(Settings):
         # A Markov chain that switches with probability p per step has the rate -ln(1 - p).
         switching = to_high + to_low
         rate = -math.log1p(-min(switching, 0.999_999))
-        lasts = round(NS_PER_DATAGRAM * switching / to_low / rate)
-        apart = round(NS_PER_DATAGRAM * switching / to_high / rate)
+        lasts, apart = (
+            round(min(NS_PER_DATAGRAM * switching / chance / rate, float(DURATION.maximum)))
+            for chance in (to_low, to_high)
+        )
         burst_loss = 1 - (1 - high_loss) / (1 - low_loss)  # applies on top of the low loss
         return links.Loss(low_loss, burst_loss, lasts, apart, "link", counted=True)
 

@@ -23,6 +23,7 @@ from priomon_core.errors import SettingError
 from priomon_sim.scenario.fields import (
     FileOrFolderPath,
     Keyword,
+    MetricValue,
     OrAuto,
     Settings,
     Shorthand,
@@ -32,8 +33,8 @@ from priomon_sim.scenario.fields import (
 )
 from priomon_sim.scenario.units import PositiveDuration
 
-Positive = Annotated[float, Field(gt=0)]
-NotNegative = Annotated[float, Field(ge=0)]
+Positive = Annotated[float, Field(gt=0, le=1e100)]
+NotNegative = Annotated[float, Field(ge=0, le=1e100)]
 Series = NDArray[np.float64]
 # Returns an independent random generator for one node, one metric and the given stream number.
 Streams = Callable[[int], np.random.Generator]
@@ -161,7 +162,7 @@ class Constant(MetricModel):
     """A value that never changes."""
 
     model: Literal["constant"]
-    value: float
+    value: MetricValue
     """The value. No default."""
 
     @property
@@ -175,9 +176,9 @@ class Constant(MetricModel):
 class BoundedModel(MetricModel):
     """The settings of models whose values stay between two limits."""
 
-    low: float = 0.0
+    low: MetricValue = 0.0
     """The lower limit. Default: 0."""
-    high: Annotated[float, at_least("low", above=True)] = 100.0
+    high: Annotated[MetricValue, at_least("low", above=True)] = 100.0
     """The upper limit. Default: 100, which suits percentages."""
 
     @field_validator("mean", check_fields=False)
@@ -266,7 +267,7 @@ class Bursts(MetricModel):
     """The mean length of a busy period. Default: 5 s."""
     off: PositiveDuration = yaml_default("30 s")
     """The mean length of a quiet period. Default: 30 s."""
-    spread: NotNegative = 0.3
+    spread: float = Field(default=0.3, ge=0, le=10)
     """The standard deviation of the value's natural logarithm.
 
     Default: 0.3, about a third up or down.

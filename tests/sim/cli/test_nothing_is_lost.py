@@ -2,12 +2,13 @@
 
 import signal
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 from click.testing import CliRunner
 
 from priomon_results.measure.warmup import Windows
-from priomon_results.store import Store
+from priomon_results.store import Store, StoreError
 from priomon_sim.cli.main import main
 
 SCENARIO = "# mine\nnodes: 3\nduration: 4 s\n"
@@ -63,3 +64,48 @@ def test_output_does_not_replace_the_users_module(tmp_path, monkeypatch):
     result = invoke("play", "scenario.yaml", "--set=gossip.strategy=kept:Mine", "-o", "kept.py")
     assert "reads the file" in result.stderr
     assert Path("kept.py").read_text() == code
+
+
+def list_plots():
+    return {file.name for file in Path("plots").iterdir()}
+
+
+def test_rerun_leaves_no_earlier_plot_and_keeps_other_files():
+    options = ["scenario.yaml", "-o", ".", "--quiet", "--no-measure-filter"]
+    invoke(*options)
+    usual = list_plots()
+    crash = "--set=faults=[{kind: crash, at: 1 s, nodes: 1}]"
+    invoke(*options, crash, "--set=plots={mine: {x: time, y: coverage}}")
+    invoke("plot", "scenario.db", "--metric", "cpu")
+    own = {"notes.svg", "values-final.png", "sweep.svg"}
+    for name in (*own, "traffic.pdf"):
+        Path("plots", name).touch()
+    invoke("report", "scenario.db")
+    assert {"timeline.svg", "mine.svg", "values-cpu.png", "traffic.pdf"} < list_plots()
+    invoke(*options)
+    assert list_plots() == usual | own
+
+
+def test_changed_sweep_leaves_no_earlier_plot():
+    options = ["sweep", "scenario.yaml", "-o", ".", "--on=serial"]
+    options += ["--set=sweep={seeds: 1, grid: {nodes: [2]}}"]
+    invoke(*options, "--set=plots={mine: {x: time, y: coverage}}")
+    before = list_plots()
+    invoke(*options, "--set=duration=2")
+    assert before - list_plots() == {"sweep-mine.svg", "sweep-mine.png"}
+
+
+def test_name_with_a_control_character_breaks_no_svg_file():
+    Path("net.edges").write_text("a\x1bb c\nc d\n")
+    topology = "--set=topology={kind: file, path: net.edges}"
+    assert invoke("scenario.yaml", "-o", ".", topology, "--no-measure-filter").exit_code == 0
+    texts = [
+        "".join(ElementTree.parse(file).getroot().itertext()) for file in Path().rglob("*.svg")
+    ]
+    assert any("a\N{REPLACEMENT CHARACTER}b" in text for text in texts)
+
+
+def test_linked_database_has_one_writer():
+    Path("link.db").symlink_to("real.db")
+    with Store(Path("link.db")), pytest.raises(StoreError, match="another"):
+        Store(Path("real.db"))

@@ -141,6 +141,20 @@ def test_build_uses_only_its_cores_and_ctrl_c_prints_one_line(installation):
     assert len(translators) == 1
 
 
+@pytest.mark.verify
+def test_killed_build_leaves_no_translator(installation):
+    os.mkfifo(pipe := installation.root / "pipe")
+    installation.before_each_compilation(f"touch started; exec cat {pipe}")
+    command = [sys.executable, "-P", "-c", COMPILE_ON_ONE_CORE]
+    with psutil.Popen(command, cwd=installation.root, stderr=subprocess.PIPE) as build:
+        try:
+            until((installation.root / "started").exists)
+        finally:
+            build.kill()
+        pipe.write_text("")  # the compiler finishes its file
+        build.communicate(timeout=120)  # this ends when no process has the command's stderr
+
+
 def test_cache_forgets_unused_modules_and_needs_no_home_folder(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     cache = compiling.open_cache("compiled", tmp_path / "fallback")

@@ -2,6 +2,7 @@
 
 import pytest
 
+import priomon_sim as sim
 from priomon import PriomonError
 from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.errors import ScenarioError
@@ -28,6 +29,13 @@ WALK = "workload={{kind: synthetic, cpu: {{model: ornstein-uhlenbeck, deviation:
         ("seed={}", 0, -1, "seed"),
         ("seed={}", 2**63 - 1, 2**63, "seed"),
         ("gossip.burst={}", 1, 0, "burst"),
+        ("gossip.burst={}", 10**6, 10**6 + 1, "burst"),
+        ("detection={{detector: swim, retransmissions: {}}}", 10**9, 10**9 + 1, "retransmissions"),
+        ("gossip={{strategy: rumor, flushes: {}}}", 1000, 1001, "flushes"),
+        ("sample_every={} h", 24, 25, "sample_every"),
+        ("gossip.period={} ns", 6, 5, "never finish"),
+        ("network.loss={{kind: bursts, lasts: 1 us, apart: {} us}}", 9, 8, "at least 10 us"),
+        ("workload.cpu={{model: constant, value: {}}}", 1e100, 1e101, "value"),
         ("measure.spread_origins={}", 1, 0, "spread_origins"),
         ("metrics.cpu.bound={}", 0.001, 0, "bound"),
         ("metrics.network.floor={}", 0.001, 0, "floor"),
@@ -53,6 +61,24 @@ def test_limit_is_exact(scenario, setting, valid, invalid, name):
     scenario(setting.format(valid))
     with pytest.raises(ScenarioError, match=name):
         scenario(setting.format(invalid))
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        {"gossip": {"burst": 10**6, "settling": 10**9, "repair": 10**9, "degree": 10**9}},
+        {"gossip": {"strategy": "rumor", "hot": 10**9, "datagram_limit": "none", "burst": 10**6}},
+        {"detection": dict.fromkeys(["indirect_probes", "retransmissions", "suspicion"], 10**9)},
+        {"detection": {"suspicion": 10**9, "longest_suspicion": 10**9}, "gossip": {"period": 12}},
+        {"faults": [{"kind": "spike", "at": 2, "nodes": 1, "metric": "network", "value": 1e100}]},
+        {"faults": [{"kind": "churn", "at": 2, "per_minute": 1e-9}], "queries": {"rate": 1e-9}},
+        {"network": {"loss": {"kind": "gilbert-elliott", "to_bad": 1e-300, "to_good": 0.5}}},
+        {"network": {"loss": {"kind": "gilbert-elliott", "to_bad": 0.5, "to_good": 1e-300}}},
+    ],
+)
+def test_run_at_the_limits_ends_with_a_summary(settings):
+    crash = {"kind": "crash", "at": 3, "nodes": 1}
+    assert repr(sim.run(**{"nodes": 4, "duration": 60, "faults": [crash]} | settings, quiet=True))
 
 
 def test_recorded_percentage_is_refused_only_if_it_is_far_above_100(scenario, tmp_path):
