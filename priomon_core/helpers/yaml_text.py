@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from typing import Any
 
 import yaml
@@ -42,7 +43,17 @@ class Dumper(yaml.SafeDumper):
     """Also quotes the strings that only YAML 1.2 takes for numbers."""
 
 
-Dumper.add_implicit_resolver("tag:yaml.org,2002:float", NUMBER, None)
+class _FastDumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
+    """The same with libyaml, if PyYAML has it. It folds long lines in other places."""
+
+
+for _dumper in (Dumper, _FastDumper):
+    _dumper.add_implicit_resolver("tag:yaml.org,2002:float", NUMBER, None)
+
+
+def format_yaml(settings: Mapping[str, Any]) -> str:
+    """Return settings as YAML, in their own order."""
+    return yaml.dump(dict(settings), Dumper=_FastDumper, sort_keys=False, allow_unicode=True)
 
 
 def compose(text: str, loader: Any) -> yaml.Node | None:

@@ -38,6 +38,7 @@ from priomon_results.plots.groups import (
     make_chart,
     metric_unit,
     rows_after_warmup,
+    select_metrics,
 )
 from priomon_results.plots.node_groups import read_node_weights
 from priomon_results.schema import Rows, RunRows
@@ -84,7 +85,7 @@ def plot_errors_in_bounds(run: RunRows) -> Chart:
     """
     title = "Error of the nodes' values, in multiples of the error bound"
     title += describe_yardstick([run.run.summary])
-    metrics = _stored_metrics(run, "error_in_bounds")
+    metrics, note = select_metrics(_stored_metrics(run, "error_in_bounds"), run.run)
     if not metrics:
         return make_chart(title, {"": [run]}, reason=NO_ERRORS)
     panel = Panel(Axis("error (multiples of the metric's bound)", low=0.05, log=True))
@@ -96,7 +97,7 @@ def plot_errors_in_bounds(run: RunRows) -> Chart:
     panel.line([1, 1], [-math.inf, math.inf], TEXT, width=1.2, dash="5 3")
     panel.notes.append((1.0, 0.6, "the bound"))
     _add_tail_axis(panel)
-    return make_chart(title, {"": [run]}, [panel])
+    return make_chart(title, {"": [run]}, [panel], note)
 
 
 def plot_errors(run: RunRows) -> Chart:
@@ -104,7 +105,8 @@ def plot_errors(run: RunRows) -> Chart:
     title = "Error of the nodes' values, in each metric's unit"
     title += describe_yardstick([run.run.summary])
     panels = []
-    for index, name in enumerate(_stored_metrics(run, "error")):
+    metrics, note = select_metrics(_stored_metrics(run, "error"), run.run)
+    for index, name in enumerate(metrics):
         values, share_above = _tail_curve(run, "error", name) or (np.zeros(1), np.ones(1))
         panel = Panel(Axis(f"error of {name} ({metric_unit(run.run, name)})"))
         panel.line(values, share_above, PALETTE[index % len(PALETTE)])
@@ -116,7 +118,7 @@ def plot_errors(run: RunRows) -> Chart:
         panels.append(panel)
     if not panels:
         return make_chart(title, {"": [run]}, reason=NO_ERRORS)
-    return make_chart(title, {"": [run]}, panels, columns=2, height=220)
+    return make_chart(title, {"": [run]}, panels, note, columns=2, height=220)
 
 
 def plot_dissemination(groups: Groups) -> Chart:

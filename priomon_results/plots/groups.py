@@ -18,6 +18,8 @@ from priomon_results.schema import Rows, Run, RunRows
 from priomon_results.slowdown import add_slowdown
 from priomon_results.stats.quantiles import QUARTILES, quantiles
 
+MOST_OF_MANY_METRICS = 4  # are drawn if there are more metrics than colours
+
 T = TypeVar("T")
 Groups = Mapping[str, Sequence[RunRows]]
 Curve = tuple[Floats, Floats]
@@ -196,3 +198,20 @@ def metric_unit(run: Run, metric: str) -> str:
     """Return a metric's unit from the scenario, falling back to the built-in unit or ""."""
     described = run.parameters.get("metrics", {}).get(metric, {})
     return str(described.get("unit") or UNITS.get(metric, ""))
+
+
+def select_metrics(names: Sequence[str], run: Run) -> tuple[list[str], str]:
+    """Return the metrics to draw in their order, and a note if some are left out."""
+    if len(names) <= len(PALETTE):
+        return [*names], ""
+    truth = run.summary.get("truth", {}).get("metrics", {})
+    spiking = {fault.get("metric") for fault in run.parameters.get("faults", ())}
+
+    def rank(name: str) -> tuple[bool, float]:
+        accuracy = truth.get(name, {}).get("accuracy")
+        return name not in spiking, 1.0 if accuracy is None else accuracy
+
+    chosen = sorted(names, key=rank)[:MOST_OF_MANY_METRICS]
+    which = "those with spikes, then " * bool(spiking & {*names}) + "the least accurate"
+    note = f"{len(chosen)} of {len(names)} metrics" + f": {which}" * bool(truth)
+    return [name for name in names if name in chosen], note

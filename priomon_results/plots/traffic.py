@@ -32,6 +32,7 @@ from priomon_results.plots.groups import (
     draw_bands,
     groups_with_rows,
     make_chart,
+    select_metrics,
     totals_after_warmup,
 )
 from priomon_results.schema import Rows, RunRows
@@ -48,7 +49,6 @@ PUBLISHED_COLOUR = PALETTE[1]
 FILTERED_COLOUR = "#BFD3E6"
 LOG_AXIS_FACTOR = 20  # use a log axis if the traffic differs by more than this factor
 BAR_HALF_HEIGHT = 0.3  # in rows
-MAX_PANELS = 8  # more panels would be too small to read
 MAX_SHARE_STEPS = 300  # in a longer run, a step covers several probes
 
 
@@ -173,12 +173,12 @@ def plot_published_over_time(run: RunRows) -> Chart:
     """
     title = "Share of the samples published, over time"
     rows = _read_sample_counts(run)
-    names = list(map(str, dict.fromkeys(rows["metric"])))
+    names, note = select_metrics([*map(str, dict.fromkeys(rows["metric"]))], run.run)
     if not names:
         return make_chart(title, {"": [run]}, reason="No samples of the filter were stored.")
     totals = totals_after_warmup(run, rows, "published", "filtered")
     panels = []
-    for name in names[:MAX_PANELS]:
+    for name in names:
         is_metric = totals["metric"] == name
         total_published, total_filtered = (
             int(totals[column][is_metric].sum()) for column in ("published", "filtered")
@@ -202,9 +202,6 @@ def plot_published_over_time(run: RunRows) -> Chart:
         panel.area(times, 0, share, PUBLISHED_COLOUR, "published", 1)
         panel.area(times, share, 1, FILTERED_COLOUR, "filtered", 1)
         panels.append(panel)
-    note = (
-        f"{len(names) - MAX_PANELS} more metrics are not shown" if len(names) > MAX_PANELS else ""
-    )
     return make_chart(title, {"": [run]}, panels, note, columns=min(len(panels), 2), height=180)
 
 

@@ -12,7 +12,7 @@ from itertools import chain
 
 from priomon_core.errors import SettingError
 from priomon_results.plots.chart import Chart, create_time_axis, share_axes
-from priomon_results.plots.groups import Groups, filter_groups, make_chart
+from priomon_results.plots.groups import Groups, filter_groups, make_chart, select_metrics
 from priomon_results.plots.value_panel import ValuePanel
 from priomon_results.schema import RunRows
 from priomon_results.values.series import NO_VALUES, Series, has_values, read_series
@@ -31,7 +31,7 @@ def plot_values(
 ) -> Chart:
     """Plot a followed node from `start` to `end` (s), with one run of each group.
 
-    The default is all metrics of the first node that all runs follow. Raises `SettingError` for a
+    The default is the metrics of the first node that all runs follow. Raises `SettingError` for a
     node, metric or range without values.
     """
     runs = _choose_runs(groups)
@@ -40,7 +40,8 @@ def plot_values(
     followed = {label: read_series(run) for label, run in runs.items()}
     node = _choose_node(node, [*followed.values()])
     columns = {label: nodes[node] for label, nodes in followed.items() if node in nodes}
-    metrics = _choose_metrics(metric, [*columns.values()])
+    *_, last = runs.values()
+    metrics, omission = select_metrics(_choose_metrics(metric, [*columns.values()]), last.run)
     end = _limit_range(start, end, [*runs.values()])
 
     peers = {series.peer for column in columns.values() for series in column.values()}
@@ -59,6 +60,7 @@ def plot_values(
         drawn += row
 
     notes = [f"{node} is not shown for {label}" for label in groups if label not in columns]
+    notes += [f"{omission}; `plot --metric` draws any other"] * bool(omission)
     notes.append(CROWDED_NOTE if any(each.is_crowded for each in drawn) else REFRESH_NOTE)
     notes += [THINNED_NOTE] * any(each.is_thinned for each in drawn)
     notes += [GAPS_NOTE] * any(each.has_gaps for each in drawn)

@@ -10,9 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import yaml
-
-from priomon_core.helpers.yaml_text import Dumper
+from priomon_core.helpers.yaml_text import format_yaml
 from priomon_results.files import replace_file
 from priomon_results.protected import is_input
 from priomon_results.store import Store
@@ -39,8 +37,7 @@ def save_inputs(scenario: Scenario, folder: Path) -> None:
 def write_settings(settings: dict[str, Any], path: Path, about: Iterable[str] = ()) -> None:
     """Write settings as YAML, below the comment lines `about`. Raises `OutputError`."""
     comments = "".join(f"# {line}\n" for line in about)
-    text = yaml.dump(settings, Dumper=Dumper, sort_keys=False, allow_unicode=True)
-    replace_file(path, (comments + text).encode())
+    replace_file(path, (comments + format_yaml(settings)).encode())
 
 
 def write_outputs(

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from decimal import Decimal
+from functools import lru_cache
 from random import Random
 from typing import Annotated, Any, NamedTuple
 
@@ -111,6 +112,7 @@ class Quantity:
         """Format a value exactly and briefly, preferring whole numbers: 90 s, not 1.5 min."""
         return self._format_exact(Decimal(repr(value)))
 
+    @lru_cache(maxsize=4096)  # noqa: B019 (the few quantities live as long as the program)
     def _format_exact(self, exact: Decimal) -> str:
         candidates = []
         for unit, factor in self.units.items():

@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from priomon_sim.scenario.errors import ScenarioError
-from priomon_sim.scenario.yaml_source import Location, Source, parse_scalar, read_yaml
+from priomon_sim.scenario.yaml_source import LONG_TEXT, Location, Source, parse_scalar, read_yaml
 
 
 def source(folder: Path, text: str | bytes) -> Source:
@@ -329,3 +329,26 @@ def test_shipped_scenario_is_suggested_only_where_it_would_run(tmp_path, monkeyp
     Path("scenarios").mkdir()
     with pytest.raises(ScenarioError, match="expected a YAML file"):
         read_yaml(Path("los20"))
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "a: &x {b: no, c: '1', d: 1e-3, é: [010, ~, 1:30]}\ne: {<<: *x, c: \"😀\"}\nf: |\n  g\n",
+        "a: 1\r\na: 2\r\n",
+        "a: !!binary x\n",
+        "a:\n\tb: 1\n",
+        "a: b: c\n",
+        "a: 1\n---\nb: 2\n",
+        "a: &x [*x]\n",
+    ],
+)
+def test_long_file_is_read_like_a_short_one(tmp_path, text):
+    def read(padding):
+        (tmp_path / "s.yaml").write_text(f"#{' ' * padding}\n{text}", newline="")
+        try:
+            return read_yaml(tmp_path / "s.yaml")
+        except ScenarioError as error:
+            return str(error)
+
+    assert read(LONG_TEXT) == read(0)
