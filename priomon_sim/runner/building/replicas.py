@@ -57,7 +57,10 @@ Series = Sequence[NDArray[np.float64]]
 PAIR_BYTES = 32  # per pair of node generations
 GENERATION_BYTES = 80_000  # per generation
 PROCESS_BYTES = 100_000_000  # the interpreter and its libraries
-SAMPLE_BYTES = 64  # per sampled value: in the workload and in the publication log
+ROW_BYTES = 32  # per value of the workload, and of its copies for means and measures
+SAMPLE_BYTES = 32  # per sampled value, in the publication log
+# Batches of measures, followed values and plots take a multiple of the history, up to a limit.
+BUFFER_FACTOR, MAX_BUFFER_BYTES = 4, 40_000_000
 PROBE_BYTES = 100  # per node and probe: the stored row, which the plots read back
 EDGE_BYTES = 1000  # per edge of a random graph, while networkx builds and checks it
 TRIVIAL_BYTES = 10_000_000  # asking whether so little fits would slow a tiny run down
@@ -159,7 +162,7 @@ class ClusterPlan(Plan):
     def peak_memory(self) -> int:
         """The estimated peak memory of a process that runs this simulation, in bytes."""
         generations = sum(self.timeline.generations)
-        cluster = _cluster_bytes(len(self.peers), generations, self.history_bytes)
+        cluster = _cluster_bytes(generations, self.history_bytes)
         return PROCESS_BYTES + self.network.estimate_region_bytes() + cluster
 
 
@@ -367,26 +370,24 @@ def count_values(scenario: Scenario) -> int:
 
 def _history_bytes(scenario: Scenario) -> int:
     """Estimate the memory for a run's samples, publications and stored rows."""
-    samples = count_values(scenario)
+    samples = scenario.duration // scenario.sample_interval
     probes = scenario.duration // scenario.measure.every
     metrics = sum(each.enabled for each in scenario.metrics.values())
-    return scenario.nodes * (samples * metrics * SAMPLE_BYTES + probes * PROBE_BYTES)
+    per_metric = count_values(scenario) * ROW_BYTES + samples * SAMPLE_BYTES
+    history = scenario.nodes * (metrics * per_metric + probes * PROBE_BYTES)
+    return history + min(BUFFER_FACTOR * history, MAX_BUFFER_BYTES)
 
 
-def _cluster_bytes(nodes: int, generations: int, history_bytes: int) -> int:
+def _cluster_bytes(generations: int, history_bytes: int) -> int:
     """Estimate the memory for nodes that start `generations` times in total."""
-    return (
-        PAIR_BYTES * generations**2
-        + GENERATION_BYTES * generations
-        + history_bytes * generations // nodes
-    )
+    return PAIR_BYTES * generations**2 + GENERATION_BYTES * generations + history_bytes
 
 
 def estimate_process_memory(scenario: Scenario) -> int:
     """Estimate the peak memory of a run. Only faults, which may restart nodes, need a plan."""
     if scenario.faults:
         return plan_cluster(scenario).peak_memory
-    return PROCESS_BYTES + _cluster_bytes(scenario.nodes, scenario.nodes, _history_bytes(scenario))
+    return PROCESS_BYTES + _cluster_bytes(scenario.nodes, _history_bytes(scenario))
 
 
 def check_fits(scenario: Scenario, restarts: int = 0) -> None:
@@ -396,7 +397,7 @@ def check_fits(scenario: Scenario, restarts: int = 0) -> None:
     """
     _check_size(scenario, has_workload=True)
     generations = scenario.nodes * (1 + restarts)
-    needed = _cluster_bytes(scenario.nodes, generations, _history_bytes(scenario))
+    needed = _cluster_bytes(generations, _history_bytes(scenario))
     _check_memory(scenario, generations, needed)
 
 
@@ -431,14 +432,14 @@ def _check_memory(scenario: Scenario, generations: int, needed: int) -> None:
     """Raise `SettingError` unless the `needed` bytes of a simulation fit in memory."""
     if needed <= TRIVIAL_BYTES or needed <= (available := available_memory()):
         return
-    size = f"{scenario.nodes:,} nodes"
-    if generations > scenario.nodes:
-        size += f" that start {generations:,} times"
     # Solve PAIR_BYTES * n**2 + per_node * n = available for the number of nodes n.
     per_node = GENERATION_BYTES + _history_bytes(scenario) // scenario.nodes
     max_nodes = (isqrt(per_node**2 + 4 * PAIR_BYTES * available) - per_node) // (2 * PAIR_BYTES)
+    size, advice = f"{scenario.nodes:,} nodes", f", which is enough for {max_nodes:,} nodes"
+    if generations > scenario.nodes:
+        size += f" that start {generations:,} times"
+        advice = "; use fewer nodes, fewer restarts or a shorter duration"
     raise SettingError(
         f"{scenario.name}: {size} take {needed / 1e9:.1f} GB of memory, "
-        f"and this machine has {available / 1e9:.1f} GB left, "
-        f"which is enough for {max_nodes:,} nodes"
+        f"and this machine has {available / 1e9:.1f} GB left{advice}"
     )

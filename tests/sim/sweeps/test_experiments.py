@@ -54,7 +54,12 @@ def sweep(folder):
     gossip = {"strategy": Dice, "step": "1 s"}
     for sizes in ([40], [2, 3, 4, 6, 40]):  # points that are added later count in the same way
         found = bare.sweep(
-            **SETTINGS, gossip=gossip, grid={"nodes": sizes}, seeds=SEEDS, folder=folder
+            **SETTINGS,
+            gossip=gossip,
+            grid={"nodes": sizes},
+            seeds=SEEDS,
+            folder=folder,
+            resume=True,
         )
     return found
 

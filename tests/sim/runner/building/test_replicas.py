@@ -91,6 +91,15 @@ def test_simulation_that_exceeds_available_memory_is_refused(
     build_simulation(scenario("nodes=100"))
 
 
+def test_restarts_do_not_multiply_the_memory_of_the_samples(scenario: MakeScenario) -> None:
+    def estimate(duration: str, *faults: str) -> int:
+        return plan_cluster(scenario(f"duration={duration}", *faults)).peak_memory
+
+    restart = "faults=[{kind: crash, at: 1 s, nodes: all, back_after: 1 s}]"
+    short, long = (estimate(each, restart) - estimate(each) for each in ("6 s", "1 h"))
+    assert short == long > 0
+
+
 def test_too_many_nodes_are_refused_before_they_are_planned(
     scenario: MakeScenario, monkeypatch: pytest.MonkeyPatch
 ) -> None:
