@@ -8,8 +8,10 @@ import secrets
 import shlex
 import shutil
 import subprocess
+import zipfile
 from contextlib import ExitStack
-from importlib.metadata import requires
+from importlib.metadata import PathDistribution
+from io import BytesIO
 
 import pytest
 
@@ -81,7 +83,8 @@ def containers():
 
 @pytest.fixture
 def machines(tmp_path, containers):
-    libraries = [each for each in requires("priomon") if "extra ==" not in each]
+    metadata = zipfile.Path(BytesIO(build_wheel()), f"priomon-{__version__}.dist-info/")
+    libraries = [each for each in PathDistribution(metadata).requires if "extra ==" not in each]
     (tmp_path / "requirements.txt").write_text("\n".join(libraries))
     (tmp_path / "Dockerfile").write_text(DOCKERFILE)
     shutil.copy(ROOT / "constraints.txt", tmp_path)
@@ -136,3 +139,23 @@ def test_machine_joins_with_one_line_and_is_upgraded_with_another(machines, cont
 
     second.run("sudo priomon down")
     assert second.run("find /opt /usr/local/bin /etc/systemd -name 'priomon*'") == ""
+
+
+def test_service_reads_a_settings_file_that_an_upgrade_has_made_private(machines, tmp_path):
+    machine, file = machines[0], "/etc/priomon/agent.yaml"
+    (tmp_path / FILE_NAME).write_bytes(build_wheel())
+    docker("cp", str(tmp_path / FILE_NAME), f"{machine.container}:/wheels")
+    machine.run("sudo python3 -m venv /opt/priomon")
+    machine.run(f"sudo /opt/priomon/bin/pip install /wheels/{FILE_NAME}")
+    machine.run("sudo /opt/priomon/bin/priomon up --service")
+    machine.run("sudo sed -i /agent.yaml/d /etc/systemd/system/priomon.service")  # as it was
+    machine.run(
+        f"printf 'notify: http://127.0.0.1:9/s3cret\\ntags: {{a: old}}\\n' | sudo tee {file}"
+    )
+    docker("cp", str(ROOT / "deploy/debian/postinst"), f"{machine.container}:/postinst")
+    machine.run("sudo rm -f /usr/sbin/policy-rc.d && sudo sh /postinst configure 0.14.0")
+    assert machine.run(f"stat -c %a {file}").split() == ["600"]
+    show = "sudo /opt/priomon/bin/priomon show first --json"
+    assert '"old"' in machine.run(show)
+    machine.run(f"sudo sed -i s/old/new/ {file} && sudo /opt/priomon/bin/priomon reload")
+    assert '"new"' in machine.run(show)
