@@ -23,7 +23,8 @@ class Purpose(IntEnum):
     QUERIES = 12
     SHARED_STATE = 13
     FINDING_PATHS = 14
-    OTHER = 15
+    RUMOURS = 15
+    OTHER = 16
 
     @property
     def label(self) -> str:

@@ -79,7 +79,7 @@ AGED_EVERY = 4  # on a slow link, waiting raises an update's priority only in ev
 
 
 class Scuttlebutt(Strategy):
-    """The `scuttlebutt` strategy: exchange digests and deltas with random peers in each round."""
+    """Plain anti-entropy: exchange digests and deltas with random peers in each round."""
 
     adapts_rate = True
 

@@ -88,6 +88,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "priorities": simulations.priorities,
         "period": simulations.period,
         "critical": table_from("gossip.critical_under_loss"),
+        "rumours": table_from("gossip.rumours"),
         "tournament": simulations.tournament,
         "detectors": simulations.detectors,
         "crash-times": table_from("failures.crash_times --seeds 701..703"),

@@ -127,8 +127,8 @@ def describe_protocol() -> str:
     return (
         "The nodes gossip to build a tree, which carries each update to each node once. "
         "Anti-entropy repairs what it misses, and SWIM detects crashes.\n"
-        f"Any node can be the root. If the root of {CLUSTER['nodes']} nodes crashes, some updates "
-        f"and alarms wait about {wait:.0f} s for a new one.\n"
+        f"Any node can be the root. If the root of {CLUSTER['nodes']} nodes crashes, routine "
+        f"updates wait about {wait:.0f} s for a new one, but alarms go ahead as rumours.\n"
         "For plain gossip without a root, set `gossip: {strategy: scuttlebutt}`; "
         f"a change then takes {slow:.1f} s instead of {quick:.1f} s."
     )

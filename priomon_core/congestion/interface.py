@@ -138,6 +138,11 @@ class Congestion(Activity):
         """Return whether there is room for a ping that is not part of a running probe."""
         return self.has_room(None, now) and self.has_room_to_probe(key, now)
 
+    def has_room_for_rumours(self, now: int) -> bool:
+        """Return whether the node is near no rate limit, and has lately met no queue."""
+        is_limited = self.is_near_slow_line() or self.is_backing_off() or self.is_jammed(now)
+        return not (is_limited or self.controller.paths.was_slow(now))
+
     def has_room_to_link(self, key: int, is_same_tree: bool) -> bool:
         """Return whether a node that has links may ask the node `key` for another tree link.
 

@@ -9,7 +9,17 @@ from __future__ import annotations
 
 from priomon_core.congestion.echoes import Echo
 from priomon_core.shared.sync import Sync
-from priomon_core.state.messages import Ask, Buckets, Call, Delta, Message, Push, Selection, Summary
+from priomon_core.state.messages import (
+    Ask,
+    Buckets,
+    Call,
+    Delta,
+    Message,
+    Push,
+    Rumour,
+    Selection,
+    Summary,
+)
 
 
 def is_answer(message: Message) -> bool:
@@ -22,7 +32,7 @@ def is_answer(message: Message) -> bool:
         return not (message.asks or message.forced or message.probe)
     if isinstance(message, Push):
         return message.begin and not message.grafts()
-    if isinstance(message, Delta):
+    if isinstance(message, Delta) and not isinstance(message, Rumour):
         return bool(message.news or message.introductions) and not message.probe
     return isinstance(message, (Buckets, Selection))
 
@@ -33,4 +43,4 @@ def is_unasked(message: Message) -> bool:
         return True
     if isinstance(message, Push):
         return not message.begin
-    return isinstance(message, (Call, Echo, Summary, Sync)) and not is_answer(message)
+    return isinstance(message, (Call, Echo, Rumour, Summary, Sync)) and not is_answer(message)

@@ -73,6 +73,12 @@ UNKNOWN_RELEASE = Release("", 1, 1)
 THIS_RELEASE = Release(__version__, 1, 4)
 
 
+def precedes(version: str, release: tuple[int, int]) -> bool:
+    """Return whether a version is empty, or older than a release's major and minor numbers."""
+    match = re.match(r"([0-9]{1,9})\.([0-9]{1,9})", version or "0.0")
+    return match is not None and (int(match[1]), int(match[2])) < release
+
+
 class Description(NamedTuple):
     """The parsed metadata that a node publishes about itself, such as its metrics and tags.
 

@@ -23,6 +23,7 @@ from priomon_core.state.messages import (
     Correction,
     Delta,
     Digest,
+    Rumour,
     Selection,
     Summary,
     Update,
@@ -35,6 +36,7 @@ from priomon_core.wire.fields import put_changes, put_pulse, put_update, read_pu
 DENSE_SELECTION = 0x61  # the kind of message
 KEY_END = 1 << KEY_BITS
 MAX_BUCKET_BITS = 16
+RUMOUR_MARK = Update(version=1, age=0, levels=())
 _POSITIONAL_FLAG = 128  # set in the byte that holds `Selection.bits`
 
 
@@ -107,7 +109,7 @@ def read_digest(reader: Reader, sender: int, replica: AgentReplica) -> Digest:
 def put_delta(out: bytearray, delta: Delta, replica: Replica, now: int) -> None:
     values = replica.values
     introductions = bytearray()
-    updates = bytearray()
+    updates: dict[int, bytearray] = {}  # by key
     requests = bytearray()
     for index, entry in enumerate(delta.row):
         slot = delta.start + index
@@ -117,15 +119,22 @@ def put_delta(out: bytearray, delta: Delta, replica: Replica, now: int) -> None:
         elif entry:
             since = delta.since[index] & MAX_VERSION
             if since:
-                put_integer(updates, values.keys[slot])
-                put_changes(updates, values, slot, since, entry, now)
+                update = updates[values.keys[slot]] = bytearray()
+                put_changes(update, values, slot, since, entry, now)
             else:
                 put_identity(introductions, values.identity(slot))
                 put_changes(introductions, values, slot, 0, entry, now)
+    if isinstance(delta, Rumour):
+        updates[delta.recipient] = bytearray()
+        put_update(updates[delta.recipient], *RUMOUR_MARK)
     put_integer(out, delta.recipient)
-    for count in (delta.introductions, delta.news, delta.requests):
+    for count in (delta.introductions, len(updates), delta.requests):
         put_varint(out, count)
-    out += introductions + updates + requests
+    out += introductions
+    for key in sorted(updates):
+        put_integer(out, key)
+        out += updates[key]
+    out += requests
 
 
 def put_correction(out: bytearray, correction: Correction, replica: Replica, now: int) -> None:
@@ -162,7 +171,11 @@ def read_delta(reader: Reader, sender: int, replica: AgentReplica) -> Delta:
         raise WireError("an origin has more than one entry in a delta")
     claims = reader.finish()
 
-    delta = Delta(sender, recipient, 0, 0, Row(0), Row(0), 0, 0, 0, reader.length, {}, claims)
+    kind = Delta
+    if not (identities or requests) and updates.get(recipient) == RUMOUR_MARK:
+        kind = Rumour
+        del updates[recipient]
+    delta = kind(sender, recipient, 0, 0, Row(0), Row(0), 0, 0, 0, reader.length, {}, claims)
     if recipient == replica.key:
         _fill_delta(delta, replica, identities, updates, requests)
     return delta

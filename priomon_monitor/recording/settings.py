@@ -16,7 +16,7 @@ from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.helpers.formatting import format_names
 from priomon_core.helpers.parameters import read_values
-from priomon_core.metrics import BUILT_IN, DEFAULT_FILTER, NETWORK, Metric
+from priomon_core.metrics import BUILT_IN, NETWORK, Metric
 from priomon_core.state.description import format_description
 from priomon_monitor.recording.result import METRIC_FIELDS, Recording
 from priomon_node.runtime.types import Json
@@ -62,7 +62,6 @@ class CommonSettings:
             "detection": _format_section(DetectionSettings, self._detection),
             "sample_every": format_seconds(self._sample_every_ns / SECOND),
             "alarm_every": format_seconds(alarm_seconds) if alarm_seconds else "none",
-            "filter": DEFAULT_FILTER,  # otherwise, a scenario assumes another for some metrics
             "metrics": disabled | {metric.name: _format_metric(metric) for metric in self.metrics},
         }
 
@@ -131,6 +130,7 @@ def _format_metric(metric: Metric) -> Json:
         "unit": metric.unit or "units",
         "bound": metric.bound,
         "priority": metric.priority.name.lower(),
+        "filter": metric.filter,
     }
     for key in METRIC_FIELDS:
         if getattr(metric, key) != getattr(assumed, key):

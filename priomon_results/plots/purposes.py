@@ -54,6 +54,7 @@ COLOURS = {
     Purpose.QUERIES.label: "#BBAAEE",
     Purpose.SHARED_STATE.label: "#115544",
     Purpose.FINDING_PATHS.label: "#DDCCAA",
+    Purpose.RUMOURS.label: "#EE3377",
     Purpose.OTHER.label: "#555555",
     NOT_SPLIT: "#BBBBBB",
     UNSENT: "#888888",

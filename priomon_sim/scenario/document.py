@@ -17,7 +17,8 @@ from unicodedata import normalize
 from pydantic import ValidationError
 from pydantic.json_schema import GenerateJsonSchema
 
-from priomon_core.config import CLASS_PATH
+from priomon_core.config import CLASS_PATH, FILTERS
+from priomon_core.metrics import Priority
 from priomon_sim.inputs.copies import INPUTS_FOLDER
 from priomon_sim.scenario.bare_words import allow_bare_words, expand_bare_words
 from priomon_sim.scenario.classes import find_plugins
@@ -28,7 +29,7 @@ from priomon_sim.scenario.merging import TAG_KEYS
 from priomon_sim.scenario.model import Scenario as Scenario
 from priomon_sim.scenario.refusals import find_doubtful_values, find_idle_mistakes
 from priomon_sim.scenario.repairs import PLACEHOLDERS, add_models
-from priomon_sim.scenario.stored_copies import read_scenario
+from priomon_sim.scenario.stored_copies import PLAIN_SCUTTLEBUTT, read_scenario
 from priomon_sim.scenario.yaml_source import Source
 from priomon_sim.shipped import locate_scenario
 from priomon_sim.user_code.copies import offer_copies
@@ -129,4 +130,18 @@ def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = 
             )
     if problems:
         raise ScenarioError(problems)
+    is_plain = scenario.gossip.strategy == "scuttlebutt" and not scenario.conventions.has_rumours
+    if is_plain and _has_critical_updates(scenario):  # without them, the two do the same
+        source.data["gossip"]["strategy"] = PLAIN_SCUTTLEBUTT
+        return validate_source(source, folder)
     return scenario
+
+
+def _has_critical_updates(scenario: Scenario) -> bool:
+    return any(
+        metric.priority == Priority.CRITICAL
+        or (metric.alarm, metric.jump) != (None, None)
+        or metric.filter not in FILTERS.built_in  # it may mark a sample as urgent
+        for group in ("", *scenario.groups)
+        for metric in scenario.enabled_metrics(group)
+    )

@@ -45,6 +45,7 @@ NEW_ROUTES = (
     "packets take the fastest path that works, and not the one with the fewest hops as when this "
     "file was stored, so the results may differ"
 )
+PLAIN_SCUTTLEBUTT = "priomon.plugins:Scuttlebutt"
 
 
 class Conventions(NamedTuple):
@@ -56,6 +57,7 @@ class Conventions(NamedTuple):
     guesses_in_recordings: bool = False  # see `read_trace`
     replays_by_index: bool = False  # see `assign_replays`
     has_defaults_by_point: bool = True  # for the axes to which a sweep's point gives no value
+    has_rumours: bool = True  # else `scuttlebutt` means `PLAIN_SCUTTLEBUTT`
     # These say what cannot be repeated.
     notes_on_routes: tuple[str, ...] = ()
     notes_on_stopped_routers: tuple[str, ...] = ()
@@ -64,7 +66,9 @@ class Conventions(NamedTuple):
 
 CONVENTIONS = {
     FORMAT: Conventions(),
-    HOP_ROUTES_FORMAT: Conventions(ignores_bandwidths=True, notes_on_routes=(NEW_ROUTES,)),
+    HOP_ROUTES_FORMAT: Conventions(
+        ignores_bandwidths=True, has_rumours=False, notes_on_routes=(NEW_ROUTES,)
+    ),
     EARLIER_FORMAT: Conventions(
         has_strict_graphs=False,
         ignores_bandwidths=True,
@@ -72,6 +76,7 @@ CONVENTIONS = {
         guesses_in_recordings=True,
         replays_by_index=True,
         has_defaults_by_point=False,
+        has_rumours=False,
         notes_on_routes=(NEW_ROUTES,),
         notes_on_stopped_routers=(
             "a node that is down or cut off forwards nothing, unlike when this file was stored",

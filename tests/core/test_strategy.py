@@ -35,7 +35,8 @@ def test_strategy_is_created_by_name(name: str) -> None:
         return made[-1]
 
     LossyNetwork(1, factory, GossipSettings(strategy=name))
-    assert [type(one).__name__.lower() for one in made] == [name]
+    classes = {"scuttlebutt": "Gossip", "rumor": "Rumor", "tree": "Tree"}
+    assert [type(one).__name__ for one in made] == [classes[name]]
 
 
 def test_unknown_strategy_is_refused() -> None:

@@ -44,6 +44,8 @@ class WireRecount:
         kind, flags = data[0] & ~CLAIMS, data[7] if len(data) > 7 else 0
         if kind in (0x50, 0x60):
             return self._classify_push(link, now, data)
+        if kind == 0x42 and data[7:11] + b"\1\0\0" in data[14:]:  # the recipient at version 1
+            return "rumours"
         if kind == 0x42:
             return "repair" if data[11] or data[12] else "comparing versions"
         if kind == 0x52:

@@ -4,8 +4,8 @@ import pytest
 
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import BUILT_IN, Metric, Priority
+from priomon_core.pacing import Pacer
 from priomon_core.tree import Tree
-from priomon_core.tree.pacing import Pacer
 from tests.support import bare
 from tests.support.lossy_network import LossyNetwork
 

@@ -66,6 +66,7 @@ def test_lost_alarm_is_resent_within_two_seconds(earlier_alarms):
 
 def test_alarm_stays_urgent_when_it_arrives_by_a_repair(monkeypatch):
     monkeypatch.setattr("priomon_core.tree.exemptions.REFUSALS", 1000)  # like a hub before 0.11.0
+    monkeypatch.setattr("priomon_core.rumours.TARGETS", 0)  # as when the ration is used up
     cluster = between_rounds(nx.star_graph(8))
     links = cluster.driver.nodes[0].strategy.links
     cluster.raise_alarm(next(leaf for leaf in range(1, 9) if leaf not in links))

@@ -168,3 +168,19 @@ def test_earlier_copy_of_a_sweep_is_known_by_its_layout_without_its_database(
     assert sim.load(copy).defaults == defaults
     sim.sweep(copy, folder=tmp_path / "again", jobs=1)
     assert note in " ".join(capsys.readouterr().err.split())
+
+
+@pytest.mark.parametrize(
+    ("settings", "is_plain"),
+    [
+        ({}, False),
+        ({"metrics": {"cpu": {"alarm": 0}}}, True),
+        ({"metrics": {"cpu": {"jump": 30}}}, True),
+        ({"groups": {"db": {"count": 4, "metrics": {"cpu": "critical"}}}}, True),
+    ],
+)
+def test_scuttlebutt_that_was_stored_without_rumours_runs_without_them(settings, is_plain):
+    settings = SMALL | settings | {"gossip": {"strategy": "scuttlebutt"}}
+    stored = [sim.load(**settings, stored_format=each).gossip.strategy for each in (1, 2, 3)]
+    former = "priomon.plugins:Scuttlebutt" if is_plain else "scuttlebutt"
+    assert stored == [former, former, "scuttlebutt"]

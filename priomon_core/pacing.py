@@ -5,8 +5,8 @@ few sends of each second leave at once. The pause before each further one grows,
 that arrive during a pause leave together at its end. Alarms and other critical updates have a
 pacer each, so that a busy critical metric does not delay an alarm.
 
-Even these sends can be too many for a slow line. A node whose line has a queue (queues.py) also
-pauses for as long as that queue is, so the longer the queue, the less the node adds to it.
+Even these sends can be too many for a slow line. A node whose line has a queue (tree/queues.py)
+also pauses for as long as that queue is, so the longer the queue, the less the node adds to it.
 """
 
 from __future__ import annotations
