@@ -5,3 +5,6 @@
 # changelog: words from the release's entry in CHANGELOG.md
 
 0.15.0:
+  - simulations: ["alarms*"]
+    reason: With scuttlebutt, an alarm no longer waits for a round.
+    changelog: Alarms spread as

@@ -9,6 +9,7 @@ import pytest
 import priomon_sim as sim
 from priomon_sim.journey.model import Part, Wait
 from priomon_sim.journey.stages import list_stages
+from priomon_sim.scenario.stored_copies import PLAIN_SCUTTLEBUTT
 from tests.sim.journey.test_causes import SECOND, follow, spike, tell, time_waiting
 
 COMPLETE = {"kind": "complete"}
@@ -103,7 +104,7 @@ def test_fanout_removes_the_time_of_not_being_chosen():
 
 def test_wait_for_a_round_ends_with_the_nodes_own_round_and_not_with_its_answers():
     def run(seed, fanout):
-        gossip = {"strategy": "scuttlebutt", "fanout": fanout}
+        gossip = {"strategy": PLAIN_SCUTTLEBUTT, "fanout": fanout}
         settings = {"nodes": 10, "topology": COMPLETE, "duration": "28 s", "alarm_every": "50 ms"}
         return follow(spike(node="node0"), of="node0", seed=seed, gossip=gossip, **settings)
 
@@ -122,7 +123,7 @@ def test_node_that_was_not_chosen_is_named_with_the_sends_to_others():
 
 def test_shorter_period_removes_the_wait_for_rounds():
     def run(seed, period):
-        gossip = {"strategy": "scuttlebutt", "period": period}
+        gossip = {"strategy": PLAIN_SCUTTLEBUTT, "period": period}
         return follow(
             spike(), of="a", by="b", seed=seed, gossip=gossip, sample_every="1 s", duration="32 s"
         )
@@ -217,3 +218,10 @@ def test_faster_line_removes_the_waits_for_a_slow_one():
     # A line this slow also breaks links of the tree.
     waits = {Wait.SLOW_LINE, Wait.QUEUE, Wait.NO_LINK, Wait.CATCHING_UP}
     check_saving(waits, lambda seed: run(seed, bandwidth="2 kbit/s"), run, seeds=2, tolerance=0.05)
+
+
+def test_alarm_that_travels_as_a_rumour_waits_for_no_round():
+    journey = follow(spike(), of="a", by="b", gossip={"strategy": "scuttlebutt"}, duration="24 s")
+
+    assert "a sends it to b (rumours)" in tell(journey)
+    assert time_waiting(journey, Wait.ROUND) == 0
