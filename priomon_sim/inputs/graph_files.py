@@ -125,8 +125,9 @@ def _parse_gml(path: Path, content: bytes) -> nx.Graph:
     if empty and not is_stored_input(path):
         line = text.count("\n", 0, empty.end()) + 1
         raise TopologyError(f"{path}:{line}: an edge has an empty end; {NAME_BOTH_ENDS}")
-    text = GML_NUMPY.sub(lambda match: match[1] or match[0], text)
-    text = GML_EXPONENT.sub(lambda match: f"{match[1]}.{match[2]}" if match[1] else match[0], text)
+    if re.search(r"NP\.|\d[eE]", text):  # much faster than the two substitutions
+        text = GML_NUMPY.sub(lambda each: each[1] or each[0], text)
+        text = GML_EXPONENT.sub(lambda each: f"{each[1]}.{each[2]}" if each[1] else each[0], text)
     # The Topology Zoo has parallel edges in files that do not declare them.
     if not re.search(r"\bmultigraph\s+1", text):
         text = re.sub(r"\bgraph\s*\[", "graph [ multigraph 1 ", text, count=1)

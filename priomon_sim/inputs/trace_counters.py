@@ -8,12 +8,13 @@ them suggests a counter, the user must say which it is.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Iterator
+from typing import NamedTuple
 
 import numpy as np
 
 from priomon_sim.inputs.csv_blocks import Floats
-from priomon_sim.inputs.trace_columns import RECORDED_COLUMNS, Columns, Formula
+from priomon_sim.inputs.trace_columns import RECORDED_COLUMNS, Formula
 from priomon_sim.inputs.trace_influx import VALUE
 from priomon_sim.inputs.trace_reading import Reading
 from priomon_sim.inputs.trace_store import VALUES, MachineRows
@@ -24,6 +25,14 @@ COUNTER_NAME = re.compile(
 MIN_RISES_PER_FALL = 5  # a counter falls only when it starts again from 0
 MAX_BURST = 4  # how many times the largest other step a step across a wrap may be
 WRAP = 2.0**32  # the value at which a counter of 32 bits starts again
+WRAPS_OFTEN = "has 32 bits and grows by over 2 GB per row"
+
+
+class _Wrap(NamedTuple):
+    """What a metric loses when a counter of 32 bits wraps, and what such counters cannot reach."""
+
+    size: float
+    ceiling: float
 
 
 def convert_counters(machines: Collection[MachineRows], reading: Reading) -> None:
@@ -31,12 +40,21 @@ def convert_counters(machines: Collection[MachineRows], reading: Reading) -> Non
     file = next(iter(machines)).file
     for index, (metric, given) in enumerate(reading.metrics.items()):
         is_counter, doubt = given.counter, ""
-        if is_counter is None and _may_be_counter(metric, reading):
-            is_counter = _keeps_rising(machines, index, given)
-            if not _has_counter_name(metric, reading):
-                is_counter, doubt = False, "nearly always rises" if is_counter else ""
-            elif is_counter is None:
-                doubt = "has a counter's name, but changes too little to tell"
+        if not (is_counter or (is_counter is None and _may_be_counter(metric, reading))):
+            continue
+        wrap = _find_wrap(metric, reading)
+        rises = _keeps_rising(_load_series(machines, index), wrap)
+        wraps_often = not rises and _fills_range(_load_series(machines, index), wrap)
+        if is_counter:
+            if wraps_often:
+                reading.warn(file, f"{metric} {WRAPS_OFTEN}, so its rate may be too low")
+        elif wraps_often:
+            doubt = f"may be a counter that {WRAPS_OFTEN}"
+        elif _has_counter_name(metric, reading):
+            is_counter = rises
+            doubt = "has a counter's name, but changes too little to tell" if rises is None else ""
+        elif rises:
+            doubt = "nearly always rises"
         if doubt:
             report = reading.warn if file.is_stored else reading.refuse
             report(file, f"{metric} {doubt}; {_advise(metric, reading)}")
@@ -44,7 +62,7 @@ def convert_counters(machines: Collection[MachineRows], reading: Reading) -> Non
             reading.refuse(file, f"{metric} is a counter, so its rate needs a time column; add one")
         elif is_counter:
             for rows in machines:
-                rows.replace(VALUES + index, _find_rates(rows, index, given))
+                rows.replace(VALUES + index, _find_rates(rows, index, wrap))
             reading.notes.append(f"{metric} is a counter, so its increase per second is replayed")
             if reading.unknown_units.get(metric, [""])[-1] in ("B", "bytes"):
                 del reading.unknown_units[metric]
@@ -71,25 +89,42 @@ def _advise(metric: str, reading: Reading) -> str:
     return f"to the workload, add {total} if it is a running total, or {rate} if it is a rate"
 
 
-def _list_increases(totals: Floats, given: Columns) -> Floats:
-    """Return the steps between the totals. A counter that wraps has risen by a usual amount."""
+def _find_wrap(metric: str, reading: Reading) -> _Wrap:
+    given, formula = reading.metrics[metric], reading.sources[0][metric]
+    size = WRAP * (given.scale or getattr(formula, "scale", 1))
+    return _Wrap(size, size * max(len(given.columns), 2))  # as a sum of two directions
+
+
+def _list_increases(totals: Floats, wrap: _Wrap, max_share: float = 1) -> Floats:
+    """Return the steps between the totals.
+
+    A counter that wraps has risen by a usual amount, and by less than `max_share` of its range.
+    """
     steps = np.diff(totals)
-    wrap = WRAP * (given.scale or 1)
-    if totals.max(initial=0) < wrap * max(len(given.columns), 2):  # as a sum of two directions
-        wrapped = steps % wrap
-        is_usual = wrapped < min(wrap / 2, MAX_BURST * steps.max(initial=0))
-        steps = np.where((steps < 0) & is_usual, wrapped, steps)
+    if totals.max(initial=0) < wrap.ceiling:
+        limit = min(max_share * wrap.size, MAX_BURST * steps.max(initial=0))
+        wrapped = steps - np.floor(steps / wrap.size) * wrap.size  # faster than %
+        steps = np.where((steps < 0) & (wrapped < limit), wrapped, steps)
     return steps
 
 
-def _keeps_rising(machines: Collection[MachineRows], index: int, given: Columns) -> bool | None:
+def _fills_range(series: Iterable[Floats], wrap: _Wrap) -> bool:
+    """Return whether some machine's values are spread over the whole range of 32 bits."""
+    return any(
+        values.max() < wrap.ceiling
+        and np.ptp(values) > wrap.size / 2
+        and values.mean() > wrap.size / 4
+        for values in series
+        if len(values)
+    )
+
+
+def _keeps_rising(series: Iterable[Floats], wrap: _Wrap) -> bool | None:
     """Return whether values rise as a counter does, or None if they hardly change."""
     rises = falls = 0
     is_zero = True  # then both readings agree
-    for rows in machines:
-        values = rows.values(index)
-        values = values[np.isfinite(values)]
-        steps = _list_increases(values, given)
+    for values in series:
+        steps = _list_increases(values, wrap, max_share=0.5)  # or any fall could be a wrap
         rises += int(np.count_nonzero(steps > 0))
         falls += int(np.count_nonzero(steps < 0))
         is_zero &= not values.any()
@@ -98,11 +133,18 @@ def _keeps_rising(machines: Collection[MachineRows], index: int, given: Columns)
     return False if falls or is_zero else None
 
 
-def _find_rates(rows: MachineRows, index: int, given: Columns) -> Floats:
+def _load_series(machines: Collection[MachineRows], index: int) -> Iterator[Floats]:
+    """Yield each machine's values of a metric, without the missing ones."""
+    for rows in machines:
+        values = rows.values(index)
+        yield values[np.isfinite(values)]
+
+
+def _find_rates(rows: MachineRows, index: int, wrap: _Wrap) -> Floats:
     """Return the rate before each row. The first row, and that after a restart, get the next."""
     totals, times = rows.values(index), rows.times
     known = np.flatnonzero(np.isfinite(totals))
-    increases, seconds = _list_increases(totals[known], given), np.diff(times[known])
+    increases, seconds = _list_increases(totals[known], wrap), np.diff(times[known])
     is_valid = (increases >= 0) & (seconds > 0)
     rates = np.full(len(totals), np.nan)
     if is_valid.any():

@@ -7,6 +7,7 @@ import re
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from datetime import UTC, datetime
+from functools import lru_cache
 from itertools import groupby, islice
 
 import numpy as np
@@ -33,11 +34,11 @@ from priomon_sim.inputs.trace_store import MachineRows, RowSorter
 ROWS_AT_ONCE = 10_000
 SADF_HEADER = "# hostname;interval;timestamp;"  # the start of each table in the output of sadf
 # By the key of a table's fourth column: which of the devices in it count.
-SADF_DEVICES: dict[str, Callable[[Iterable[str]], Set[str]]] = {
+SADF_DEVICES: dict[str, Callable[[tuple[str, ...]], Set[str]]] = {
     "cpu": lambda _: {"-1", "all"},
-    "iface": select_cards,
-    "filesystem": select_disks,
-    "mountpoint": select_disks,
+    "iface": lru_cache(select_cards),
+    "filesystem": lru_cache(select_disks),
+    "mountpoint": lru_cache(select_disks),
 }
 SADF_KEYS = ["hostname", "interval", "timestamp"]
 # The header after a spreadsheet has saved it. The group is the separator.
@@ -135,7 +136,7 @@ def _read_samples(
             unused += [key for key in keys if key not in (*used, *SADF_KEYS, *SADF_DEVICES)]
             for index, export, columns in sources:
                 formulas[metrics[index]] = Formula(columns, export.scale)
-        elif len(cells) == len(keys) and not SADF_EVENT.match(";".join(cells)):
+        elif len(cells) == len(keys) and cells[1] != "-1":  # an event has that interval
             row = [math.nan] * len(metrics)
             try:
                 seconds = _parse_sadf_time(cells[2])
@@ -176,11 +177,13 @@ def _skip_other_devices(records: Iterable[Record]) -> Iterator[Record]:
         if start[0].startswith("#") and [*map(column_key, start)] == SADF_KEYS:
             select = SADF_DEVICES.get(column_key("".join(rows[-1][1][3:4])))
         elif select:
-            chosen = select(name for _, cells in rows for name in cells[3:4])
-            rows = [row for row in rows if not chosen.isdisjoint(row[1][3:4])]
+            rows = [row for row in rows if len(row[1]) > 3]
+            chosen = select(tuple([cells[3] for _, cells in rows]))
+            rows = [row for row in rows if row[1][3] in chosen]
         yield from rows
 
 
+@lru_cache(maxsize=1)  # each device repeats the time
 def _parse_sadf_time(cell: str) -> float:
     """Parse a timestamp of sadf. Its zone name is ignored, because only time differences matter."""
     if cell.isdecimal():

@@ -59,11 +59,26 @@ def test_running_total_is_never_replayed_as_a_rate(tmp_path, names, wrap, size):
     assert values(read(path, **workload))[1:] == [*map(sum, zip(*steps, strict=True))]
 
 
-@pytest.mark.parametrize("size", [10**5, 2**32, 10**10])
+@pytest.mark.parametrize("name", ["rx_bytes", "ifInOctets"])
+@pytest.mark.parametrize("sizes", [(10**9, 4 * 10**9), (3 * 10**9, 3 * 10**9 + 9)])
+def test_counter_that_wraps_in_most_rows_is_refused_until_it_is_declared(tmp_path, name, sizes):
+    steps = [Random(row).randrange(*sizes) for row in range(40)]
+    path = write(tmp_path, f"time,{name}", enumerate(count_up(steps, 2**32)))
+    trace = read(path, **list_advice(path, columns={"network": [name]})[0])
+    assert values(trace)[1:] == steps and "over 2 GB per row" in trace.warnings[0]
+
+
+@pytest.mark.parametrize("size", [10**5, 1_250_000_000, 10**10])
 @pytest.mark.parametrize("name", ["bytes_sent", "traffic"])
 def test_rate_that_fluctuates_is_no_counter_that_wraps(tmp_path, name, size):
     rates = Random(size).sample(range(size), 200)
     assert values(read(write(tmp_path, f"time,{name}", enumerate(rates)))) == rates
+
+
+def test_rate_that_looks_like_a_counter_of_32_bits_is_read_once_it_is_declared(tmp_path):
+    rates = Random(1).sample(range(2**32), 200)
+    path = write(tmp_path, "time,traffic", enumerate(rates))
+    assert values(read(path, **list_advice(path)[1])) == rates
 
 
 def test_restart_of_a_counter_is_no_wrap(tmp_path):
@@ -71,9 +86,10 @@ def test_restart_of_a_counter_is_no_wrap(tmp_path):
     assert values(read(write(tmp_path, "time,bytes_sent", enumerate(totals)))) == [1000] * 11
 
 
-def test_total_under_the_name_of_another_programs_rate_is_in_bytes(tmp_path):
-    path = write(tmp_path, "time,InOctets", enumerate(count_up([1000] * 8)))
-    assert values(read(path, **list_advice(path)[0])) == [1000] * 9
+@pytest.mark.parametrize("step", [1000, 10**9, 3 * 10**9])
+def test_total_under_the_name_of_another_programs_rate_is_in_bytes(tmp_path, step):
+    path = write(tmp_path, "time,InOctets", enumerate(count_up([step] * 18, 2**32)))
+    assert values(read(path, **list_advice(path)[0])) == [step] * 19
 
 
 def test_later_advice_keeps_the_earlier(tmp_path):
