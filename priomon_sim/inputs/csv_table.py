@@ -328,7 +328,8 @@ class CsvTable:
             return math.nan
         match = NUMBER.fullmatch(text)
         if not match:
-            raise self.error(line, f"column {column!r}: expected a finite number, or NaN for none")
+            advice = "correct it, or remove this line"
+            raise self.error(line, f"column {column!r}: expected a finite number; {advice}")
         digits, exponent, unit = match.groups("")
         unit = normalise_unit(unit)
         if unit and unit not in UNITS and find_factor(unit, target) is None:

@@ -244,7 +244,7 @@ def test_exports_of_other_tools_are_recognised(
         (["t,cpu", "0,1", "1,high"], r"trace\.csv:3: column 'cpu': expected a finite number"),
         (["t,cpu", "0,1", "1,inf"], r"trace\.csv:3: column 'cpu': expected a finite number"),
         (["t,cpu", "0,1", "1,1_0"], r"trace\.csv:3: column 'cpu': expected a finite number"),
-        (["t,cpu", "0,1", "noon,1"], r"trace\.csv:3: column 't': expected a finite number"),
+        (["t,cpu", "0,1", "noon,1"], r"trace\.csv:3: column 't': .* number; .*remove this"),
         (["t,cpu", "0,1", ",1"], r"trace\.csv:3: column 't': found no time"),
         (
             ["t,cpu", "0,1", "2,1", "1,1", "3,1"],
