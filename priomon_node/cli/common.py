@@ -103,11 +103,16 @@ def open_client(
     """
     from priomon_node.client.credentials import create_client
 
+    return create_client(check_url(url), Permission.COMMAND, token_file, key_file, ca_file)
+
+
+def check_url(url: str) -> str:
+    """Return `url`, or that of the local agent if it is empty. Raises like `open_client`."""
     url = url or local_agent_url(os.environ)
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or not parts.netloc:
         raise click.UsageError(f"--url {url}: expected something like {DEFAULT_URL}")
-    return create_client(url, Permission.COMMAND, token_file, key_file, ca_file)
+    return url
 
 
 def agent_options(command: Callable[..., None]) -> Callable[..., None]:

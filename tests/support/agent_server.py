@@ -12,6 +12,7 @@ from click.testing import CliRunner, Result
 
 from priomon_core.state.identity import Address
 from priomon_node.cli import main
+from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web.event_source import EventSource, Subscription
 from priomon_node.web.server import serve
@@ -52,7 +53,9 @@ class Service:
         channels: Sequence[str] = (),
         checks: Sequence[Any] = (),
         parts: Mapping[str, Any] | None = None,
+        key: Key | None = None,
     ) -> None:
+        self._keyring = key and Keyring((key,))
         self.left = threading.Event()
         self.url = ""
         self._bound = threading.Event()
@@ -66,7 +69,7 @@ class Service:
 
     async def _serve(self) -> None:
         self._stop, self._loop = asyncio.Event(), asyncio.get_running_loop()
-        tokens = Tokens()
+        tokens = Tokens(load_keys=lambda: self._keyring)
         if self._token is not None:
             tokens.permissions, tokens.are_derived = {self._token: Permission.COMMAND}, False
         await serve(

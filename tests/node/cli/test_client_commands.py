@@ -26,7 +26,6 @@ from priomon_core.state.identity import Address, Identity
 from priomon_node.cli.common import complete_machine_name
 from priomon_node.cli.greeting import local_greeting
 from priomon_node.network.keys import Key, write_key
-from priomon_node.network.tokens import Permission, derive_token
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.web.agent_status import StatusApi
 from priomon_node.web.machines import MachinesApi
@@ -189,9 +188,9 @@ def test_key_file_grants_admin_access(agent: Any, tmp_path: Path) -> None:
     key, other = Key.generate(), Key.generate()
     write_key(tmp_path / "key", key)
     write_key(tmp_path / "other", other)
-    with Service(agent, derive_token(key, Permission.COMMAND)).running() as service:
+    with Service(agent, None, key=key).running() as service:
         refused = run("leave", "--url", service.url, "--key-file", str(tmp_path / "other"))
-        assert "a valid token is required" in refused.stderr
+        assert "has not proved that it is an agent of this cluster" in refused.stderr
         assert not service.left.is_set()
         assert (
             run("leave", "--url", service.url, "--key-file", str(tmp_path / "key")).exit_code == 0
@@ -200,7 +199,8 @@ def test_key_file_grants_admin_access(agent: Any, tmp_path: Path) -> None:
     assert "cannot read the key file" in run("leave", "--key-file", str(tmp_path / "none")).stderr
 
 
-def test_healthcheck_prints_healthy(service: Service) -> None:
+def test_healthcheck_prints_healthy(service: Service, monkeypatch, tmp_path) -> None:
+    monkeypatch.setenv("PRIOMON_KEY_FILE", str(tmp_path))  # it needs no readable key
     assert run("healthcheck", "--url", service.url).stdout == "healthy\n"
     assert json.loads(run("healthcheck", "--url", service.url, "--json").stdout) == {
         "healthy": True
@@ -405,7 +405,7 @@ def test_forget_command_removes_a_member(agent: Any, tmp_path: Path) -> None:
     agent.registry.members["nas"] = Member(
         "nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400
     )
-    with Service(agent, derive_token(key, Permission.COMMAND)).running() as service:
+    with Service(agent, None, key=key).running() as service:
         where = ("--url", service.url, "--key-file", str(tmp_path / "key"))
         shown = run("nodes", *where).stdout
         assert "nas" in shown and "release" not in shown, (
