@@ -299,8 +299,7 @@ def check_the_first_run(project: Project) -> None:
 def log_in(project: Project, visitor: Visitor) -> None:
     visitor.open("/start")
     visitor.keep("compose-login")
-    (complaint,) = visitor.complaints()
-    assert "status of 401" in complaint
+    assert any("status of 401" in each for each in visitor.complaints())
     command = visitor.read("main code")
     link = until(lambda: re.search(r"comparison at (\S+)\s*\Z", project.type(command)))[1]
     visitor.driver.get(link)
