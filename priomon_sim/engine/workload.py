@@ -189,9 +189,11 @@ def replay_note(trace: Trace, nodes: int, steps: int, start: int = 0) -> str:
         which = f"{nodes:,} of {which} ({list_names(trace.nodes[:nodes], 3)})"
     first = first if start else "the start"
     subject = "1 node replays" if nodes == 1 else f"{nodes:,} nodes replay"
-    parts = [f"{subject} {which}: {length} of {total}, from {first}"]
+    parts = [f"{subject} {which}: {length} of {total}"]
     if nodes > machines:
-        parts[0] += f" or, for {nodes - machines:,} of them, a random offset"
+        parts.append(f"all but {machines:,} of the nodes begin at a random point in the recording")
+    if nodes <= machines or start:
+        parts[0] += f", from {first}"
     if math.ceil(nodes / machines) > shortest:
         parts.append(f"the shortest recording has {shortest:,} rows, so some of its offsets repeat")
     if steps > shortest:

@@ -254,8 +254,8 @@ def test_recorded_machines_are_assigned_round_robin_even_if_one_has_a_single_row
             recording(2000),
             1000,
             60,
-            "1,000 nodes replay 1 recorded machine: 60 s of 33 min, from the start "
-            "or, for 999 of them, a random offset",
+            "1,000 nodes replay 1 recorded machine: 60 s of 33 min; "
+            "all but 1 of the nodes begin at a random point in the recording",
         ),
         (
             recording(90, 80),
@@ -277,8 +277,8 @@ def test_recorded_machines_are_assigned_round_robin_even_if_one_has_a_single_row
             recording(5, filled=3),
             7,
             5,
-            "7 nodes replay 1 recorded machine: 5 s of 5 s, from the start "
-            "or, for 6 of them, a random offset; "
+            "7 nodes replay 1 recorded machine: 5 s of 5 s; "
+            "all but 1 of the nodes begin at a random point in the recording; "
             "the shortest recording has 5 rows, so some of its "
             "offsets repeat; 3 values were filled in where the recording has gaps",
         ),
