@@ -29,7 +29,6 @@ class RunCounts:
     failed: int = 0
     reused: int = 0  # stored earlier, and not part of `total`
     under_way: float = 0  # the sum of the finished shares of the running runs, if that is known
-    doing: str = ""  # is added to the label of the progress bar
 
 
 @contextmanager
@@ -46,7 +45,7 @@ def sweep_progress(
             update(
                 total=counts.total,
                 completed=counts.done + counts.under_way,
-                description=name + failed + (counts.doing and f": {counts.doing}"),
+                description=name + failed,
                 status=f"{counts.done:,} of {counts.total:,}",
             )
 
