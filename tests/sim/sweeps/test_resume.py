@@ -53,7 +53,7 @@ def test_older_sweep_in_the_store_can_be_resumed(small, store):
     ("changes", "reason"),
     [
         ([("gossip.period", "2 s"), ("seed", "5")], "the scenario has changed (gossip.period)"),
-        ([("sweep.grid", "{nodes: [4]}")], "the sweep now varies nodes instead of gossip.fanout"),
+        ([("sweep.grid", "{nodes: [4]}")], "varies gossip.fanout, nodes instead of gossip.fanout"),
         (
             [("filter", "none"), ("nodes", "9")],
             "metrics.network.filter and metrics.storage.filter)",
