@@ -542,20 +542,20 @@ NEXT_WEEK = date.today() + timedelta(days=7)
 FORMS = {
     "check": (
         ("checks", {"name": "every-field", "target": "http://127.0.0.1:{port}/"}),
-        ("check=every-field", None),
+        ("check=every-field", "Edit"),
         "target=http://127.0.0.1:{port}/a|every=5m|status=200, 302|contains=ok|expect=a == 1"
-        "|headers=X-Key: ***|follow_redirects|verify_tls|timeout=3s|slow=2s|nodes=pi|probes=1"
+        "|headers=X-Key: secret|follow_redirects|verify_tls|timeout=3s|slow=2s|nodes=pi|probes=1"
         "|depends=nas|group=Web|public=Fields",
     ),
     "heartbeat": (
         ("heartbeats", {"name": "every-job", "every": "1d", "grace": "1h"}),
-        ("check=every-job", None),
-        "every=2h|grace=5m|depends=nas|notify_output|token=",
+        ("check=every-job", "Edit"),
+        "every=2 h|grace=5 min|depends=nas|notify_output|token=",
     ),
     "cron heartbeat": (
         ("heartbeats", {"name": "every-cron", "cron": "0 3 * * *"}),
-        ("check=every-cron", None),
-        "cron=0 * * * *|timezone=Asia/Tokyo|grace=5m|depends=nas|notify_output|token=",
+        ("check=every-cron", "Edit"),
+        "cron=0 * * * *|timezone=Asia/Tokyo|grace=5 min|depends=nas|notify_output|token=",
     ),
     "channel": (
         ("alerts/channels", {"add": "http://127.0.0.1:{port}/hook", "name": "every-hook"}),
@@ -566,8 +566,8 @@ FORMS = {
     "rule": (
         ("alerts/rules", {"rule": "every_rule", "metric": "cpu", "above": 99, "nodes": "x-*"}),
         ("page=settings", "Edit every_rule"),
-        "metric=memory|above=98|resolve_at=90|severity=off|for=5m|average|nodes=y-*, z-*"
-        "|advice=Look.|average|resolve_at=|within=2h|within=|below=1|rule=every_rule",
+        "metric=memory|above=98|resolve_at=90|severity=off|for=5 min|average|nodes=y-*, z-*"
+        "|advice=Look.|average|resolve_at=|within=2 h|within=|below=1|rule=every_rule",
     ),
     "plan": (
         ("silences", {"nodes": "every-p*", "seconds": 3600, "at": f"{NEXT_WEEK} 02:00"}),
@@ -582,6 +582,21 @@ FORMS = {
         "|rule=disk_full|nodes=every-re*",
     ),
 }
+REOPEN_SCRIPT = """
+(await import("./static/components/dialog.js")).closeDialog();
+await new Promise((resolve) => setTimeout(resolve));
+const buttons = [...document.querySelectorAll("main button")];
+const button = buttons.find((it) => (it.ariaLabel ?? it.innerText).trim().startsWith(arguments[0]));
+button?.click();
+return Boolean(button);
+"""
+EDIT_SCRIPT = """
+const control = document.querySelector(`dialog [name=${arguments[0]}]`);
+if (arguments[1] === null) control.click();
+else if (control.type !== "checkbox") control.value = arguments[1];
+control.dispatchEvent(new Event("input", { bubbles: true }));
+await new Promise((resolve) => setTimeout(resolve));
+"""
 READ_FORM_SCRIPT = """
 const controls = [...document.querySelectorAll("dialog [name]")];
 const read = (it) => (it.type === "checkbox" ? it.checked : it.value);
@@ -594,10 +609,11 @@ def test_form_saves_what_it_shows_in_every_field(admin, cluster, form):
     (path, body), (view, label), edits = FORMS[form]
 
     def open_form():
-        until_closed(admin)
-        admin.driver.refresh()  # so that no list is outdated
-        admin.click(f"[aria-label^='{label}']") if label else admin.press("Edit")
+        until(lambda: admin.driver.execute_script(REOPEN_SCRIPT, label))
         return until(lambda: admin.evaluate(READ_FORM_SCRIPT))
+
+    def shows(values):  # a forecast has no control for an average
+        return {"average": False} | open_form() == {"average": False} | values
 
     with Site(lambda request: request.reply(200, b'{"a": 1, "ok": 1}')) as site:
         port = str(urlsplit(site.url).port)
@@ -605,19 +621,18 @@ def test_form_saves_what_it_shows_in_every_field(admin, cluster, form):
         with closing(Client(cluster.url, cluster.password)) as client:
             client.request("POST", f"/v1/{path}", "warnings", body, WAIT_SECONDS)
         admin.open(f"/#{view}")
+        until_listed(admin, "main", "every")
         steps = [step.partition("=") for step in edits.replace("{port}", port).split("|")]
         assert open_form().keys() == {name for name, _, _ in steps}
         for name, has_value, value in steps:
-            if has_value:  # a secret is saved as typed, and shown as ***
-                typed = value.replace("***", "secret")
-                admin.driver.execute_script(PICK_SCRIPT, control(admin, name), typed)
-            else:
-                admin.driver.execute_script("arguments[0].click()", control(admin, name))
-            shown = admin.evaluate(READ_FORM_SCRIPT)
-            admin.press("Save")
+            edit = value if has_value else None
+            shown = admin.driver.execute_script(EDIT_SCRIPT + READ_FORM_SCRIPT, name, edit)
+            admin.driver.execute_script("document.querySelector('dialog form').requestSubmit()")
             until(lambda: not admin.evaluate(READ_FORM_SCRIPT))
-            admin.strike(Keys.ESCAPE)  # closes any warning
-            assert open_form() == json.loads(json.dumps(shown).replace("secret", "***")), name
+            if "headers" in shown:
+                shown["headers"] = shown["headers"].replace("secret", "***")
+            # The list behind the form may not have the change yet.
+            until(lambda shown=shown: shows(shown))
         admin.press("Cancel")
 
 

@@ -8,7 +8,13 @@ const MIN_TRAFFIC_SCALE = 1e5; // B/s; on a smaller scale an idle machine would 
 const MIN_OUTAGE_PIXELS = 3;
 const MIN_DRAG_PIXELS = 5;
 const MIN_SWIPE_PIXELS = 20; // a tap moves the finger a little
-const SHORT_SPAN_SECONDS = 900; // its labels may have seconds, which makes them wider
+// The steps of the time axis, in seconds. uPlot's own leave a narrow chart of 5 min with one label.
+const TIME_STEPS = [
+  ...[1, 5, 10, 15, 30],
+  ...[1, 2, 5, 10, 15, 30].map((minutes) => minutes * 60),
+  ...[1, 2, 3, 4, 6, 8, 12].map((hours) => hours * 3600),
+  ...[1, 2, 3, 5, 7, 10, 15, 30, 60, 90, 180, 365].map((days) => days * 86400),
+];
 const HATCH_PIXELS = 8; // between two lines
 
 /**
@@ -149,7 +155,10 @@ export function createPlot(element, content, onSelect) {
         ...axis,
         grid: { show: false },
         size: 2 * fontSize,
-        space: (_plot, _axis, from, to) => (to - from < SHORT_SPAN_SECONDS ? 7 : 5) * fontSize,
+        incrs: TIME_STEPS,
+        // Labels that are less than a minute apart have seconds, which makes them wider.
+        space: (_plot, _axis, from, to, width) =>
+          ((30 * width) / (to - from) >= 5 * fontSize ? 7 : 5) * fontSize,
         // A label at an edge would be cut off, or touch the other axis.
         values: (plot, times, _axis, _space, step) =>
           times.map((time) => {
