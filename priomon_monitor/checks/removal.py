@@ -31,8 +31,8 @@ def remove_subject(configuration: Configuration, agent: Agent, key: str, name: s
     changes = configuration.execute(plan, estimates_room=False)
     if not is_machine:
         silences = active_silences(agent.node, agent.now_ns())
-        keys = [silence.key for silence in silences if silence.nodes == name]
-        agent.node.stores.config.remove(keys, agent.now_ns())
+        ended = [silence.key for silence in silences if silence.nodes == name]
+        agent.node.stores.config.remove(ended, agent.now_ns())
         agent.flush()
     others = [each.describe() for each in changes if each.after or each.section.key != key]
     return {"removed": name, "changes": others} if others else {"removed": name}

@@ -79,7 +79,8 @@ def _parse_http(raw: RawValue) -> str:
 def _parse_path(raw: RawValue) -> Path | None:
     from priomon_node.settings.values import OPTIONAL_PATH
 
-    return OPTIONAL_PATH(raw)
+    path: Path | None = OPTIONAL_PATH(raw)
+    return path
 
 
 class AgentPaths(NamedTuple):

@@ -58,7 +58,7 @@ class ReturnTimes:
         alert = self._find_alert(key)
         if alert is not None and alert.state != "resolved":
             return None
-        ends = (alert and alert.ended_at, self._ends.get(key))
+        ends = (alert.ended_at if alert else None, self._ends.get(key))
         # An earlier end belongs to an earlier episode.
         return next((end for end in ends if end is not None and end >= self._began(key)), None)
 
