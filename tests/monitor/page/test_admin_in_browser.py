@@ -537,47 +537,47 @@ def test_stale_settings_undo_no_change_of_another_admin(admin, cluster):
 
 
 NEXT_WEEK = date.today() + timedelta(days=7)
-# For each form: the request that adds its item, the view and the label of the button that opens it,
+# For each form: the request that adds its item, the view and a word in its Edit button's label,
 # and one edit after the other. The agent spells the values as they are typed here.
 FORMS = {
     "check": (
         ("checks", {"name": "every-field", "target": "http://127.0.0.1:{port}/"}),
-        ("check=every-field", "Edit"),
+        ("check=every-field", ""),
         "target=http://127.0.0.1:{port}/a|every=5m|status=200, 302|contains=ok|expect=a == 1"
         "|headers=X-Key: secret|follow_redirects|verify_tls|timeout=3s|slow=2s|nodes=pi|probes=1"
         "|depends=nas|group=Web|public=Fields",
     ),
     "heartbeat": (
         ("heartbeats", {"name": "every-job", "every": "1d", "grace": "1h"}),
-        ("check=every-job", "Edit"),
+        ("check=every-job", ""),
         "every=2 h|grace=5 min|depends=nas|notify_output|token=",
     ),
     "cron heartbeat": (
         ("heartbeats", {"name": "every-cron", "cron": "0 3 * * *"}),
-        ("check=every-cron", "Edit"),
+        ("check=every-cron", ""),
         "cron=0 * * * *|timezone=Asia/Tokyo|grace=5 min|depends=nas|notify_output|token=",
     ),
     "channel": (
         ("alerts/channels", {"add": "http://127.0.0.1:{port}/hook", "name": "every-hook"}),
-        ("page=settings", "Edit every-hook"),
+        ("page=settings", "every-hook"),
         "severity=warning|subjects=nas, pi|rules=down|quiet_hours=22:00-07:00 UTC"
         "|name=every-hook2|hasAddress=",
     ),
     "rule": (
         ("alerts/rules", {"rule": "every_rule", "metric": "cpu", "above": 99, "nodes": "x-*"}),
-        ("page=settings", "Edit every_rule"),
+        ("page=settings", "every_rule"),
         "metric=memory|above=98|resolve_at=90|severity=off|for=5 min|average|nodes=y-*, z-*"
         "|advice=Look.|average|resolve_at=|within=2 h|within=|below=1|rule=every_rule",
     ),
     "plan": (
         ("silences", {"nodes": "every-p*", "seconds": 3600, "at": f"{NEXT_WEEK} 02:00"}),
-        ("page=settings", "Edit every-p"),
+        ("page=settings", "every-p"),
         f"at={NEXT_WEEK}T03:00|timezone=Africa/Abidjan|timezone=Asia/Tokyo|length=3|unit=86400"
         "|reason=disks|subject=/srv|rule=disk_full|nodes=every-pl*",
     ),
     "recurring plan": (
         ("silences", {"nodes": "every-r*", "seconds": 3600, "cron": "0 2 * * sun"}),
-        ("page=settings", "Edit every-r"),
+        ("page=settings", "every-r"),
         "repeat=mon|time=04:30|timezone=Asia/Tokyo|length=3|unit=60|reason=disks|subject=/srv"
         "|rule=disk_full|nodes=every-re*",
     ),
@@ -586,7 +586,8 @@ REOPEN_SCRIPT = """
 (await import("./static/components/dialog.js")).closeDialog();
 await new Promise((resolve) => setTimeout(resolve));
 const buttons = [...document.querySelectorAll("main button")];
-const button = buttons.find((it) => (it.ariaLabel ?? it.innerText).trim().startsWith(arguments[0]));
+const label = new RegExp(`^Edit.*${arguments[0]}`);
+const button = buttons.find((it) => label.test((it.ariaLabel ?? it.innerText).trim()));
 button?.click();
 return Boolean(button);
 """
