@@ -58,7 +58,7 @@ def create_server_context(certificate: bytes, private_key: bytes) -> ssl.SSLCont
 @contextmanager
 def _as_file(content: bytes) -> Iterator[Path]:
     """Yield a path from which `ssl` can read a few bytes once. A pipe needs no writable disk."""
-    if IS_WINDOWS:
+    if IS_WINDOWS or not Path("/dev/fd").is_dir():  # on Linux, that is a link into /proc
         from tempfile import TemporaryDirectory
 
         with TemporaryDirectory() as private_folder:
