@@ -10,9 +10,10 @@ from priomon_core.baselines.rumor import Rumor
 from priomon_core.config import NO_LIMIT, SECOND, GossipSettings
 from priomon_core.filter import Change
 from priomon_core.metrics import Metric, Priority
+from priomon_core.purposes import Purpose
 from priomon_core.state import table
 from priomon_core.state.identity import Address, Identity
-from priomon_core.state.messages import Delta, State
+from priomon_core.state.messages import Delta, Message, Push, State
 from priomon_core.state.replica import AgentReplica
 from priomon_core.tree import Tree
 from priomon_core.tree.links import Flow, Link, SyncState
@@ -305,6 +306,53 @@ def test_only_lost_pushes_are_retransmitted() -> None:
     assert repeated(first, first + 1) == {5}
     assert repeated(first + 1, first + 2) == {3}, "a later push also has it, but may be lost too"
     assert repeated(first + 1, first + 3) == {3, 7}
+
+
+def test_rest_of_an_outgrown_push_has_new_numbers_even_beyond_the_burst() -> None:
+    flow = flow_with_updates(METRICS, TIGHT, lambda number, version: [(0, version)])
+    (lost,) = flow.pending(flow.children, Priority.LOW, 0, keyed=False)
+    flow.mark_sent([lost], flow.children)
+    parts = flow.retransmission(flow.children, 0, 0, lost.number, keyed=True)
+    assert [part.number for part in parts] == [lost.number, lost.number + 1]
+    assert [slot for part in parts for slot, *_ in part] == [slot for slot, *_ in lost]
+    (again,) = flow.retransmission(flow.children, lost.number, lost.number, flow.number, keyed=True)
+    assert [entry[:4] for entry in again] == [entry[:4] for entry in parts[1]]
+
+
+@pytest.mark.parametrize("lost_part", [1, 0])
+def test_resend_that_outgrows_its_datagram_loses_no_update(lost_part: int) -> None:
+    network = LossyNetwork(24, Tree, GossipSettings(datagram_limit=256, burst=8, repair=1000))
+    network.run(60)
+    assert network.converged()
+    root, *others = sorted(network.living(), key=lambda member: member.identity.key)
+    child, flush = next(iter(links_of(root))), network._flush
+    resends: list[Push] = []
+    has_healed = False
+
+    def is_lost(peer: Address, message: Message) -> bool:
+        if peer != child or not (isinstance(message, Push) and message.entries.count):
+            return False
+        if has_healed and message.sent_as == Purpose.RESENDS:
+            resends.append(message)
+            return len(resends) - 1 == lost_part
+        return not has_healed
+
+    def flush_with_losses(member: LossyNode) -> None:
+        if member is root:
+            root.node.outbox[:] = [sent for sent in root.node.outbox if not is_lost(*sent)]
+        flush(member)
+
+    network._flush = flush_with_losses  # type: ignore[method-assign]
+    for member in others:
+        network.publish_levels(member, [(0, 11)])
+    network.run(2)
+    for member in others[1::2]:  # the lost entries of these origins grow
+        network.publish_levels(member, [(metric, 2**40) for metric in range(CRITICAL)])
+    network.run(2)
+    has_healed = True
+    network.run(10)
+    assert network.converged()
+    assert len(resends) > 1
 
 
 def test_link_reports_missing_pushes() -> None:
