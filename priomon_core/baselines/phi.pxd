@@ -2,8 +2,7 @@
 
 cimport cython
 
-cdef class Rhythm:
-    cdef public long long version, last, mean, deviation
+from priomon_core.state.table cimport LongRow
 
-@cython.locals(rhythm=Rhythm, version=cython.longlong, silence=cython.longlong, error=cython.longlong)
-cpdef list find_silent(dict members, dict rhythms, long long now, long long factor, long long grace)
+@cython.locals(i=cython.Py_ssize_t, version=cython.longlong, silence=cython.longlong, error=cython.longlong)
+cpdef list find_silent(list versions, LongRow seen, LongRow last, LongRow mean, LongRow deviation, long long now, long long factor, long long grace)

@@ -15,26 +15,15 @@ from math import erfc, sqrt
 
 from priomon_core.config import NEVER, DetectionSettings
 from priomon_core.failure.swim import DetectorActions
+from priomon_core.state.table import LongRow, long_row_of
 
 SIGMA_PER_MEAN_DEVIATION = 1.2533  # for a normal distribution: sqrt(pi / 2)
-
-
-class Rhythm:
-    """A node's last version, when it arrived, and the mean and deviation of the intervals (ns)."""
-
-    __slots__ = ("deviation", "last", "mean", "version")
-
-    def __init__(self, version: int, now: int, heartbeat: int) -> None:
-        self.version = version
-        self.last = now
-        self.mean = heartbeat
-        self.deviation = heartbeat // 2
 
 
 class Phi:
     """A detector that suspects a node once its heartbeat is improbably late."""
 
-    __slots__ = ("_actions", "_factor", "_heartbeat", "_period", "_rhythms", "_rule")
+    __slots__ = ("_actions", "_factor", "_heartbeat", "_keys", "_period", "_rows", "_rule")
     probes = False
     deadline = NEVER  # `wake` is called once a round anyway
 
@@ -44,7 +33,9 @@ class Phi:
         self._heartbeat = settings.heartbeat
         self._factor = round(1000 * SIGMA_PER_MEAN_DEVIATION * z_score(settings.phi_threshold))
         self._rule = f"phi is above {settings.phi_threshold:g}"
-        self._rhythms: dict[int, Rhythm] = {}  # by key
+        self._keys: list[int] = []
+        # In the order of the keys: the last version, its arrival, the mean interval, its deviation.
+        self._rows = [LongRow(0) for _ in range(4)]
 
     def contacted(self, key: int, now: int) -> None:
         """Do nothing, because this detector does not probe."""
@@ -54,20 +45,31 @@ class Phi:
 
     def wake(self, now: int) -> None:
         """Suspect the nodes that have been silent for too long, and send a heartbeat if due."""
-        members, rhythms = self._actions.members(), self._rhythms
-        for key in rhythms.keys() ^ members.keys():
-            if rhythms.pop(key, None) is None:
-                rhythms[key] = Rhythm(members[key], now, self._heartbeat)
-        for key in find_silent(members, rhythms, now, self._factor, self._period):
-            silence, usual = (now - rhythms[key].last) / 1e9, rhythms[key].mean / 1e9
+        members = self._actions.members()
+        if list(members) != self._keys:
+            self._align(members, now)
+        seen, last, mean, deviation = self._rows
+        versions = list(members.values())
+        silent = find_silent(versions, seen, last, mean, deviation, now, self._factor, self._period)
+        for i in silent:
+            silence, usual = (now - last[i]) / 1e9, mean[i] / 1e9
             reason = f"silent for {silence:.1f} s, usually for {usual:.1f} s: {self._rule}"
-            self._actions.accuse(key, now, reason)
+            self._actions.accuse(self._keys[i], now, reason)
         self._actions.send_heartbeat(now)
 
     def stalled(self, late: int) -> None:
         """Shift all heartbeat times by `late` ns, the time for which this node was stalled."""
-        for rhythm in self._rhythms.values():
-            rhythm.last += late
+        last = self._rows[1]
+        for i in range(len(last)):
+            last[i] += late
+
+    def _align(self, members: dict[int, int], now: int) -> None:
+        """Keep the statistics of the remaining members, and start those of the new ones."""
+        known = dict(zip(self._keys, zip(*self._rows, strict=True), strict=True))
+        prior = now, self._heartbeat, self._heartbeat // 2
+        cells = [known.get(key) or (version, *prior) for key, version in members.items()]
+        self._keys = list(members)
+        self._rows = [long_row_of([each[i] for each in cells]) for i in range(4)]
 
 
 def z_score(phi: float) -> float:
@@ -83,23 +85,29 @@ def z_score(phi: float) -> float:
 
 
 def find_silent(
-    members: dict[int, int], rhythms: dict[int, Rhythm], now: int, factor: int, grace: int
+    versions: list[int],
+    seen: LongRow,
+    last: LongRow,
+    mean: LongRow,
+    deviation: LongRow,
+    now: int,
+    factor: int,
+    grace: int,
 ) -> list[int]:
-    """Update the rhythms with the members' versions, and return the keys of the overdue members.
+    """Update the statistics with the members' versions, and return the indexes of overdue members.
 
     The averages have the gains 1/8 and 1/4 of TCP's RTT estimator. A member is overdue after
     `mean + (deviation + grace) * factor / 1000` ns.
     """
     silent = []
-    for key, version in members.items():
-        rhythm = rhythms[key]
-        silence = now - rhythm.last
-        if version != rhythm.version:
-            error = silence - rhythm.mean
-            rhythm.mean += error // 8
-            rhythm.deviation += (abs(error) - rhythm.deviation) // 4
-            rhythm.version = version
-            rhythm.last = now
-        elif silence > rhythm.mean + (rhythm.deviation + grace) * factor // 1000:
-            silent.append(key)
+    for i, version in enumerate(versions):
+        silence = now - last.cells[i]
+        if version != seen.cells[i]:
+            error = silence - mean.cells[i]
+            mean.cells[i] += error // 8
+            deviation.cells[i] += (abs(error) - deviation.cells[i]) // 4
+            seen.cells[i] = version
+            last.cells[i] = now
+        elif silence > mean.cells[i] + (deviation.cells[i] + grace) * factor // 1000:
+            silent.append(i)
     return silent

@@ -7,6 +7,8 @@ counters would need a second vector of numbers in every digest.
 
 from __future__ import annotations
 
+from itertools import compress
+
 from priomon_core.state.replica import Replica
 
 
@@ -32,7 +34,6 @@ class Heartbeats:
 
 def list_members(replica: Replica) -> dict[int, int]:
     """Return the latest version of each other node that has published, by its key."""
-    pairs = zip(replica.values.keys, replica.versions, strict=True)
-    members = {key: version for key, version in pairs if version > 0}
-    members.pop(replica.values.keys[replica.own], None)
-    return members
+    keys, versions = replica.values.keys, list(replica.versions)
+    versions[replica.own] = 0
+    return dict(compress(zip(keys, versions, strict=True), versions))

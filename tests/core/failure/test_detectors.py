@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.baselines.count import Count
-from priomon_core.baselines.phi import Phi, Rhythm, find_silent, z_score
+from priomon_core.baselines.phi import Phi, find_silent, z_score
 from priomon_core.config import NEVER, SECOND, DetectionSettings
 from priomon_core.errors import SettingError
 from priomon_core.failure.heartbeats import Heartbeats, list_members
@@ -16,6 +16,7 @@ from priomon_core.failure.swim import Awareness, Detector, Swim
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.replica import AgentReplica, Replica
+from priomon_core.state.table import long_row_of
 
 TARGET = 99
 HALF = SECOND // 2
@@ -222,21 +223,29 @@ def test_phi_adapts_to_the_observed_update_interval() -> None:
 
 def test_phi_keeps_a_moving_average_of_the_intervals_between_updates() -> None:
     """Only the first of two members keeps publishing."""
-    rhythms = {0: (first := Rhythm(1, 0, 5000)), 1: Rhythm(1, 0, 5000)}
+    rows = [long_row_of([first, first]) for first in (1, 0, 5000, 2500)]
+    seen, last, mean, deviation = rows
 
     def listen(version: int, now: int, grace: int = 0) -> list[int]:
-        return find_silent({0: version, 1: 1}, rhythms, now, 2000, grace)
+        return find_silent([version, 1], seen, last, mean, deviation, now, 2000, grace)
 
     assert listen(1, 9999) == []
     assert listen(1, 10_001) == [0, 1]
     assert listen(1, 10_001, grace=1) == []
     assert listen(2, 13_000) == [1]
-    assert (first.version, first.last) == (2, 13_000)
-    assert (first.mean, first.deviation) == (5000 + 8000 // 8, 2500 + (8000 - 2500) // 4)
+    assert (seen[0], last[0]) == (2, 13_000)
+    assert (mean[0], deviation[0]) == (5000 + 8000 // 8, 2500 + (8000 - 2500) // 4)
     assert listen(3, 14_001) == [1]
-    assert (first.mean, first.deviation) == (6000 + (1001 - 6000) // 8, 3875 + (4999 - 3875) // 4)
-    silent = rhythms[1]
-    assert (silent.version, silent.last, silent.mean, silent.deviation) == (1, 0, 5000, 2500)
+    assert (mean[0], deviation[0]) == (6000 + (1001 - 6000) // 8, 3875 + (4999 - 3875) // 4)
+    assert [row[1] for row in rows] == [1, 0, 5000, 2500]
+
+
+def test_phi_keeps_the_silence_of_a_member_while_others_come_and_go() -> None:
+    detector, actions, _ = phi()
+    for seconds, members in (0, {3: 1, 7: 1}), (999, {5: 1, 7: 1, 9: 1}):
+        actions.members = members.copy
+        detector.wake(seconds * SECOND)
+    assert [accused[0] for accused in actions.accused] == [7]
 
 
 def test_phi_waits_longer_with_a_higher_threshold() -> None:
