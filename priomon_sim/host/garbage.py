@@ -12,9 +12,11 @@ from contextlib import contextmanager
 
 import psutil
 
+from priomon_sim.host.resources import available_memory
+
 MAX_PROBES_BETWEEN_CHECKS = 16
 MANY_OBJECTS = 200_000  # scanning these takes longer than a small run
-TOLERATED_GROWTH = 1.5  # of the memory of a large cluster, before its first check
+TOLERATED_GROWTH = 0.5  # as a share of the memory of a large cluster, before its first check
 
 
 @contextmanager
@@ -32,17 +34,18 @@ def watch_for_garbage() -> Callable[[int], None]:
     """Return a listener for probes that enables the collector once there is garbage.
 
     A check scans only the objects that were created since the previous one. The first one scans
-    the whole cluster, so in a large one it waits until the memory has grown.
+    the whole cluster, so in a large one it waits until the memory has grown or is running out.
     """
     probes = 0
     next_check = 1
-    limit = 0.0
+    at_start = 0
 
     def after_probe(now: int) -> None:
-        nonlocal probes, next_check, limit
+        nonlocal probes, next_check, at_start
         if not probes and gc.get_count()[0] > MANY_OBJECTS:
             used = psutil.Process().memory_info().rss
-            if used < (limit := limit or TOLERATED_GROWTH * used):
+            at_start = at_start or used
+            if used < at_start + min(TOLERATED_GROWTH * at_start, available_memory() / 2):
                 return
         probes += 1
         if probes == next_check:

@@ -52,13 +52,15 @@ def test_collector_stays_off_for_a_protocol_without_garbage():
     assert measures_of(Tidy)["collecting"]["max"] == 0
 
 
-def test_large_cluster_is_scanned_only_after_its_memory_has_grown(monkeypatch):
+@pytest.mark.parametrize(("free", "sizes"), [(999, (120, 149, 150)), (20, (105, 109, 110))])
+def test_large_cluster_is_scanned_only_after_its_memory_has_grown(monkeypatch, free, sizes):
+    monkeypatch.setattr("priomon_sim.host.garbage.available_memory", lambda: free)
     memory = SimpleNamespace(rss=100)
     monkeypatch.setattr("psutil.Process.memory_info", lambda self: memory)
     monkeypatch.setattr("priomon_sim.host.garbage.MANY_OBJECTS", -1)
     after_probe, enabled = watch_for_garbage(), []
     with gc_disabled():
-        for memory.rss in (100, 120, 149, 150, 150):
+        for memory.rss in (100, *sizes, sizes[-1]):
             (cycle := []).append(cycle)
             del cycle
             after_probe(0)
