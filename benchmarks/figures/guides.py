@@ -94,5 +94,6 @@ def experiment(folder: Path) -> None:
     write_examples("guides/writing-protocols.md", folder)
     simulate("sweep mixed.yaml --on serial --quiet", folder)
     publish_picture(folder / "results/mixed/plots/sweep-healing.svg", "experiment-sweep")
-    run_python("-m priomon_lab cluster mixed.yaml --set gossip.parameters.randomness=0.5", folder)
+    command = "-m priomon_lab cluster mixed.yaml --set gossip.parameters.randomness=0.5"
+    run_python(command, folder, VERDICTS)
     publish_picture(folder / "results/mixed/compare/healing.svg", "experiment-live")

@@ -67,6 +67,7 @@ MEASURED_ROUNDS = 8
 # network, those set a node's copies for tens of rounds; see `has_subtree_until` and redundancy.py.
 SHARED_ROUNDS = 5
 MIN_CALM_ROUNDS = 10  # before the first fault, once the shared rounds have had their effect
+MIN_CALM_PROBES = 4  # the cut is measured between two probes after the warm-up
 MEMORY_FACTOR = 3  # the run, and a twin that keeps every sample
 OOM_SCORE = Path("/proc/self/oom_score_adj")
 
@@ -238,19 +239,16 @@ def remove_filters(scenario: Scenario) -> Scenario:
 def choose_end(scenario: Scenario) -> int:
     """Return the time (ns) of the probe at which a shortened twin stops.
 
-    That is before the first fault, unless only a few rounds, or less than a quarter of the usual
-    length, would be left. The twin then has the same faults as its run.
+    That is before the first fault, unless only a few rounds or probes, or less than a quarter of
+    the usual length, would be left. The twin then has the same faults as its run.
     """
-    start, every, period = (
-        scenario.measure.after or 0,
-        scenario.measure.every,
-        scenario.gossip.period,
-    )
+    start, every = scenario.measure.after or 0, scenario.measure.every
+    period = scenario.gossip.period
     first_fault = min((fault.at for fault in scenario.faults), default=NEVER)
     share, warmup = int(SHORTENED_SHARE * (scenario.duration - start)), MAX_WARMUP_ROUNDS * period
     calm = max((MIN_CALM_ROUNDS + 2 * _count_shared_rounds(scenario)) * period, share // 4)
     limit = scenario.duration
-    if first_fault >= start + calm:
+    if first_fault >= start + max(calm, MIN_CALM_PROBES * every):
         warmup = min(warmup, first_fault // 2)  # see warmup.py
         limit = min(limit, (first_fault - 1) // every * every)
     length = max(share, warmup + MEASURED_ROUNDS * period)

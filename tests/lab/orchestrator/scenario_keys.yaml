@@ -127,6 +127,10 @@ examples:
       network.groups.0.upload: 3 Mbit/s
   - given: {network.bandwidth: 1 Mbit/s}
     refused: {topology: {kind: star, role: underlay}}
+  - given: {topology: {kind: star, role: underlay}}
+    refused:
+      network.links: [{from: node0, to: node1, bandwidth: 1 Mbit/s}]
+      faults.0: {at: 1 s, kind: degrade, nodes: node1, conditions: {bandwidth: 1 Mbit/s}}
 
   - given: {faults: [{at: 1 s, kind: crash, nodes: node1}, {at: 2 s, kind: restart, nodes: node1}]}
     applied: {faults.1.at: 3 s}

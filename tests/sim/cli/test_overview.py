@@ -232,6 +232,7 @@ def test_demo_shows_alarms_the_cut_and_a_crash_on_one_screen(tmp_path, monkeypat
     screen = CliRunner().invoke(main, f"scenarios/{arguments}").stdout
     for row in ("Detection time", "False deaths", "Traffic cut", "alarms +critical", "cpu +high"):
         assert re.search(rf"^{row} +\d", screen, re.MULTILINE), row
+    assert "leave out the warm-up" in " ".join(screen.split())  # a note does not displace this
     lines = screen.partition("\nnote: ")[0].splitlines()
     assert len(lines) <= 30 and max(map(len, screen.splitlines())) <= 80
 

@@ -165,6 +165,11 @@ def test_large_run_measures_its_cut_before_the_first_fault(call, large, fault):
     assert float(shown[1]) == pytest.approx(without[TRAFFIC] / own[TRAFFIC], rel=0.005)
 
 
+def test_fault_before_the_first_probe_does_not_end_the_twin_at_the_start(call, large):
+    printed = call(faults=[CRASH], duration="120 s", measure={"every": "30 s"})
+    assert "Traffic cut" in printed and read_run().status == "complete"
+
+
 def test_forked_twin_leaves_its_run_alone_and_is_not_judged_by_shared_rounds(call, large):
     call(duration="12 s", measure={"after": 0})
     run = read_run()
