@@ -1,6 +1,7 @@
 """The four uses in the README, and the sweeps that draw the charts of the first questions."""
 
 import re
+import shutil
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from tests.journeys.reader import (
     read_report,
     run,
 )
+from tests.journeys.small_scenarios import SHIPPED
 
 pytestmark = pytest.mark.journeys
 
@@ -38,7 +40,9 @@ def test_run_validate_and_sweep(clone):
             picture = Path(re.search(r"plot: (\S+)", output)[1]).with_suffix(".svg")
             assert words in picture.read_text("utf-8")
 
-        summary = run(commands.take("loss20") + " --set nodes=20")
+        shutil.copy(SHIPPED / "loss20.yaml", "scenarios")  # its crash needs the whole minute
+        summary = run(commands.take("loss20") + " --set nodes=30")
+        assert re.search(r"Detection time [\d.]+ s .* alarms critical [\d.]+ s", summary)
         assert "20% packet loss" in summary
         assert 0 < float(re.search(r"Convergence time ([\d.]+) s", summary)[1]) < 30
         assert float(re.search(r"Delivery rate ([\d.]+)%", summary)[1]) > 90
