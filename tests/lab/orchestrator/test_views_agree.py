@@ -97,7 +97,7 @@ def compare_views(run, crashes, rows, events):
         if run.mode == "live":
             views.append(describe_stop(run.summary["stops"][index]))
         if not groups[index]["detection"]["pending"]:
-            views.append(list_faults(run)[index])
+            views.append([text for text in list_faults(run) if "crashed" in text][index])
         for text in views:
             count, seconds = read_counts(text)
             assert count == ("all" if noticed == peers else noticed), text
