@@ -45,6 +45,7 @@ MIN_PANEL_WIDTH_PX = 260
 LINE_HEIGHT_PX = 18
 TICK_LINE_HEIGHT_PX = 13  # in a wrapped label on the y axis
 CHARACTER_WIDTH_PX = 7
+CREATOR = "Drawn by PrioMon"  # in PNG and PDF files, so that a rerun deletes no one else's
 ANCHOR_SHIFTS = {"start": 0, "middle": -0.5, "end": -1}  # where a text begins, in its widths
 TIME_LABEL = "time since the start (s)"
 TIME_UNITS = ((3600, "h"), (60, "min"))

@@ -20,8 +20,9 @@ from matplotlib.font_manager import FontProperties
 from matplotlib.path import Path as Lines
 from matplotlib.transforms import Affine2D, Bbox
 from PIL import Image
+from PIL.PngImagePlugin import PngInfo
 
-from priomon_results.plots.chart import ANCHOR_SHIFTS, Box, Chart, Shape, Text
+from priomon_results.plots.chart import ANCHOR_SHIFTS, CREATOR, Box, Chart, Shape, Text
 from priomon_results.plots.fonts import choose_fonts
 from priomon_results.plots.formulas import find_formula
 
@@ -42,15 +43,19 @@ def render_png_or_pdf(chart: Chart, path: Path, dpi: int, pixels_per_inch: int) 
 
             figure = Figure((width, height), dpi=dpi)
             figure.add_artist(drawing)
-            figure.savefig(file, format="pdf", metadata={"CreationDate": None})
+            figure.savefig(file, format="pdf", metadata={"CreationDate": None, "Creator": CREATOR})
         else:
             size = int(width * dpi), int(height * dpi)
             renderer = RendererAgg(*size, dpi)  # type: ignore[no-untyped-call]
             pixels = np.asarray(renderer.buffer_rgba())  # type: ignore[no-untyped-call]
             pixels.fill(255)  # opaque white
             drawing.draw(renderer)
+            info = PngInfo()
+            info.add_text("Software", CREATOR)
             # matplotlib's `imsave` does the same, but imports `Figure`.
-            Image.fromarray(pixels).save(file, "png", dpi=(dpi, dpi), compress_level=2)
+            Image.fromarray(pixels).save(
+                file, "png", dpi=(dpi, dpi), compress_level=2, pnginfo=info
+            )
     return file.getvalue()
 
 

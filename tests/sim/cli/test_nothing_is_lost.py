@@ -7,6 +7,7 @@ from xml.etree import ElementTree
 import pytest
 from click.testing import CliRunner
 
+import priomon_sim as sim
 from priomon_results.measure.warmup import Windows
 from priomon_results.store import Store, StoreError
 from priomon_sim.cli.main import main
@@ -77,11 +78,12 @@ def test_rerun_leaves_no_earlier_plot_and_keeps_other_files():
     crash = "--set=faults=[{kind: crash, at: 1 s, nodes: 1}]"
     invoke(*options, crash, "--set=plots={mine: {x: time, y: coverage}}")
     invoke("plot", "scenario.db", "--metric", "cpu")
-    own = {"notes.svg", "values-final.png", "sweep.svg"}
-    for name in (*own, "traffic.pdf"):
-        Path("plots", name).touch()
+    sim.reopen("scenario.db").plot("timeline").save("plots/timeline.pdf")
+    own = {"notes.svg", "values-final.png", "sweep.svg", "traffic.pdf", "mine.pdf"}
+    for name in own:
+        Path("plots", name).write_text("My own figure about PrioMon")
     invoke("report", "scenario.db")
-    assert {"timeline.svg", "mine.svg", "values-cpu.png", "traffic.pdf"} < list_plots()
+    assert {"timeline.svg", "mine.svg", "values-cpu.png", "timeline.pdf"} < list_plots()
     invoke(*options)
     assert list_plots() == usual | own
 
