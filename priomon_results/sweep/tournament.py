@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_number, with_unit
 from priomon_results.measure.caveats import WITHOUT_SAVING
-from priomon_results.measure.entry import Goal
+from priomon_results.measure.entry import Goal, Missing
 from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.sweep.store import SweepError
 from priomon_results.sweep.table import (
@@ -275,7 +275,10 @@ def rank_strategies(table: SweepTable, goals: Sequence[Goal]) -> Tournament:
 
 
 def _misses(goal: Goal, figures: PointRows) -> bool:
-    return goal.shortfall(goal.worst([_median(figures, goal.measure.name)])) > 0
+    row = figures.get(goal.measure.name)
+    if row is None or (row.missing == Missing.NO_VALUE and 2 * row.finished <= len(row.by_seed)):
+        return True  # the median has left out half of the runs
+    return goal.shortfall(goal.worst([row.median])) > 0
 
 
 def _median(figures: PointRows, measure: str) -> float | None:

@@ -64,6 +64,20 @@ def test_least_traffic_among_strategies_that_meet_the_goal_wins(
     assert [winner and winner.strategy for winner in winners] == ["digests", "tree"]
 
 
+@pytest.mark.parametrize(("empty_runs", "missed"), [(1, ()), (2, ("bytes per node",))])
+def test_goal_is_missed_if_most_runs_have_no_value(
+    make_sweep: MakeSweep, empty_runs: int, missed: tuple[str, ...]
+) -> None:
+    def forget(summary: dict[str, Any], strategy: str, nodes: int, seed: int) -> None:
+        if seed <= empty_runs:
+            summary["bytes_per_node_per_second"] = None
+
+    path = make_sweep({STRATEGY: ["digests", "tree"], NODES: [10]}, traffic, change=forget)
+    with Store(path, readonly=True) as store:
+        tournament = rank_strategies(read_table(store), [Goal(KNOWN["bytes per node"], "<=", 1e6)])
+    assert [entry.missed for entry in tournament.entries] == [missed] * 2
+
+
 def test_there_is_no_winner_without_a_goal(make_sweep: MakeSweep) -> None:
     tournament = run_tournament(make_sweep, ())
     assert all(not entry.missed for entry in tournament.entries)
