@@ -1,8 +1,8 @@
 """The rule by which later settings change earlier ones: defaults, a file, overrides, a sweep.
 
 A mapping changes only the keys that it names, and any other value replaces the earlier one. A
-mapping of another `kind` or `model` has other keys, so it starts afresh. Another `strategy` drops
-the `parameters` of the earlier one.
+mapping of another `kind` or `model` has other keys, so it starts afresh. Another `strategy` or
+`detector` drops the `parameters` of the earlier one.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import Any
 
 TAG_KEYS = ("kind", "model")  # the keys that select one model of a tagged union
-# These mappings only list what the user has added, so `{}` empties them, as `[]` does a list.
+# The user names the keys of these mappings, so none is a tag, and `{}` empties them like a list.
 COLLECTIONS = ("groups", "plots", "parameters", "filter_parameters", "grid", "zip")
 
 
@@ -23,7 +23,8 @@ def merge(earlier: Any, later: Any, key: object = None) -> Any:
     def names_another(tag: str) -> bool:
         return len({str(each[tag]).lower() for each in (earlier, later) if tag in each}) > 1
 
-    if any(map(names_another, TAG_KEYS)) or (key in COLLECTIONS and not later):
+    starts_afresh = not later if key in COLLECTIONS else any(map(names_another, TAG_KEYS))
+    if starts_afresh:
         return later
     if names_another("strategy") or names_another("detector"):
         earlier = {name: value for name, value in earlier.items() if name != "parameters"}
@@ -32,8 +33,8 @@ def merge(earlier: Any, later: Any, key: object = None) -> Any:
 
 def split_settings(path: tuple[str, ...], value: Any) -> Iterator[tuple[tuple[str, ...], Any]]:
     """Yield the path and the value of each setting in `value`. A mapping with a kind is one."""
-    is_section = isinstance(value, dict) and value.keys().isdisjoint(TAG_KEYS)
-    if is_section and (value or path[-1] not in COLLECTIONS):
+    is_collection = path[-1] in COLLECTIONS
+    if isinstance(value, dict) and (value if is_collection else value.keys().isdisjoint(TAG_KEYS)):
         for key, inner in value.items():
             yield from split_settings((*path, key), inner)
     else:

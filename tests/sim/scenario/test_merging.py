@@ -10,6 +10,7 @@ from priomon_results.settings import flatten_settings, read_setting
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.scenario.examples import LINES
+from priomon_sim.scenario.merging import merge
 from priomon_sim.scenario.yaml_source import to_path
 from priomon_sim.sweeps.inputs import save_inputs
 from priomon_sim.sweeps.plan import load_plan, make_plan
@@ -84,6 +85,12 @@ def test_empty_mapping_removes_what_the_user_has_added(write):
     path = write(plots={"a": {"y": "accuracy"}}, sweep={"grid": {"nodes": [2]}})
     scenario = load(path, [("plots", "{}"), ("sweep.grid", "{}")])
     assert (scenario.plots, scenario.sweep.grid) == ({}, {})
+
+
+@pytest.mark.parametrize("name", ["kind", "model"])
+def test_parameter_with_the_name_of_a_tag_keeps_its_siblings(name):
+    earlier, later = ({"parameters": each} for each in ({name: "a", "size": 7}, {name: "b"}))
+    assert merge(earlier, later) == {"parameters": {name: "b", "size": 7}}
 
 
 def test_errors_point_to_where_each_key_was_given(write):
