@@ -7,7 +7,6 @@ nodes: 1000
 duration: 60 s
 
 # Publish a sample only if it differs from the last published value by more than the error bound (cpu: 5 points).
-# A low-priority metric that goes back and forth may also wait for up to a minute.
 filter: weighted
 
 metrics:

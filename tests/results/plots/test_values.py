@@ -127,7 +127,7 @@ def test_the_report_shows_the_values_early_and_folds_other_plots(run, folder):
     CliRunner().invoke(main, ["report", str(folder / "notebook.db")])
     shown, _, folded = (folder / "report.html").read_text("utf-8").partition("<details>")
     assert shown.index('id="values"') < shown.index('id="delivery"')
-    assert '<summary>Crash detection time</summary>\n<figure id="detection">' in folded
+    assert '<summary>Crash detection time</summary>\n<figure tabindex="0" id="detection">' in folded
 
 
 def test_a_run_without_values_says_so(run, folder):
