@@ -127,7 +127,9 @@ def test_sweep_shows_query_success_and_the_budget_in_percent(call, tmp_path):
     assert re.search(r"query success \(%\) │ 100 │ 100 │ 0 │", printed)
     assert "detection time (s) │ no changes │" in printed  # no node crashed
     assert "data budget used max (%)" in printed and "80%" in printed
-    first = re.search(r"<figure>(.*?)</figure>", (tmp_path / "sweep.html").read_text("utf-8"), re.S)
+    first = re.search(
+        r"<figure.*?>(.*?)</figure>", (tmp_path / "sweep.html").read_text("utf-8"), re.S
+    )
     assert first[1] == (tmp_path / "plots/headlines.svg").read_text("utf-8")
     axes = re.findall(r'rotate\(-90\)"[^>]*>([^<]*)', first[1])
     assert axes == ["query success", "data budget used max (%)", "traffic (B/s)", "accuracy (%)"]

@@ -361,7 +361,7 @@ def test_report_has_points_sensitivities_and_failures(
     assert "Most of the variation of traffic is due to gossip.fanout." in html
     assert "102 [101 103]" in html and "Points: medians of 3 seeds [range]" in html
     assert "crashed &lt;here&gt;" in html
-    assert "<figure><svg" in html
+    assert '<figure tabindex="0"><svg' in html
     assert "repeat me" in html
 
 

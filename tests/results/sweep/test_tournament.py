@@ -196,7 +196,7 @@ def test_report_has_the_verdict_all_entries_and_the_plots(
     ):
         assert part in html, part
     distinct = {path.read_bytes() for path in (tmp_path / "plots").glob("*.svg")}
-    assert html.count("<figure><svg") == len(distinct) >= 4  # the overview may add nothing
+    assert html.count("<figure ") == len(distinct) >= 4  # the overview may add nothing
 
 
 def test_frontier_plot_has_a_panel_per_setting_with_the_reference_cost_and_the_goal(
