@@ -69,6 +69,7 @@ def test_upgrade_protects_a_secret_and_gives_the_service_a_copy(
     file, unit = tmp_path / "agent.yaml", tmp_path / "priomon.service"
     file.write_text(f"notify: {channel}")
     file.chmod(0o644)
+    os.utime(file, (1000, 1000))
     current = render_unit(tmp_path / "key", [f"--config={file}", "--name=a"])
     unit.write_text(
         "".join(line for line in current.splitlines(True) if "DIRECTORY/agent" not in line)
@@ -82,6 +83,7 @@ def test_upgrade_protects_a_secret_and_gives_the_service_a_copy(
         command = shlex.split(directives(current, name)[0].removeprefix("+"))
         subprocess.run(command, env=os.environ | {"RUNTIME_DIRECTORY": str(folder)}, check=True)
         assert (folder / "agent.yaml").read_text() == file.read_text()
+        assert (folder / "agent.yaml").stat().st_mtime == 1000  # so that an edit is noticed
 
 
 def test_systemd_unit_quotes_an_argument_with_an_apostrophe() -> None:
