@@ -6,16 +6,16 @@ nothing that was shared under the old key may arrive later.
 
 A machine cannot tell by itself whether it is on time. After it has replaced its key in one step,
 it therefore *holds* its stores: it uses them and takes its peers' entries, but sends none of its
-own until it has had time to learn of the lock-out.
+own until its peers have had time to tell it of the lock-out, and to correct its clock.
 
     It last ran with the old key          Then it
     before the end                        shares its stores again
     after the end                         sets them aside, and takes the cluster's
     long after a start without an end     goes on holding them, and reports that
 
-Two entries of the configuration store date the start and the end by their ages, so no clocks are
-compared. Their keys derive from the new cluster key, so the thief cannot have planted them. A
-rotation copies them to its new key, or records that there was no lock-out.
+Two entries of the configuration store date the start and the end by their ages. Their keys derive
+from the new cluster key, so the thief cannot have planted them. A rotation copies them to its new
+key, or records that there was no lock-out.
 """
 
 from __future__ import annotations
@@ -35,21 +35,29 @@ from priomon_node.state.directory import SavedFile, Stored, unchanged
 ASKING_SECONDS = 10  # so many questions to peers are not all lost
 FIRST_WRITE_SECONDS = 4  # a machine dates the start only if its peers have named no earlier one
 MAX_LOCK_OUT_SECONDS = 1800  # as long as the silence that the manual advises
+WARNING_SECONDS = 60  # machines that start together find a majority within this time
 AGE_TOLERANCE_SECONDS = 3  # ages are rounded on every hop
 MAX_NAMED_KEYS = 8
 NO_KEYS = "none"
+IN_DOUBT = (
+    "This machine kept the old key long after the cluster had replaced it, so it does not share "
+    "its configuration. To take the cluster's, run `priomon invite` on another machine, and here "
+    "`priomon join --replace` with that invitation."
+)
+IN_MINORITY = (
+    "This machine does not share its configuration until most machines have its new key. Give "
+    "them that key, or remove those that are gone with `priomon forget`."
+)
 
 
 class Hold(NamedTuple):
-    """A replacement of the key. The times are in seconds: Unix time if saved, else the agent's."""
+    """A replacement of the key. The times are in seconds."""
 
     old_keys: list[str]  # their names, with the latest last
-    last_ran: float  # with the old key
-    replaced: float
-
-    def shift(self, seconds: float) -> Hold:
-        """Return the same hold on a clock that is `seconds` ahead."""
-        return Hold(self.old_keys, self.last_ran + seconds, self.replaced + seconds)
+    # The Unix time at which the agent last ran with them, or None if it did until `replaced`. After
+    # a start, the clock may be wrong by the whole downtime, so this is converted only when needed.
+    stopped: float | None
+    replaced: float  # Unix time if saved, else the agent's
 
 
 def _parse(content: Mapping[str, Any]) -> list[Hold]:
@@ -83,17 +91,18 @@ class LockOuts:
         self._set_aside = set_aside
         self._entries = ("", "")  # for the current key
         self._hold: Hold | None = None
-        self._has_held = self._is_in_doubt = False
+        self._has_held = False
+        self._warning = ""
         self._asked_seconds = 0
 
     def restore(self, holds: list[Hold]) -> None:
         """Continue the hold from the state directory, if it has one."""
         for hold in holds:
-            self._set_hold(hold.shift(self._now() - self._agent.store_time()))
+            self._set_hold(hold._replace(replaced=hold.replaced - self._clock_offset()))
 
-    def change_keys(self, keyring: Keyring, stopped_seconds: float = 0) -> None:
+    def change_keys(self, keyring: Keyring, stopped: float | None = None) -> None:
         """Note the keys at a start or a reload, before `DataKeys` learns of them."""
-        known, now = self._data_keys.list_names(), self._now()
+        known = self._data_keys.list_names()
         self._entries = _name_entries(keyring.keys[0])
         registry = self._agent.registry
         has_state = (
@@ -101,10 +110,12 @@ class LockOuts:
         )
         if self._data_keys.knows_any(keyring):
             self._record_rotation(keyring, known)
+            if self._hold and any(key.name in self._hold.old_keys for key in keyring.keys):
+                self._release()  # the replacement was a mistake
         elif not (known and has_state):  # as when it joins a cluster
             self._set_hold(None)
         elif self._hold is None:
-            self._set_hold(Hold(known[-MAX_NAMED_KEYS:], now - stopped_seconds, now))
+            self._set_hold(Hold(known[-MAX_NAMED_KEYS:], stopped, self._now()))
 
     def note_removal(self) -> None:
         """End a lock-out that is under way, because an admin has removed a machine here."""
@@ -113,6 +124,7 @@ class LockOuts:
         entry = self._stores.config.get(start, self._agent.now_ns())
         if entry and entry.text != NO_KEYS and self._find_time(end) is None:
             self._put(end, entry.text, 0)
+            self._release()  # this machine is on time by definition
 
     def poll(self) -> None:
         """Ask peers about the lock-out, and end the hold if possible. Call this once a second."""
@@ -120,23 +132,25 @@ class LockOuts:
         if hold is None:
             return
         start, end = (self._find_time(key, hold.old_keys[-1]) for key in self._entries)
-        if end is not None and hold.last_ran > end:
-            self._set_aside()
-            self._release()
-            return
-        is_overdue = start is not None and hold.last_ran > start + MAX_LOCK_OUT_SECONDS
-        self._is_in_doubt = is_overdue and end is None
+        last_ran = hold.replaced if hold.stopped is None else hold.stopped - self._clock_offset()
         has_heard = agent.last_heard / SECOND > hold.replaced and not agent.is_alone
+        self._warning = ""
         # A few late machines may meet each other first, and must not vouch for each other.
         if not (has_heard and (start is not None or self._sees_majority())):
             self._asked_seconds = 0
+            if has_heard and self._now() > hold.replaced + WARNING_SECONDS:
+                self._warning = IN_MINORITY
         elif self._asked_seconds < ASKING_SECONDS:
             self._asked_seconds += 1
             if self._asked_seconds >= FIRST_WRITE_SECONDS:
                 self._date_start()
             self._stores.replicator.ask(self._stores.config, self._entries, agent.now_ns())
             agent.flush()
-        elif not self._is_in_doubt:
+        elif end is None and start is not None and last_ran > start + MAX_LOCK_OUT_SECONDS:
+            self._warning = IN_DOUBT
+        else:
+            if end is not None and last_ran > end + AGE_TOLERANCE_SECONDS:
+                self._set_aside()
             self._release()
 
     def _release(self) -> None:
@@ -145,15 +159,11 @@ class LockOuts:
 
     def warnings(self) -> Iterator[str]:
         """Yield a message if the stores are held until an admin decides."""
-        if self._is_in_doubt:
-            yield (
-                "This machine kept the old key long after the cluster had replaced it, so it does "
-                "not share its configuration. To take the cluster's, run `priomon invite` on "
-                "another machine, and here `priomon join --replace` with that invitation."
-            )
+        if self._warning:
+            yield self._warning
 
     def _set_hold(self, hold: Hold | None) -> None:
-        self._hold, self._is_in_doubt, self._asked_seconds = hold, False, 0
+        self._hold, self._warning, self._asked_seconds = hold, "", 0
         self._has_held |= hold is not None
         self._stores.replicator.is_held = None if hold is None else self._is_held
 
@@ -190,6 +200,12 @@ class LockOuts:
     def _now(self) -> float:
         return self._agent.now_ns() / SECOND
 
+    def _clock_offset(self) -> float:
+        return self._agent.store_time() - self._now()
+
     def _content(self) -> dict[str, Any] | None:
-        holds = [self._hold.shift(self._agent.store_time() - self._now())] if self._hold else []
-        return {"holds": holds} if self._has_held else None
+        if self._hold is None:
+            return {"holds": []} if self._has_held else None
+        old_keys, stopped, replaced = self._hold
+        replaced += self._clock_offset()
+        return {"holds": [Hold(old_keys, stopped or replaced, replaced)]}

@@ -304,10 +304,8 @@ def _explain_local_only(request: Request) -> str:
 def _priomon_cookies(request: Request) -> list[tuple[str, str]]:
     """Return the names and values of PrioMon's cookies, also those of the host's other ports."""
     pairs = request.headers.get("cookie", "").split(";")
-    matches = filter(None, (COOKIE_PATTERN.fullmatch(pair.strip()) for pair in pairs))
-    return [(match[1], match[2]) for match in matches][
-        -MAX_COOKIES:
-    ]  # browsers list the newest last
+    cookies = [(it[1], it[2]) for pair in pairs if (it := COOKIE_PATTERN.fullmatch(pair.strip()))]
+    return cookies[-MAX_COOKIES:]  # browsers list the newest last
 
 
 def cookie_value(token: str, login: Login | None = None) -> str:

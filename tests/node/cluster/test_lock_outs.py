@@ -128,3 +128,57 @@ def test_machine_in_doubt_keeps_its_configuration_to_itself(cluster, monkeypatch
     assert (read(cluster["oak"]), read(late)) == ({"common"}, {"common", "theirs"})
     assert "join --replace" in "".join(late.expect("GET", "/v1/status")["warnings"])
     assert not cluster["oak"].expect("GET", "/v1/status")["warnings"]
+
+
+@pytest.mark.parametrize(("has_clock_battery", "seconds"), [(True, 0), (True, 20), (False, 20)])
+def test_machines_that_were_off_for_weeks_lose_nothing(cluster, has_clock_battery, seconds):
+    late, weeks = cluster["late"], 21 * 24 * 3600
+    cluster.isolate("late")
+    write(late, "before it was off")
+    cluster.stop("late")
+    cluster.wait(10)
+    cluster.isolate()
+    give_keys(cluster, [cluster.create_key()], "oak", "pine")
+    write(cluster["oak"], "ours")
+    forget_stolen(cluster)
+    cluster.wait(1 + seconds)
+    cluster.stop("oak", "pine", "stolen")
+    cluster.start_time += weeks
+    cluster.start("oak", "pine")
+    cluster.wait(320)  # until they believe their clocks
+    late.clock_error = 0 if has_clock_battery else -weeks
+    cluster.start("late")
+    cluster.wait(45)
+    assert read(cluster["oak"]) == read(late) == {"common", "ours", "before it was off"}
+    assert not any(cluster.folder.glob("*/state/before-join-*"))
+
+
+def test_key_that_was_replaced_by_mistake_is_no_lock_out(cluster, monkeypatch):
+    monkeypatch.setattr(lock_outs, "MAX_LOCK_OUT_SECONDS", 10)
+    old, new = cluster.keys, [cluster.create_key()]
+    cluster.stop("stolen")
+    give_keys(cluster, new, "oak")
+    give_keys(cluster, old + new, "oak")
+    cluster.wait(30)
+    for keys in (old + new, new + old, new):
+        give_keys(cluster, keys, "pine", "oak")
+    write(cluster["late"], "late")
+    cluster.wait(5)
+    give_keys(cluster, new, "late")
+    cluster.wait(40)
+    assert read(cluster["oak"]) == {"common", "late"}
+
+
+def test_minority_with_a_new_key_says_that_it_shares_nothing(cluster):
+    cluster.start("fifth")
+    cluster.wait(10)
+    cluster.crash("late", "stolen", "fifth")
+    cluster.wait(20)
+    give_keys(cluster, [cluster.create_key()], "oak", "pine")
+    write(cluster["pine"], "ours")
+    cluster.wait(90)
+    assert "priomon forget" in "".join(cluster["pine"].expect("GET", "/v1/status")["warnings"])
+    forget_stolen(cluster)
+    cluster.wait(30)
+    assert read(cluster["oak"]) == {"common", "ours"}
+    assert not cluster["pine"].expect("GET", "/v1/status")["warnings"]
