@@ -105,14 +105,13 @@ class LockOuts:
         known = self._data_keys.list_names()
         self._entries = _name_entries(keyring.keys[0])
         registry = self._agent.registry
-        has_state = (
-            len(self._stores.config) or len(registry.members) > 1 or registry.former.by_address
-        )
+        has_had_peers = len(registry.members) > 1 or registry.former.by_address
+        may_have_had_peers = len(self._stores.config) and not self._data_keys.is_standalone
         if self._data_keys.knows_any(keyring):
             self._record_rotation(keyring, known)
             if self._hold and any(key.name in self._hold.old_keys for key in keyring.keys):
                 self._release()  # the replacement was a mistake
-        elif not (known and has_state):  # as when it joins a cluster
+        elif not (known and (has_had_peers or may_have_had_peers)):  # as when it joins a cluster
             self._set_hold(None)
         elif self._hold is None:
             self._set_hold(Hold(known[-MAX_NAMED_KEYS:], stopped, self._now()))
