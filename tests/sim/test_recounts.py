@@ -195,13 +195,14 @@ def test_short_run_cannot_predict_a_month():
         ([cut("node1", 5, 20)], 30, 0, 0),
         ([cut("node[12]", 5, 20), cut("node1", 35, 20)], 3, 2, 3),
         ([cut("node[012]", 5, 20)], 3, 6, 6),
-        ([cut(f"node{i}", 5 + 10 * i, 14) for i in range(5)], 3, 5, 5),
+        # A node that was cut off waits one timeout longer for its peers afterwards.
+        ([cut(f"node{i}", 5 + 14 * i, 18) for i in range(5)], 3, 5, 5),
         ([cut("node1", 5, 20), {"kind": "crash", "at": 6, "nodes": "node1"}], 3, 0, 0),
     ],
 )
 def test_cut_off_deaths_are_those_that_the_majority_declares(faults, suspicion, nodes, outages):
     detection = {"suspicion": suspicion}
-    result = run(nodes=6, duration=65, defaults="agent", detection=detection, faults=faults)
+    result = run(nodes=6, duration=85, defaults="agent", detection=detection, faults=faults)
     assert result.detection["cut_off_deaths"] == {"nodes": nodes, "outages": outages}
     assert ("cut-off deaths", nodes) in result.db.execute("SELECT measure, value FROM headlines")
 
