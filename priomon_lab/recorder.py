@@ -4,8 +4,6 @@ Row k is due at start + k * interval, so a recording does not drift. A row that 
 in time is skipped and counted.
 """
 
-from __future__ import annotations
-
 import gzip
 import io
 import math

@@ -1,7 +1,5 @@
 """Tells PrioMon's tables and columns from those that a user has added, and preserves the user's."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections.abc import Container, Iterator
@@ -23,7 +21,7 @@ from priomon_results.schema import MIGRATIONS
 from priomon_results.stored_settings import convert_parameters
 
 Layout = dict[str, dict[str, str]]  # the columns' types by table; views and indexes have none
-Migrations = tuple[tuple[str, ...], ...]
+type Migrations = tuple[tuple[str, ...], ...]
 SUFFIX = "_user"
 SPELLED_OUT_SCHEMA = 16
 DROPPED_VIEW = re.compile(r"DROP VIEW (\w+)")

@@ -1,7 +1,5 @@
 """Writes files atomically, and exports rows as CSV, JSON, Parquet or a data frame."""
 
-from __future__ import annotations
-
 import csv
 import json
 import sys
@@ -68,7 +66,7 @@ NODE_COLUMNS = frozenset(
 
 Format = Literal["csv", "json", "parquet"]
 Columns = dict[str, list[Any]]
-Batches = Callable[[], Iterable[Columns]]  # yields a table's parts, at least one, at each call
+type Batches = Callable[[], Iterable[Columns]]  # yields a table's parts, at least one, at each call
 BATCH_ROWS = 10_000
 Frame = Any  # a data frame of whichever library is installed
 

@@ -1,7 +1,5 @@
 """The files that no output may replace: those that the running command has read, and databases."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator

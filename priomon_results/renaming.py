@@ -3,8 +3,6 @@
 The user's views may be stale, or need functions that only the user's own program defines.
 """
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections.abc import Iterator

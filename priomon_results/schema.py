@@ -11,7 +11,6 @@ nothing to measure.
 
 # SQLite stores the text of released migrations, so they are never reformatted.
 # ruff: noqa: E501, RUF100
-from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -22,7 +21,7 @@ from numpy.typing import NDArray
 APPLICATION_ID = 0x50724D6E  # "PrMn": identifies a PrioMon store
 
 Status = Literal["running", "complete", "interrupted", "failed"]
-Rows = dict[str, NDArray[Any]]
+type Rows = dict[str, NDArray[Any]]
 
 
 def _has_saving(summary: str) -> str:

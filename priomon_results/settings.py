@@ -1,7 +1,5 @@
 """Reads the settings that are stored with a run or a sweep."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import reduce
 from operator import getitem
@@ -21,5 +19,5 @@ def read_setting(settings: Any, *path: str | int) -> Any:
     """Return the value at a path in settings that may be invalid, or None if there is none."""
     try:
         return reduce(getitem, path, settings)
-    except (LookupError, TypeError):
+    except LookupError, TypeError:
         return None

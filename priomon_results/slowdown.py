@@ -1,7 +1,5 @@
 """Names the factor by which a live run's clock was slowed, in the same words for every view."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -5,8 +5,6 @@ Releases up to 0.13.0 wrote no such key, and left out settings whose defaults ha
 This module writes those in, once, and marks the result as format 1.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sqlite3

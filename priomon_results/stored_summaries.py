@@ -5,8 +5,6 @@ not measure stays absent, and all views show an absent key as "not stored".
 comparison/corrections.py lists what a release measured wrongly.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,15 +1,12 @@
 """Renders the HTML templates in `templates/`."""
 
-from __future__ import annotations
-
 import html
 import re
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from jinja2 import Environment
+lazy from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 TEMPLATES = Path(__file__).parent / "templates"
 
@@ -21,9 +18,6 @@ def render_template(name: str, **context: Any) -> str:
 
 @cache  # the environment keeps the compiled templates
 def _load_environment() -> Environment:
-    # Imported here, so that the workers of a sweep, which write no HTML, start faster.
-    from jinja2 import Environment, FileSystemLoader, StrictUndefined
-
     environment = Environment(
         loader=FileSystemLoader(TEMPLATES),
         autoescape=True,

@@ -1,7 +1,5 @@
 """Describes the agents of a live run and their network."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from priomon_core.helpers.formatting import format_names

@@ -16,8 +16,6 @@
 docs/reference/protocol-classes.md describes the interface, and protocols/rumours.py uses it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -30,10 +28,10 @@ from priomon_sim.network.sparse import Adjacency
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.user_code.hooks import find_method
 
-Nodes = NDArray[np.intp]  # node numbers
+type Nodes = NDArray[np.intp]  # node numbers
 Handler = Callable[..., None]
 Send = Callable[[Handler, ArrayLike, ArrayLike, tuple[ArrayLike, ...], ArrayLike], None]
-SetTimer = Callable[[Handler, NDArray[np.int64], ArrayLike, tuple[ArrayLike, ...]], None]
+type SetTimer = Callable[[Handler, NDArray[np.int64], ArrayLike, tuple[ArrayLike, ...]], None]
 
 MAX_LISTED_NEIGHBOURS = 100_000_000  # per call of `neighbours_of`; they take about 4 GB
 

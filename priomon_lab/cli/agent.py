@@ -1,7 +1,5 @@
 """Implements the `agent` command, which runs an agent that can take part in experiments."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 
@@ -9,6 +7,7 @@ import click
 
 from priomon_node.cli.run import load_or_exit, serve, setting_options
 from priomon_node.settings.agent import AgentSettings, load
+lazy from priomon_lab.experiment.precise_loop import create_precise_loop
 
 
 @click.command(
@@ -54,7 +53,6 @@ def agent(file: Path | None, once: bool, extra_seconds: float, **options: object
             "the agent derives its certificate from the token; remove --http-tls-certificate"
         )
     from priomon_lab.experiment.api import ExperimentApi
-    from priomon_lab.experiment.precise_loop import create_precise_loop
 
     serve(
         load_settings,

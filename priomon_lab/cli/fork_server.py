@@ -8,8 +8,6 @@ The agents share no randomness: `random` reseeds itself after a fork, and all ot
 created when an agent starts.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import os

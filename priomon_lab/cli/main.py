@@ -3,8 +3,6 @@
 Commands import heavy modules lazily, so that `--help` is fast.
 """
 
-from __future__ import annotations
-
 import click
 
 from priomon_lab.cli.agent import agent

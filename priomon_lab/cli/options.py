@@ -1,19 +1,14 @@
 """Defines the options that choose the agents of a live run, and their network."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
 from priomon_core.errors import SettingError
 from priomon_lab.experiment.run_clock import MAX_SLOWDOWN
 from priomon_node.settings.values import HTTP_PORT, parse_address
-
-if TYPE_CHECKING:
-    from priomon_lab.orchestrator.pool import AgentPool
+lazy from priomon_lab.orchestrator.pool import AgentPool
 
 AGENTS_OPTION = click.option(
     "--agents",
@@ -78,6 +73,4 @@ def parse_agents(
         raise click.UsageError("--agents requires the agents' command token; set --token-file")
     if network == "kernel":
         raise click.UsageError("--network kernel starts its own agents; remove --agents")
-    from priomon_lab.orchestrator.pool import AgentPool
-
     return AgentPool(addresses, token_file, all_agents, network == "real")

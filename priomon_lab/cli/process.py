@@ -1,16 +1,17 @@
 """Handles the log, limits, network, signals and exit code of a command that runs real agents."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from threading import Event, Thread, current_thread, main_thread
+lazy import resource
 
 import click
 
 from priomon_core.errors import PriomonError
 from priomon_sim.suggestions import label_error
+lazy from priomon_lab.kernel.namespaces import KernelError, leave_host_network
+lazy from priomon_sim.cli.main import EXIT_CODES
 
 EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_INTERRUPTED = 1, 3, 130
 
@@ -23,16 +24,12 @@ def create_log(quiet: bool) -> Callable[[str], None]:
 def raise_file_limit() -> None:
     """Raise the soft limit of open files to the hard one, because each agent needs several."""
     with suppress(ImportError, ValueError):  # Windows has no limit, and macOS refuses "unlimited"
-        import resource
-
         _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
 
 
 def isolate_process() -> None:
     """Leave the host's network. This must happen before any library starts a thread."""
-    from priomon_lab.kernel.namespaces import KernelError, leave_host_network
-
     try:
         leave_host_network()
     except KernelError as error:
@@ -63,8 +60,6 @@ def noting_interrupts() -> Iterator[Event]:
 @contextmanager
 def exiting_on_errors(context: click.Context, interrupted: str = "interrupted") -> Iterator[None]:
     """Print an error, or after Ctrl-C the text `interrupted`, and exit with its code."""
-    from priomon_sim.cli.main import EXIT_CODES
-
     try:
         yield
     except PriomonError as error:

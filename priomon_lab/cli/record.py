@@ -1,21 +1,17 @@
 """Implements the `record` command, which saves this machine's metrics for scenarios to replay."""
 
-from __future__ import annotations
-
 import json
 import math
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 import click
 
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
-
-if TYPE_CHECKING:
-    from priomon_lab.recorder import Recording
+lazy from priomon_lab import recorder
+lazy from priomon_lab.recorder import Recording
 
 
 @click.command(
@@ -59,8 +55,6 @@ def record(file: str, every: float, seconds: float, force: bool, as_json: bool) 
         raise click.UsageError(f"--seconds {seconds:g} is shorter than --every {every:g}")
     if as_json and file == "-":
         raise click.UsageError("--json needs standard output; write the rows to a file")
-
-    from priomon_lab import recorder
 
     try:
         with (

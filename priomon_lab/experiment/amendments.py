@@ -1,7 +1,5 @@
 """Defines the changes that an orchestrator can make to an assignment during its run."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from priomon_sim.faults.actions import Action, TimedAction

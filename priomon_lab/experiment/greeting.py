@@ -1,7 +1,5 @@
 """Describes an agent to an orchestrator: its host, its code and its clocks."""
 
-from __future__ import annotations
-
 import socket
 from functools import cache
 from hashlib import blake2b

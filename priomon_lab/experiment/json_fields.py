@@ -5,8 +5,6 @@ Tuples and sets become arrays, mappings become arrays of pairs, and NaN becomes 
 `optional` is left out while it has its default, so that other releases can read the object.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass

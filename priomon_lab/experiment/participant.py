@@ -40,8 +40,6 @@ is skipped. It gets a "skipped" entry unless the node counts as down at that tim
 stopped or paused the node, or the process did not run for more than `MAX_STALL_NS`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import time
@@ -51,7 +49,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import replace
 from errno import EHOSTUNREACH
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from priomon_core.config import UDP_IPV4_HEADERS
 from priomon_core.state.identity import Address
@@ -75,9 +73,7 @@ from priomon_sim.faults.actions import (
     change_links,
 )
 from priomon_sim.faults.spikes import Spike, Spikes
-
-if TYPE_CHECKING:
-    from priomon_node.run import Program
+lazy from priomon_node.run import Program
 
 Sampler = Callable[[int], Sequence[float]]
 # A snapshot delayed by more than this is late. It is roughly the live scenarios' network latency.

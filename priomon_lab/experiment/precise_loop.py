@@ -6,8 +6,6 @@ the tree takes other sites for near ones. Setting the timer earlier does not hel
 rounded up to the same millisecond.
 """
 
-from __future__ import annotations
-
 import asyncio
 import select
 import selectors

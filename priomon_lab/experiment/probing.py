@@ -1,7 +1,5 @@
 """Measures the real network between this agent and the others, before an experiment."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Measures the time that a real agent adds to a datagram, which the simulator leaves out."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Sequence

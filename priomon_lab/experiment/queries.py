@@ -1,7 +1,5 @@
 """Starts a node's quorum reads at their planned times, and traces their outcomes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Keeps the time of a run on an agent, whose clock may drift from the orchestrator's."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

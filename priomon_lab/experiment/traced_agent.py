@@ -1,13 +1,11 @@
 """Provides an agent that replays given samples and records its activity in a trace."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from priomon_core.alarm_checks import Reading
 from priomon_core.cluster.goodbyes import prefer_permanent_peers
@@ -31,9 +29,7 @@ from priomon_sim.faults.spikes import Spikes
 from priomon_sim.inputs.row_means import RowMeans
 from priomon_sim.network.links import Links
 from priomon_sim.network.unsent import UnsentBytes
-
-if TYPE_CHECKING:
-    from priomon_node.run import Program
+lazy from priomon_node.run import Program
 
 Trace = list[list[Any]]
 # For its data budget, a run starts with a month of 31 days, as in the simulator.

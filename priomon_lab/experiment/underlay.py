@@ -1,13 +1,12 @@
 """Describes an underlay to real agents, which then apply each edge's conditions when they send."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 
 from priomon_lab.experiment.json_fields import reject_value
 from priomon_sim.network.conditions import LinkChange, LinkModel
 from priomon_sim.network.links import Links
+lazy from priomon_sim.network.route_table import RouteTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,8 +19,6 @@ class Underlay:
 
     def create_links(self, nodes: int, seed: int, default: LinkModel) -> Links:
         """Create the emulated network. Raises `SettingError`."""
-        from priomon_sim.network.route_table import RouteTable  # loads numpy
-
         if not all(0 <= node < nodes for edge in self.edges for node in edge):
             reject_value("underlay.edges", self.edges, "pairs of node indexes")
         neighbours: list[list[int]] = [[] for _ in range(nodes)]

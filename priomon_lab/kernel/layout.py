@@ -5,8 +5,6 @@ says. In an overlay, each is joined to one more router, the *hub*, and the two d
 edge are the node's uplink and downlink.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Set
 from dataclasses import dataclass
 from itertools import pairwise, permutations

@@ -4,8 +4,6 @@ Unlike those of `ip netns`, these namespaces have no name in the file system. Th
 each one, with its interfaces and rules, when its last process and file descriptor are gone.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import shutil

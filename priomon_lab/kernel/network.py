@@ -8,8 +8,6 @@ in another device, as it is with a modem, and never blocks the agent's socket. T
 reaches the hosts over a bridge that is not shaped.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Applies a kernel network's faults and reads its counters on time, in background threads."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -11,7 +9,7 @@ from priomon_core.config import SECOND
 from priomon_lab.kernel.network import Counters, KernelNetwork
 from priomon_sim.faults.actions import TimedAction
 
-Actions = tuple[TimedAction, ...]
+type Actions = tuple[TimedAction, ...]
 
 
 class Schedule:

@@ -1,7 +1,5 @@
 """Finds the stores, reports and plots of earlier runs in the results directory."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -220,5 +218,5 @@ class Archive:
         """Return whether a path is in the results directory after resolving symlinks."""
         try:
             return path.resolve(strict=True).is_relative_to(self._root.resolve())
-        except (OSError, ValueError):  # missing file or invalid name
+        except OSError, ValueError:  # missing file or invalid name
             return False

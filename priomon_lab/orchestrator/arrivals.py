@@ -1,7 +1,5 @@
 """Reconciles the arrival times that agents report with their periodic snapshots."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from heapq import heappop, heappush
 

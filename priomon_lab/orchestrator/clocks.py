@@ -7,8 +7,6 @@ is exact if the quickest request and the quickest response took equally long. No
 tell whether they did, so the uncertainty is at least half of the shortest round trip.
 """
 
-from __future__ import annotations
-
 import time
 
 from priomon_lab.orchestrator.agents import greet

@@ -5,8 +5,6 @@ measurements and the live page stand still meanwhile. The run therefore gives an
 there is evidence that it is gone, and at the latest when it must have left the experiment.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection, Sequence
 

@@ -1,7 +1,5 @@
 """Measures failure detection in a run whose faults are not all known in advance."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from priomon_node.runtime.types import Json

@@ -3,8 +3,6 @@
 A real incident cannot be repeated with other settings, so the choice is made after the run.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 import numpy as np

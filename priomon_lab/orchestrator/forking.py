@@ -5,8 +5,6 @@ fork them itself, because it has threads and the simulator's libraries. The fork
 `multiprocessing` would run a user's main script again in every agent.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Fills in the form at /start, and turns its fields into settings."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from pathlib import Path

@@ -14,8 +14,6 @@ can see, so uncertain cases are not counted as violations:
   that node are ignored.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Collection, Sequence
@@ -47,7 +45,7 @@ LIVE_CHECKERS = tuple(kind for kind in CHECKERS if kind is not NobodyBuriedAlive
 Real machines stall and lose datagrams without an injected fault, so brief false positives are
 allowed.
 """
-Rows = NDArray[np.int64]
+type Rows = NDArray[np.int64]
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,8 +4,6 @@ The agents run with `--once`, so they exit on their own if this process is kille
 their key and token are deleted as soon as they have started.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

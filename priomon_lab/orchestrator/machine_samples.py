@@ -1,7 +1,5 @@
 """Keeps the samples that agents take of their machines, for the simulations to replay."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

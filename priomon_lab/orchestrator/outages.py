@@ -8,8 +8,6 @@ still for long, while those of another agent ran.
 Nothing else becomes a fault, or a run could explain away its false deaths and its overload.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

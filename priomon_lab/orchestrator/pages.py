@@ -1,7 +1,5 @@
 """Renders HTML pages and error responses from the templates in `page/`."""
 
-from __future__ import annotations
-
 from http import HTTPStatus
 from typing import Any
 

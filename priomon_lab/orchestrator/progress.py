@@ -4,8 +4,6 @@ The run's thread replaces the immutable `Progress` at each step, so the server c
 without a lock.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, fields, replace

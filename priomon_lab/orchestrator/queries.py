@@ -1,7 +1,5 @@
 """Plans the quorum reads of a live run, and turns their trace entries into results."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any

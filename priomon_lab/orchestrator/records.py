@@ -3,8 +3,6 @@
 The database does not suffice, because there a repeated run replaces the earlier one.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace

@@ -1,7 +1,5 @@
 """Keeps the faults of a live run: the planned ones, the user's, and those that befell agents."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import count

@@ -21,8 +21,6 @@ invalid scenario, 404 for an unknown one, and 409 during a run. `priomon_node.we
 authentication.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path
@@ -280,7 +278,7 @@ async def _read_fields(request: Request) -> dict[str, Any]:
         if "set" in fields:  # it may be repeated, like --set
             fields["set"] = "\n".join(value for name, value in pairs if name == "set")
         return fields
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise SettingError("the body is neither a form nor a JSON object") from None
 
 

@@ -1,7 +1,5 @@
 """Measures the real network between the agents of a run, and describes it to the simulator."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from copy import copy

@@ -1,7 +1,5 @@
 """Inspects the agents before their first run: their code, their addresses and their network."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

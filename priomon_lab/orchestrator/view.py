@@ -3,8 +3,6 @@
 The view uses each entry as it comes. Unlike the measurements, it does not wait for slow agents.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field

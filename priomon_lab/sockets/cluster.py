@@ -1,7 +1,5 @@
 """Starts the worker processes of a run on real sockets, and collects what their nodes measure."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections import Counter
@@ -166,7 +164,7 @@ class SocketCluster:
         while pipe.poll(self._model.scenario.measure.every / 1e9 + REPLY_TIMEOUT_SECONDS):
             try:
                 kind, body = read_pipe(pipe)
-            except (EOFError, ConnectionError):
+            except EOFError, ConnectionError:
                 raise WorkerError("a worker process has died, perhaps for lack of memory") from None
             if kind == "error":
                 raise WorkerError(body)

@@ -9,8 +9,6 @@ processes can exist in both models. A model's notice that it has broken travels 
 the messages that the model has delivered, and the real node passes on one of the two notices.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace

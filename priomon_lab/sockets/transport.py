@@ -1,7 +1,5 @@
 """Carries messages over loopback: a UDP socket per node, and TCP between each two processes."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

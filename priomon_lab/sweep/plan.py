@@ -1,7 +1,5 @@
 """Turns the plan of a sweep into that of a live sweep, and checks that real nodes can run it."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -5,8 +5,6 @@ If there are several simulations, the tolerance therefore applies to its distanc
 and not from their median.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace

@@ -1,7 +1,5 @@
 """Finds everything in which two runs or sweeps differ: settings, release, files and users' code."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Lists the measures that a release has corrected. Stored runs keep their earlier figures."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from typing import NamedTuple

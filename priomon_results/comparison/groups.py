@@ -4,8 +4,6 @@ A group is a set of complete runs that differ only in their seed. Group A is the
 when live runs are compared with simulated ones, and otherwise the older group.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import combinations
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds a stored live run and the simulations that belong to it."""
 
-from __future__ import annotations
-
 import math
 
 from priomon_results.schema import Run

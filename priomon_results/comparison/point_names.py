@@ -4,8 +4,6 @@ A sweep stores every varied setting for every point: where a point sets none, it
 own value. A label leaves those out, unless the points are a grid, in which each sets everything.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Mapping
@@ -35,7 +33,7 @@ def name_points(points: Mapping[str, Settings], scenario: Settings) -> dict[str,
 def _is_default(value: Any, path: str, scenario: Settings) -> bool:
     try:
         return bool(value == look_up(scenario, path))
-    except (KeyError, TypeError):  # the scenario lacks the section
+    except KeyError, TypeError:  # the scenario lacks the section
         return False
 
 

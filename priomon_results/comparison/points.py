@@ -7,8 +7,6 @@ only as much as `POOLED_WEIGHT` seeds, because some points are several times noi
 The p-values of all rows are then adjusted with Holm's method.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence

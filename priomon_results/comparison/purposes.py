@@ -1,7 +1,5 @@
 """Names the purposes that explain a difference in traffic, and shows them side by side."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

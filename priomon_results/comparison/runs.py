@@ -1,7 +1,5 @@
 """Compares two groups of stored runs, and presents the result as sentences, tables and plots."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Chooses the measures of a comparison, and the tolerances that decide its verdict."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

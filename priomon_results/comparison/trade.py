@@ -5,8 +5,6 @@ page. They never decide an exit code. Each label rests on one test, and one of a
 succeeds by chance, so the concluding sentences are corrected for their number.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace
@@ -43,7 +41,7 @@ from priomon_results.stats.significance import (
 )
 from priomon_results.sweep.store import Sweep
 
-Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
+type Effect = Literal["better", "worse", "may be chance", "same", "not comparable"]
 DIRECTIONS: tuple[Effect, Effect] = ("better", "worse")
 
 # Smaller differences count as none.
@@ -54,7 +52,7 @@ CHANCE_MISSED_SHARE = 0.4
 SINGLE_RUN_NOTE = "With a single run, only a large change counts; several seeds can tell more."
 
 
-Pairs = Sequence[tuple[float, float]]  # a headline's values in runs with the same seed
+type Pairs = Sequence[tuple[float, float]]  # a headline's values in runs with the same seed
 
 
 class Side(NamedTuple):

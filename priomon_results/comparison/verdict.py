@@ -1,7 +1,5 @@
 """Gives live runs one verdict, from their checkers and the comparison with their simulations."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 

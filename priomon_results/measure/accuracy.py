@@ -5,8 +5,6 @@ the *network* if the published value is within the bound, else the *filter* if t
 and else *sampling*. A missing view is beyond the bound, but has no error that could be averaged.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Any, NamedTuple
 

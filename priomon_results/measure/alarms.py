@@ -6,8 +6,6 @@ sees it. A spike between two samples is thus two missed alarms. A published alar
 more than 1% of the nodes got a later value from the other side instead; see overtaken.py.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from typing import Literal, NamedTuple

@@ -1,14 +1,12 @@
 """Provides the array types and operations that several measures use."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 Booleans = NDArray[np.bool_]
-Floats = NDArray[np.float64]
+type Floats = NDArray[np.float64]
 Integers = NDArray[np.int64]
 Records = NDArray[Any]  # a structured array
 

@@ -4,8 +4,6 @@ Without congestion control, a saturated link drops datagrams from its queue. Wit
 control, it drops few but is nearly always busy. Either sign counts as saturation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

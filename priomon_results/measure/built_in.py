@@ -3,8 +3,6 @@
 summary.py computes the values. To add a measure, add a key there and an entry here.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

@@ -4,8 +4,6 @@ A node that is cut off declares all others dead, which says nothing about them. 
 only if its observer still reaches at least half of the running nodes, including itself.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence, Set
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ A caveat is something that went wrong in a run, or that limits the meaning of it
 summary of a single run adds its own numbers to each; see overview/run.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ the metric is next published, and its wait plus the update's latency is the *rea
 value returns first, the change is *missed*. A first value or a refresh is no change.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import NamedTuple
 

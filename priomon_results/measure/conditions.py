@@ -1,7 +1,5 @@
 """The conditions under which the built-in measures apply."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from priomon_results.measure.caveats import allows_saving

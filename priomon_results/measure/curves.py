@@ -3,8 +3,6 @@
 A sweep stores these curves instead of the tables, and runs and sweeps plot them in the same way.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Literal, NamedTuple
 
@@ -16,7 +14,7 @@ from priomon_results.schema import Rows
 
 CURVE_TABLES = ("sample", "distribution", "custom_sample", "custom_distribution")
 CURVE_MEASURES = ("lag", "age")  # of the table `distribution`, whose rows start with these
-TableReader = Callable[[str], Rows]
+type TableReader = Callable[[str], Rows]
 
 
 class MeasureCurve(NamedTuple):

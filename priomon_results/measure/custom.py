@@ -5,8 +5,6 @@ two probes, and the frequencies of a distribution. Memory therefore does not dep
 values are recorded.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Mapping
@@ -28,8 +26,8 @@ MAX_MEASURES = 100
 
 Kind = Literal["counter", "value", "distribution"]
 Headline = Literal["both", "last", "mean", "none"]
-TimedEvent = tuple[int, int | None, Any]  # the time (ns), the node and the event
-SampleRow = tuple[float, str, int, float, float, float]  # a row of the table custom_sample
+type TimedEvent = tuple[int, int | None, Any]  # the time (ns), the node and the event
+type SampleRow = tuple[float, str, int, float, float, float]  # a row of the table custom_sample
 
 
 class RunEvent(Enum):

@@ -4,8 +4,6 @@ Runs that differ in such a setting cannot be compared by that measure. A wider e
 example, is easier to meet, although the values are further off.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

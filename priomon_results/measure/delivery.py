@@ -8,8 +8,6 @@ kinds into one distribution.
 The same delivery is timed from several starts, and each of them has its own distributions.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from enum import Enum, auto

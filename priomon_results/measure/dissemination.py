@@ -4,8 +4,6 @@ All updates of the tracked origins are followed, and the alarms of all nodes. A 
 once it has received that version or a newer one. Only live nodes other than the origin count.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import repeat

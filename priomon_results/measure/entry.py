@@ -4,8 +4,6 @@ A `CatalogEntry` says everything about a measure, and `Measure.reading` returns 
 or the reason why there is none. Every view of the results derives from these two.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

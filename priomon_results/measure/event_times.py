@@ -3,8 +3,6 @@
 Each time is that of the slowest event, so it is "never" if one event never got through.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from priomon_results.measure.entry import Summary

@@ -10,8 +10,6 @@ strategy can send less, especially if nodes publish several times per round. The
 depends on how much lag is acceptable. The tree's dense pushes also need fewer bytes per update.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

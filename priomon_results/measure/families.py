@@ -1,7 +1,5 @@
 """Declares the built-in measures that exist once for each priority, or for each metric."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from functools import partial

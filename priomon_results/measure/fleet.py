@@ -5,8 +5,6 @@ group gets more than its share of the tracked origins. Figures for the whole fle
 with a *weight* for each group.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from random import Random

@@ -1,7 +1,5 @@
 """Declares the built-in measures that exist once for each group of nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from functools import partial

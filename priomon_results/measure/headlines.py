@@ -4,8 +4,6 @@ A headline is an entry of the catalog that has a `HeadlineRule`. Results of earl
 the reaction time and the accuracy against the workload, and show those against the samples instead.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ The lag and the error of an (observer, origin) pair depend only on the version t
 holds. They are therefore computed once per version, and weighted by its number of holders.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import pairwise
 

@@ -8,8 +8,6 @@ Samples and arrivals are logged for some of the nodes, the *tracked origins*. Th
 among them is its *track*.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -34,7 +32,7 @@ TIME, OBSERVER, ORIGIN, OLD_VERSION, NEW_VERSION = range(5)  # the columns of `A
 LOG_TIME, LOG_OBSERVER, LOG_SOURCE, LOG_VERSION, LOG_TRACK, LOG_OLD_VERSION = range(6)
 NO_ARRIVALS: Arrivals = np.zeros((0, 5), np.int64)
 
-Sample = tuple[int, int, int, Sequence[float]]
+type Sample = tuple[int, int, int, Sequence[float]]
 """The time (ns), the node, its newest version before the sample, and one value per metric."""
 
 

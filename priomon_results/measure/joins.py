@@ -3,8 +3,6 @@
 *Everybody* is each live node that has joined no later. Times are in nanoseconds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 import numpy as np

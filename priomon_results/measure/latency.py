@@ -5,8 +5,6 @@ penalize the last updates of every run, and leaving them out would hide a backlo
 right-censored observations, so the Kaplan-Meier estimator combines them with the completed ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
@@ -81,7 +79,7 @@ class Latencies:
         }
 
 
-LatenciesByPriority = dict[Priority, Latencies]
+type LatenciesByPriority = dict[Priority, Latencies]
 
 
 def delivery_curve(

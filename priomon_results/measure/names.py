@@ -4,8 +4,6 @@ Names are stored in sweep databases and used in goals, so they must not change. 
 it a label.
 """
 
-from __future__ import annotations
-
 import re
 
 DETECTION_TIME = "99 % hold it dead"

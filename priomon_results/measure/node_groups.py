@@ -3,8 +3,6 @@
 A mean over the fleet hides the few machines that pay or wait. See docs/reference/measures.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from statistics import fmean
 from typing import Any

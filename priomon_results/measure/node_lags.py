@@ -4,8 +4,6 @@ A node that has just started lacks updates that may be hours old, and one such p
 the rest of a run. Here, an observer's lag therefore counts at most from its own start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ A rate counts only the time for which the node was running. A start costs as muc
 operation, so a monthly figure also leaves out the start of a node that joins later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from statistics import fmean
 from typing import Any, NamedTuple

@@ -5,8 +5,6 @@ late for this timer is also late with its datagrams, which causes retransmission
 suspicions that the simulation does not have.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ A newer version delivers an update too, but it delivers an alarm only if its val
 side of the threshold. Otherwise, the alarm is *overtaken* at that node, which never knows of it.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ Both have no value. The summary's `aftermath` says which results were still *pen
 ended. Without an `aftermath`, all missing values count as "never".
 """
 
-from __future__ import annotations
-
 from priomon_results.measure.entry import Summary
 
 

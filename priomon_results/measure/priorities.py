@@ -1,7 +1,5 @@
 """Summarises what each priority gets and costs: its reaction time, and its samples."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import compress
 from typing import Any

@@ -1,7 +1,5 @@
 """Measures consecutive probes together, and turns them into rows of the results database."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from itertools import count, repeat

@@ -1,7 +1,5 @@
 """Summarises traffic by purpose, from the counts of `TrafficLedger`, in simulated and live runs."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any
@@ -9,7 +7,7 @@ from typing import Any
 from priomon_core.purposes import Purpose
 from priomon_results.measure.entry import CatalogEntry
 
-PurposeCounts = Mapping[tuple[int, str], Sequence[int]]
+type PurposeCounts = Mapping[tuple[int, str], Sequence[int]]
 """By the index of a group and a purpose: messages, bytes, and the headers among those bytes."""
 
 PURPOSES_KEY = "traffic_by_purpose"  # in a summary, and in each of its groups

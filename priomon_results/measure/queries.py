@@ -1,7 +1,5 @@
 """Records and summarises finished quorum reads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
@@ -10,7 +8,7 @@ import numpy as np
 
 from priomon_results.stats.quantiles import percentiles
 
-QueryRow = tuple[float, int, int, str, int, int, float | None, int, float | None, int | None]
+type QueryRow = tuple[float, int, int, str, int, int, float | None, int, float | None, int | None]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,5 @@
 """Measures how soon the nodes' views are right again after a fault. Times are in nanoseconds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import numpy as np

@@ -20,8 +20,6 @@ values within their error bound. A run on a saturated line sends what fits, not 
 needs, and one whose updates never arrive has nothing to forward. Their traffic is never used.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
@@ -110,7 +108,7 @@ JSON_RECORD_BYTES = 648  # per node in the exchange
 KEY_BYTES = 4  # identifies an origin in a delta
 DIGEST_HEADER_BYTES = 12
 COUNT_BYTES = 2  # the number of entries
-Variant = tuple[str, bool]
+type Variant = tuple[str, bool]
 """A strategy name, and whether the priority filter is on."""
 
 

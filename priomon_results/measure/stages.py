@@ -5,8 +5,6 @@ constant, so measures can be integrated exactly. Without a workload, the samples
 true values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import chain

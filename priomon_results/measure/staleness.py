@@ -8,8 +8,6 @@ computed once per version and weighted by the count. A million pairs cost one co
 A small cluster's probes are measured many at a time, because numpy is slow on small arrays.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
@@ -21,7 +19,7 @@ from priomon_core.metrics import ABSENT, STEPS_PER_BOUND, Metric, Priority
 from priomon_results.measure.arrays import CappedCells, Floats, Integers, SelectedRows
 from priomon_results.stats.histogram import Histogram, histogram_quantiles
 
-Versions = NDArray[np.unsignedinteger | np.int64]
+type Versions = NDArray[np.unsignedinteger | np.int64]
 CHUNK_PAIRS = 1 << 17  # pairs per counting step, sized to fit the processor's caches
 CHUNK_OBSERVERS = 128  # rows of versions that are copied at a time
 MIN_COUNTED_NODES = 64  # the pairs of fewer nodes are sorted, for all probes at once

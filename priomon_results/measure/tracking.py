@@ -1,7 +1,5 @@
 """Passes each interval of a run to the measures that follow values from event to event."""
 
-from __future__ import annotations
-
 import signal
 import threading
 from collections.abc import Iterator, Sequence

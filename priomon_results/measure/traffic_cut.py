@@ -5,8 +5,6 @@ publishes every sample. They are stored in the run's summary, under `CUT_KEY`. T
 catalog of measures, because most runs have no twin: sweeps, goals and comparisons ignore it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from typing import Any, NamedTuple

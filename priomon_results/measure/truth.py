@@ -1,7 +1,5 @@
 """Summarises accuracy and reaction times against the values that the machines really had."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Sequence

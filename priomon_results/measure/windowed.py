@@ -4,8 +4,6 @@ The end of the warm-up is known only when the run is over, but it is always the 
 (see warmup.py). The values of one window can therefore be combined, which bounds their memory.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from typing import Any
 

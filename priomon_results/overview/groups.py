@@ -1,7 +1,5 @@
 """Shows which machines pay and which wait: the tables by group, and the nodes that lag most."""
 
-from __future__ import annotations
-
 import re
 from statistics import fmean
 

@@ -1,7 +1,5 @@
 """Shows where a run's bytes went: the table of traffic by purpose."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from priomon_results.formatting import PLACEHOLDER, Section, format_number, format_percent

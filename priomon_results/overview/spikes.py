@@ -1,7 +1,5 @@
 """Describes the spikes of a run in sentences: how soon the nodes knew, or why they did not."""
 
-from __future__ import annotations
-
 from typing import Literal, get_args
 
 from priomon_results.formatting import format_bytes, format_moment, format_number, format_seconds

@@ -1,7 +1,5 @@
 """Describes the wrong states of the protocol that a run has found."""
 
-from __future__ import annotations
-
 from priomon_results.formatting import format_seconds
 from priomon_results.measure.entry import Summary
 

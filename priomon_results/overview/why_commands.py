@@ -1,7 +1,5 @@
 """Finds a stored run's first false death and worst alarm, and writes the commands for them."""
 
-from __future__ import annotations
-
 import math
 import shlex
 

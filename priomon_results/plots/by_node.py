@@ -1,7 +1,5 @@
 """Plots that show individual nodes: their traffic and their lag."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ needs about a second per report, so render.py writes SVG directly, in millisecon
 matplotlib only for PNG and PDF.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -16,8 +14,8 @@ from typing import Literal, NamedTuple
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-Floats = NDArray[np.float64]
-Box = tuple[float, float, float, float]  # left, top, width and height in px
+type Floats = NDArray[np.float64]
+type Box = tuple[float, float, float, float]  # left, top, width and height in px
 
 # The Okabe-Ito palette, which is safe for colour-blind readers. Yellow is left out, because it is
 # too light for a line on white.
@@ -149,7 +147,7 @@ class Text(NamedTuple):
     vertical: bool = False
 
 
-Mark = tuple[Shape, Box] | Text
+type Mark = tuple[Shape, Box] | Text
 """A text, or a shape with its clipping box, positioned in pixels from the top left corner."""
 
 

@@ -1,14 +1,9 @@
 """Chooses the colours of lines, so that a strategy or a priority has one in every plot."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable
 from itertools import chain, cycle
-from typing import TypeVar
 
 from priomon_results.plots.chart import PALETTE
-
-T = TypeVar("T", bound=Hashable)
 
 STRATEGY_COLOURS: dict[Hashable, str] = dict(
     zip(("tree", "scuttlebutt", "rumor", "demon"), PALETTE, strict=False)
@@ -21,7 +16,7 @@ PRIORITY_COLOURS = {
 }
 
 
-def assign_colours(names: Iterable[T]) -> dict[T, str]:
+def assign_colours[T: Hashable](names: Iterable[T]) -> dict[T, str]:
     """Return a colour for each name. They differ as long as the palette lasts."""
     fixed = {name: STRATEGY_COLOURS.get(name) or PRIORITY_COLOURS.get(str(name)) for name in names}
     free = chain((colour for colour in PALETTE if colour not in fixed.values()), cycle(PALETTE))

@@ -1,7 +1,5 @@
 """Draws the time series or the distribution of a measure, over several seeds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 
@@ -19,7 +17,7 @@ from priomon_results.stats.quantiles import median_interval, quantiles
 MAX_HISTOGRAM_SPAN = 200  # integers that span more than this are drawn as a CDF
 LOG_AXIS_FACTOR = 300  # a time series whose values differ by more than this gets a log axis
 
-CurveGroups = Mapping[str, Sequence[Sequence[MeasureCurve]]]
+type CurveGroups = Mapping[str, Sequence[Sequence[MeasureCurve]]]
 """The curves of each run, for groups of runs that differ only in their seed, by label."""
 
 

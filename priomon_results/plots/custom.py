@@ -1,7 +1,5 @@
 """Plots the measures that a user's code has recorded, and the plots that a scenario defines."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import chain
 from pathlib import Path

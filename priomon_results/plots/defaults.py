@@ -1,7 +1,5 @@
 """Keeps the user's matplotlib settings away from PrioMon's charts."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Plots the share of updates that have reached a node, against the time since publication."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import cycle

@@ -5,8 +5,6 @@ axis. The tail matters most, and a plain cumulative curve would squeeze it into 
 median and the 99th percentile are where the curve crosses 50% and 1%.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain

@@ -1,8 +1,8 @@
 """Chooses fonts for PNG and PDF files. For SVG, the viewer does that."""
 
-from __future__ import annotations
-
 from contextlib import suppress
+
+lazy from matplotlib.font_manager import fontManager, get_font
 
 FONT = "DejaVu Sans"
 REGULAR_WEIGHT = 400
@@ -11,8 +11,6 @@ PLACEHOLDER_FONT = "LastResort"  # has a box for every character
 
 def choose_fonts(text: str) -> tuple[list[str], str]:
     """Return the installed font families that `text` needs, and the characters that none has."""
-    from matplotlib.font_manager import fontManager, get_font
-
     missing = {char for char in text if not char.isascii() and char.isprintable()}
     families = [FONT]
     upright = [entry for entry in fontManager.ttflist if entry.style == "normal"]

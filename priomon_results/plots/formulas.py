@@ -1,10 +1,11 @@
 r"""Typesets formulas such as `$\alpha$` in a user's labels, with matplotlib's mathtext."""
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from typing import NamedTuple
+
+lazy from matplotlib.font_manager import FontProperties
+lazy from matplotlib.textpath import TextPath
 
 from priomon_results.plots.chart import Chart, Text
 from priomon_results.plots.defaults import matplotlib_defaults
@@ -35,9 +36,6 @@ def typeset_formula(text: str, size: float) -> Outline | None:
 
 @matplotlib_defaults()
 def _typeset(text: str, size: float) -> Outline | None:
-    from matplotlib.font_manager import FontProperties
-    from matplotlib.textpath import TextPath
-
     try:
         glyphs = TextPath((0, 0), text, size, FontProperties(family=FONT))
     except ValueError:

@@ -4,10 +4,8 @@ A group is drawn as its median, with a band between the quartiles. Beside a sing
 the whole range instead, because half of all runs lie outside the quartiles.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence, Sized
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -20,9 +18,8 @@ from priomon_results.stats.quantiles import QUARTILES, quantiles
 
 MOST_OF_MANY_METRICS = 4  # are drawn if there are more metrics than colours
 
-T = TypeVar("T")
 Groups = Mapping[str, Sequence[RunRows]]
-Curve = tuple[Floats, Floats]
+type Curve = tuple[Floats, Floats]
 RANGE = (0.0, 0.5, 1.0)
 UNITS = {metric.name: metric.unit for metric in BUILT_IN}
 
@@ -133,7 +130,7 @@ def groups_with_rows(groups: Groups, table: str) -> Groups:
     return filter_groups(groups, lambda run: len(run.rows(table)["t"]) > 1)
 
 
-def filter_groups(
+def filter_groups[T](
     groups: Mapping[str, Sequence[T]], keep: Callable[[T], bool]
 ) -> dict[str, list[T]]:
     """Keep the group members for which `keep` is true, and drop groups that become empty."""

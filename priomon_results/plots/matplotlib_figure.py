@@ -1,7 +1,5 @@
 """Converts a chart to a matplotlib figure with ordinary axes, on which a user can draw more."""
 
-from __future__ import annotations
-
 import math
 from textwrap import fill
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds the members, the colours and the weights of a stored run's groups of nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import cycle
 from typing import Any

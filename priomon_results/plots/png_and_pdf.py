@@ -4,8 +4,6 @@ A chart has its own layout, so a PNG file needs no `Figure`. Importing that clas
 text again would take as long as all the rest.
 """
 
-from __future__ import annotations
-
 import io
 import warnings
 from pathlib import Path
@@ -21,6 +19,7 @@ from matplotlib.path import Path as Lines
 from matplotlib.transforms import Affine2D, Bbox
 from PIL import Image
 from PIL.PngImagePlugin import PngInfo
+lazy from matplotlib.figure import Figure
 
 from priomon_results.plots.chart import ANCHOR_SHIFTS, CREATOR, Box, Chart, Shape, Text
 from priomon_results.plots.fonts import choose_fonts
@@ -39,8 +38,6 @@ def render_png_or_pdf(chart: Chart, path: Path, dpi: int, pixels_per_inch: int) 
     with warnings.catch_warnings(), rc_context({"pdf.fonttype": 42}):
         warnings.filterwarnings("ignore", "Glyph .* missing")  # `_fonts_for` warns once for all
         if path.suffix.lower() == ".pdf":
-            from matplotlib.figure import Figure
-
             figure = Figure((width, height), dpi=dpi)
             figure.add_artist(drawing)
             figure.savefig(file, format="pdf", metadata={"CreationDate": None, "Creator": CREATOR})

@@ -1,7 +1,5 @@
 """Plots traffic by purpose as stacked bars: for whole runs, by group, and over time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, cycle
 

@@ -1,7 +1,5 @@
 """Defines which plots appear in run reports and comparisons, and plots the topology."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace

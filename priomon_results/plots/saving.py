@@ -1,7 +1,5 @@
 """Plots the filter's cut in traffic, and below it the steps of the saving vs. JSON."""
 
-from __future__ import annotations
-
 import math
 
 from priomon_results.formatting import (

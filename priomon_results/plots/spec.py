@@ -1,7 +1,5 @@
 """Applies a user's title, labels and scales to a chart, and saves the plots of a scenario."""
 
-from __future__ import annotations
-
 import math
 import re
 import warnings
@@ -20,7 +18,7 @@ from priomon_results.stats.estimates import Statistic
 VIEWS = ("time", "distribution", "cdf")  # the values of `x` that are not settings
 SCALES = ("auto", "linear", "log")
 
-Limit = float | Literal["auto"]
+type Limit = float | Literal["auto"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

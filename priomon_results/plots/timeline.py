@@ -1,7 +1,5 @@
 """Plots what faults did: the nodes' beliefs, their lag and their traffic on one axis of time."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from itertools import chain

@@ -1,7 +1,5 @@
 """Plots convergence, traffic, and the share of samples that the filter publishes."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Plots a run's tree at its end, and the tree's roots and depth over time."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 

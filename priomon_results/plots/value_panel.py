@@ -3,8 +3,6 @@
 Grey is the machine, orange what it sent, and blue what its peer had.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from itertools import chain

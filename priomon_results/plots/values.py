@@ -3,8 +3,6 @@
 Where a long run has left values out, the lines are interrupted, and dots show the known ones.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Estimates the mean of several seeds, which tables and plots offer in place of the median."""
 
-from __future__ import annotations
-
 import math
 from functools import cache
 from typing import Literal

@@ -4,8 +4,6 @@ Unlike `Histogram`, this keeps small integers exact and accepts negative numbers
 whatever a user measures: degrees, hop counts, delays or errors.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Provides a histogram with log bins, which gives quantiles with a bounded relative error."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from itertools import pairwise

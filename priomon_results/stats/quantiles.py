@@ -7,8 +7,6 @@ None, NaN and infinity all mean "never happened". Such values sort last, and a q
 on one is infinite.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Significance tests, which tell real differences between runs from random variation."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from statistics import fmean, variance

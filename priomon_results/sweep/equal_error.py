@@ -8,8 +8,6 @@ of errors that both cover (Bjøntegaard's delta rate). The result is the geometr
 Leaving out a run or a seed would bias the result, so there is then a reason in its place.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

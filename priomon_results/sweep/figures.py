@@ -1,7 +1,5 @@
 """Draws the plots of a sweep that a user asks for, including time series and distributions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path

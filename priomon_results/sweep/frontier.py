@@ -1,7 +1,5 @@
 """Plots the trade-off between two measures, to compare strategies or tuned settings."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from itertools import chain

@@ -1,7 +1,5 @@
 """Collects the caveats of a sweep's runs, and their notes, such as on settings without effect."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from itertools import groupby
 

@@ -5,8 +5,6 @@ NAME-sweep.yaml and plots/. The second gets paths that name its kind, and its sa
 shows which of the two came second.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import NamedTuple
 

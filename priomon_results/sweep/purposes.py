@@ -1,7 +1,5 @@
 """Plots how the settings of a sweep shift its traffic from one purpose to another."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 

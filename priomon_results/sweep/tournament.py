@@ -11,8 +11,6 @@ All figures are medians over the seeds. Points with `filter: none` do not compet
 how much the filter saves for their strategy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import exp, inf, log

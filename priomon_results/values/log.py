@@ -1,7 +1,5 @@
 """Logs the samples of the followed nodes, and what their peers learn about them."""
 
-from __future__ import annotations
-
 from array import array
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

@@ -1,14 +1,12 @@
 """Values over time, and how to thin them out without losing a peak. Times are in seconds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-Floats = NDArray[np.float64]
+type Floats = NDArray[np.float64]
 Span = tuple[float, float]  # the end is infinite if the span has not ended
 POINTS_PER_INTERVAL = 4  # the most that `select_extremes` keeps
 

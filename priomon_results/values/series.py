@@ -1,7 +1,5 @@
 """Reads the stored values of a run."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

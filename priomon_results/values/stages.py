@@ -1,7 +1,5 @@
 """Computes the stages of a followed node's values at the end of a run. Times are in seconds."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A simulated node has no rules. It reports machines that are down, its own loss o
 each published value that is beyond its metric's `alarm`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import NamedTuple

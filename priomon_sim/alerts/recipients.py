@@ -6,8 +6,6 @@ failure or the death of the only hub, nobody may report others as down. A node t
 then say that it is cut off.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field

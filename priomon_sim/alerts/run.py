@@ -1,7 +1,5 @@
 """Runs alerting on every node of a simulated cluster, and tells the recipients the truth."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from itertools import groupby

@@ -1,7 +1,5 @@
 """Finds out which simulated nodes can really reach each other, directly or through others."""
 
-from __future__ import annotations
-
 from priomon_sim.engine.driver import Driver
 
 

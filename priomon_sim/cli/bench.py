@@ -1,14 +1,14 @@
 """The subcommand `bench`, which runs the simulator's microbenchmarks."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any
+lazy from tempfile import TemporaryDirectory
 
 import click
 
 from priomon_sim.cli.options import JSON_OPTION
+lazy from priomon_sim.cli import benchmarks
 
 NODES_OPTION = click.option(
     "--nodes", type=click.IntRange(min=2), default=1000, show_default=True, help="Number of nodes."
@@ -69,16 +69,12 @@ def store(as_json: bool, **size: Any) -> None:
 
     It writes one row per node and second: in batches, as a run does, and with one commit per row.
     """
-    from tempfile import TemporaryDirectory
-
     with TemporaryDirectory() as folder:
         _run_benchmark("store", as_json, folder=Path(folder), **size)
 
 
 def _run_benchmark(name: str, as_json: bool, **arguments: Any) -> None:
     """Call the function `name` in cli/benchmarks.py, and print its results."""
-    from priomon_sim.cli import benchmarks
-
     results = getattr(benchmarks, name)(**arguments)
     if as_json:
         click.echo(json.dumps(results))

@@ -7,8 +7,6 @@ minimal hand-written anti-entropy loop can run the same workload. The ratio betw
 measured on the same machine, is the overhead of PrioMon's nodes.
 """
 
-from __future__ import annotations
-
 import gc
 import re
 import time

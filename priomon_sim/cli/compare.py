@@ -1,12 +1,14 @@
 """The subcommand `compare`, which compares two groups of runs or two sweeps."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click
 
 from priomon_sim.cli.options import JSON_OPTION, STRICT_OPTION, output_option
+lazy from priomon_results.comparison.groups import CompareError
+lazy from priomon_results.comparison.runs import compare_stores
+lazy from priomon_results.comparison.sweeps import compare_stored_sweeps
+lazy from priomon_sim.cli.tables import print_findings
 
 EXIT_DIFFERENT = 1
 EXIT_NOT_COMPARABLE = 2
@@ -62,11 +64,6 @@ def compare(
         raise click.UsageError(
             f"{second}: both databases are the same file; give it once to compare the runs in it"
         )
-    from priomon_results.comparison.groups import CompareError
-    from priomon_results.comparison.runs import compare_stores
-    from priomon_results.comparison.sweeps import compare_stored_sweeps
-    from priomon_sim.cli.tables import print_findings
-
     if not run_ids and (sweeps := compare_stored_sweeps(first, second)):
         print_findings(sweeps.findings(), as_json)
         context.exit(EXIT_DIFFERENT if sweeps.significant else 0)

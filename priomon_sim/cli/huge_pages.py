@@ -5,8 +5,6 @@ its time translating addresses. The requests affect the whole process, so only t
 makes them. They change no result, and kernels before 6.1 refuse them.
 """
 
-from __future__ import annotations
-
 import ctypes
 import platform
 from collections.abc import Callable, Iterator

@@ -1,11 +1,8 @@
 """The subcommand `incidents`, which simulates the alerts of a scenario or of a chaos test."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -21,9 +18,13 @@ from priomon_sim.cli.options import (
 )
 from priomon_sim.cli.restart import fix_string_hashes
 from priomon_sim.shipped import locate_scenario
-
-if TYPE_CHECKING:
-    from priomon_sim.alerts.recipients import AlertingResult
+lazy from priomon_results.stats.quantiles import percentiles
+lazy from priomon_sim.alerts.recipients import FALSE_DEATHS, FLAWS, AlertingResult
+lazy from priomon_sim.alerts.report import simulate_alerts
+lazy from priomon_sim.cli.alert_report import print_report
+lazy from priomon_sim.host.progress import print_notes
+lazy from priomon_sim.invariants.alerting import LOSS, NODES, run_chaos_test
+lazy from priomon_sim.scenario.document import load
 
 CHAOS_SEEDS = "1..10"
 
@@ -81,11 +82,6 @@ def _run_scenario(
     quiet: bool,
 ) -> None:
     fix_string_hashes(path, overrides)
-    from priomon_sim.alerts.report import simulate_alerts
-    from priomon_sim.cli.alert_report import print_report
-    from priomon_sim.host.progress import print_notes
-    from priomon_sim.scenario.document import load
-
     chosen: Sequence[int | None] = [None] if seeds is None else parse_seed_range(seeds)
     scenarios = [load(path, parse_overrides(overrides, seed)) for seed in chosen]
     compile_if_quicker(scenarios[0])
@@ -100,9 +96,6 @@ def _run_scenario(
 
 
 def _run_chaos_test(seeds: str, jobs: int | None, as_json: bool, quiet: bool) -> None:
-    from priomon_sim.alerts.recipients import AlertingResult
-    from priomon_sim.invariants.alerting import run_chaos_test
-
     seed_range = parse_seed_range(seeds)
     total = AlertingResult()
     for result in compute_with_progress(run_chaos_test, seed_range, jobs, quiet or as_json):
@@ -118,8 +111,6 @@ def _count_incidents(result: AlertingResult) -> int:
 
 
 def _print_json(result: AlertingResult) -> None:
-    from priomon_results.stats.quantiles import percentiles
-
     document = {
         "counts": {"incidents": _count_incidents(result), **result.counts},
         "delays": percentiles(result.delays),
@@ -132,10 +123,6 @@ def _print_json(result: AlertingResult) -> None:
 
 
 def _print_text(result: AlertingResult, runs: int) -> None:
-    from priomon_results.stats.quantiles import percentiles
-    from priomon_sim.alerts.recipients import FALSE_DEATHS, FLAWS
-    from priomon_sim.invariants.alerting import LOSS, NODES
-
     for finding in sorted(result.findings):
         click.echo(finding)
     click.echo(

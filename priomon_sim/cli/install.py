@@ -1,7 +1,5 @@
 """Install advice for missing dependencies."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import sys

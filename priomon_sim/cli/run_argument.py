@@ -1,7 +1,5 @@
 """Resolves the argument of a subcommand that takes either a stored run or a scenario."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

@@ -4,8 +4,6 @@ A step is one event on the clock. It delivers the messages that are due, fires t
 starts the rounds of the nodes whose phase falls into the step. Steps without any are skipped.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Set
@@ -28,7 +26,7 @@ from priomon_sim.planning.steps import SteppedLatency, round_to_steps
 from priomon_sim.user_code.hooks import find_method
 from priomon_sim.user_code.message_checks import check_size
 
-Mask = NDArray[np.bool_]
+type Mask = NDArray[np.bool_]
 
 
 class ArrayDriver:

@@ -1,7 +1,5 @@
 """The messages or timers of an `ArrayProtocol`, kept as batches of arrays until they are due."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Applies churn to a cluster without replicas while the run advances."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

@@ -6,8 +6,6 @@ scenario's recording among them, so that they do not all replay its first machin
 with equal workloads whose machines are named after groups, which keeps them on one clock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 

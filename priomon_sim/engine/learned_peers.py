@@ -1,7 +1,5 @@
 """The peer list of a simulated node that does not have all its neighbours' addresses at first."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator, Sequence, Set
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Calls the hooks that measure a `Protocol` in a simulation."""
 
-from __future__ import annotations
-
 from priomon_core.config import GossipSettings
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.lean_driver import LeanDriver

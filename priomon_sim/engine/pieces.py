@@ -5,8 +5,6 @@ Each hop forwards a piece as soon as it has arrived, so sending and receiving ov
 a message have the same latency.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
@@ -24,7 +22,7 @@ MAX_PIECE_NS = 5_000_000  # the longest time for which a piece of several packet
 MAX_PIECES = 10_000  # per message; this takes precedence over the other two limits
 
 # Called with the time of arrival, and with the delays (ns) in queues and due to resends.
-Deliver = Callable[[int, int, int], None]
+type Deliver = Callable[[int, int, int], None]
 
 
 class Paths:

@@ -6,8 +6,6 @@ it is behind. Reads that are in progress when the reading node crashes are not c
 caller is left to see them fail.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Sequence
 from dataclasses import dataclass
 from random import Random
@@ -118,7 +116,7 @@ class QueryLoad:
             driver.running[pending.reader] and driver.nodes[pending.reader].reads is pending.reads
         )
 
-    def _generate_reads(self) -> Generator[simpy.Event, Any, None]:
+    def _generate_reads(self) -> Generator[simpy.Event, Any]:
         """Start reads between random nodes, as a Poisson process."""
         driver = self._driver
         yield driver.clock.timeout(self._settings.after)
@@ -129,7 +127,7 @@ class QueryLoad:
             if pair := self._draws.draw_nodes(driver.awake_mask().tolist(), driver.running):
                 driver.clock.process(self._read(*pair))
 
-    def _read(self, reader: int, target: int) -> Generator[simpy.Event, Any, None]:
+    def _read(self, reader: int, target: int) -> Generator[simpy.Event, Any]:
         """Start one read, and run the reading node's timers until all of its reads finish."""
         driver = self._driver
         node = driver.nodes[reader]

@@ -6,8 +6,6 @@ nodes take the remaining replays in order. A group gets the machines that have i
 number, such as db-01 for db.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

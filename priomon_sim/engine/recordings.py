@@ -1,7 +1,5 @@
 """Loads the recordings of scenarios. Each is parsed once, and handed on to local workers."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Hashable, Iterable, Mapping
 from contextlib import suppress

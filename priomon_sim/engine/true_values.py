@@ -4,8 +4,6 @@ Samples read these functions, and accuracy is measured against them. Nodes find 
 regular grid; row_starts.py decides when each row really begins.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from functools import partial

@@ -4,8 +4,6 @@ A synthetic series depends only on the seed, the node and the metric. Adding nod
 it, and a longer run starts with the same values as a shorter one.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

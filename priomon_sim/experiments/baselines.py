@@ -1,7 +1,5 @@
 """Decides whether a scenario can be the baseline of another, and finds a stored run of it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from itertools import chain

@@ -1,7 +1,5 @@
 """Copies the files and modules that a scenario uses into its results folder."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import sys

@@ -3,12 +3,10 @@
 All output of a scenario goes into one folder, which can be copied or deleted as a whole.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from priomon_core.helpers.yaml_text import format_yaml
 from priomon_results.files import replace_file
@@ -16,9 +14,12 @@ from priomon_results.protected import is_input
 from priomon_results.store import Store
 from priomon_sim.experiments.input_copies import InputCopies
 from priomon_sim.scenario.document import Scenario
-
-if TYPE_CHECKING:
-    from priomon_results.comparison.runs import Comparison
+lazy from priomon_results.comparison.groups import CompareError
+lazy from priomon_results.comparison.live_runs import STRICT
+lazy from priomon_results.comparison.runs import Comparison, compare_stores
+lazy from priomon_results.plots.run import draw_all, draw_saving, remove_earlier_plots
+lazy from priomon_results.recording import write_run_player
+lazy from priomon_results.report import write_report
 
 
 def write_scenario(scenario: Scenario, path: Path) -> None:
@@ -56,11 +57,6 @@ def write_outputs(
     that measures the cut may still be running. `repeats` is as in `write_report`.
     If the run `is_new`, earlier plots are deleted.
     """
-    # These are imported here, because the runs of a sweep do not need them.
-    from priomon_results.plots.run import draw_all, draw_saving, remove_earlier_plots
-    from priomon_results.recording import write_run_player
-    from priomon_results.report import write_report
-
     if is_new:
         remove_earlier_plots(store, folder / "plots")
     # Leaving out the PNG files halves the time. The `plot` command writes them.
@@ -95,10 +91,6 @@ def write_compared_outputs(
 
     Raises `CompareError` if there is no verdict. The other outputs are written even then.
     """
-    from priomon_results.comparison.groups import CompareError
-    from priomon_results.comparison.live_runs import STRICT
-    from priomon_results.comparison.runs import compare_stores
-
     strict = bool(store.run(runs[-1]).summary.get(STRICT))
     try:
         comparison = compare_stores(store.path, None, compared, folder / "compare", strict)

@@ -1,14 +1,11 @@
 """Runs the scenarios of one command with their baselines, and writes the outputs."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from itertools import zip_longest
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from priomon_results.measure.summary import Summary
 from priomon_results.store import Store, Tables
@@ -22,16 +19,14 @@ from priomon_sim.runner.observers.basic import OnProbe, OnStart, Saving
 from priomon_sim.runner.observers.replay import ReplayRecorder
 from priomon_sim.runner.simulate import into, simulate
 from priomon_sim.scenario.document import Scenario
-
-if TYPE_CHECKING:
-    from priomon_sim.experiments.twin import Twin
+lazy from priomon_sim.experiments.twin import Twin
 
 LONG_RUN_VALUES = 500_000  # of all nodes; they take about 50 MB, which is worth the time to free
 
-ProgressDisplay = Callable[[Scenario], AbstractContextManager[Progress]]
+type ProgressDisplay = Callable[[Scenario], AbstractContextManager[Progress]]
 # Stores a scenario's run, and returns its ID and summary. See `Saving` and `OnStart` for the rest.
-Execute = Callable[[Scenario, Summary | None, Callable[[], None]], tuple[int, Summary]]
-Workers = Callable[[Sequence[Scenario], Store], AbstractContextManager[Execute]]
+type Execute = Callable[[Scenario, Summary | None, Callable[[], None]], tuple[int, Summary]]
+type Workers = Callable[[Sequence[Scenario], Store], AbstractContextManager[Execute]]
 
 
 @gc_disabled()

@@ -10,8 +10,6 @@ The twin is not stored as a run. Its few figures are added to the summary of the
 | has a user's classes | first, in a fork, so that neither sees the other's variables |
 """
 
-from __future__ import annotations
-
 import gc
 import os
 from collections.abc import Callable, Iterator
@@ -27,7 +25,7 @@ from contextlib import (
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from priomon_core.config import NEVER
 from priomon_core.errors import PriomonError
@@ -52,9 +50,8 @@ from priomon_sim.runner.interfaces import Prober, RunObserver, Simulation
 from priomon_sim.runner.probing import replicas as probes
 from priomon_sim.runner.simulate import open_replicas
 from priomon_sim.scenario.document import Scenario
-
-if TYPE_CHECKING:
-    from priomon_sim.workers.forks import Fork
+lazy from priomon_sim.experiments.apart import compute_apart
+lazy from priomon_sim.workers.forks import Fork
 
 # A run up to both limits takes a few seconds, once compiled.
 MAX_SMALL_NODES = 300
@@ -71,7 +68,7 @@ MIN_CALM_PROBES = 4  # the cut is measured between two probes after the warm-up
 MEMORY_FACTOR = 3  # the run, and a twin that keeps every sample
 OOM_SCORE = Path("/proc/self/oom_score_adj")
 
-Display = Callable[[Scenario], AbstractContextManager[Callable[[int], None]]]
+type Display = Callable[[Scenario], AbstractContextManager[Callable[[int], None]]]
 
 
 class Twin(RunObserver):
@@ -102,7 +99,6 @@ class Twin(RunObserver):
 
     def start_fork(self, work: Callable[[], Measured] | None = None) -> None:
         """Start the twin in another process. If there is none, it runs when it is needed."""
-        from priomon_sim.workers.forks import Fork  # a small run needs none
 
         def work_in_fork() -> Measured | str:
             with suppress(OSError):
@@ -158,8 +154,6 @@ class Twin(RunObserver):
         with self._display(self._scenario) as progress:
             if HAS_FORK or not self._scenario.has_user_code:  # see `start_twin`
                 return work(progress)
-            from priomon_sim.experiments.apart import compute_apart
-
             return compute_apart(self._scenario, work, progress)
 
     def _continue_unfiltered(

@@ -4,8 +4,6 @@ The orchestrator sends actions to agents as JSON. `json_type` and the field name
 format, and must not change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import ClassVar, Literal

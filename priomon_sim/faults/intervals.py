@@ -1,7 +1,5 @@
 """Pairs the action that starts a fault with the action that ends it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 
@@ -23,7 +21,7 @@ from priomon_sim.faults.actions import (
 StartingAction = (
     StartNode | StopNode | PauseNode | CutLinks | DegradeLinks | DegradeEdges | SkewClock
 )
-_Key = tuple[type, int]  # the class of the starting action, and its node or ID
+type _Key = tuple[type, int]  # the class of the starting action, and its node or ID
 
 
 @dataclass(slots=True)

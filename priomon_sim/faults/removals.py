@@ -1,7 +1,5 @@
 """Tells a simulated or real node of an experiment which other nodes were removed."""
 
-from __future__ import annotations
-
 from collections.abc import Container
 
 from priomon_core.failure.liveness import Membership

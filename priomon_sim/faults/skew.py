@@ -1,7 +1,5 @@
 """Clock skew: node clocks that run faster or slower than the simulation's."""
 
-from __future__ import annotations
-
 
 class SkewedClock:
     """A node's clock that runs `rate` times as fast as simulation time.

@@ -4,8 +4,6 @@ An *exact* spike is read like the same values in a trace: a sample can miss it, 
 the values around it. Of any other spike, some sample always has the full value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
@@ -15,7 +13,7 @@ from priomon_sim.inputs.row_means import average_rows
 MIN_STEP_NS = 1_000_000
 
 # Returns the value that a metric (its index) would have at a time (ns) without any spike.
-Background = Callable[[int, int], float]
+type Background = Callable[[int, int], float]
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,8 +4,6 @@ Gossip keeps to an overlay's edges, but probes and reads do not. The parts of a 
 therefore consider each other alive while their values grow old.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import combinations, groupby, pairwise
 from typing import Any

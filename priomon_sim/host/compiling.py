@@ -12,8 +12,6 @@ by side for 90 s, an agent used 0.40% of a core and 33 MiB as plain Python, and 
 compiled.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import shlex
@@ -34,10 +32,15 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Event
 from uuid import uuid4
+lazy import fcntl
 
 from setuptools import Distribution, Extension
 from setuptools.command.build_ext import build_ext
 from setuptools.errors import CompileError, PlatformError
+lazy from Cython.Build import cythonize
+lazy from Cython.Build.Dependencies import DependencyTree
+lazy from Cython.Compiler.Main import Context
+lazy from Cython.Utils import clear_function_caches
 
 PACKAGES = ("priomon_core", "priomon_sim")
 SHARED_MODULE = "priomon_core._cython"  # has the helpers that Cython would copy into every module
@@ -157,8 +160,6 @@ class CompileCommand(build_ext):  # type: ignore[misc]
 
     def _provide(self, module: Extension, translators: Executor) -> None:
         """Put one module into the build folder."""
-        from Cython.Build import cythonize
-
         key = self._hash(module)
         cached = self._cache / f"{module.name}-{key}.so"
         built = Path(self.get_ext_fullpath(module.name))
@@ -223,10 +224,6 @@ def _find_files(pattern: str) -> list[Path]:
 
 def _find_inputs(modules: list[Extension]) -> dict[str, list[Path]]:
     """Return each module's source and all .pxd files that it depends on."""
-    from Cython.Build.Dependencies import DependencyTree
-    from Cython.Compiler.Main import Context
-    from Cython.Utils import clear_function_caches
-
     clear_function_caches()  # type: ignore[no-untyped-call]
     tree = DependencyTree(Context(["."], {}), quiet=True)  # type: ignore[no-untyped-call]
     return {
@@ -246,7 +243,7 @@ def open_cache(name: str, fallback: Path) -> Path:
         folder /= f"priomon/{name}"
         folder.mkdir(parents=True, exist_ok=True)
         os.utime(folder)
-    except (OSError, RuntimeError):  # the user has no home folder, or a read-only one
+    except OSError, RuntimeError:  # the user has no home folder, or a read-only one
         fallback.mkdir(parents=True, exist_ok=True)
         return fallback
     for file in folder.iterdir():
@@ -259,8 +256,6 @@ def open_cache(name: str, fallback: Path) -> Path:
 @contextmanager
 def locked(path: Path) -> Iterator[None]:
     """Wait for a lock on a file, and hold it. The lock also ends if the process dies."""
-    import fcntl  # Windows lacks it, and cannot compile
-
     with ExitStack() as stack:
         with suppress(OSError):  # without locks or free space, work may be done twice
             fcntl.flock(stack.enter_context(path.open("w")), fcntl.LOCK_EX)

@@ -4,8 +4,6 @@ The simulator creates no garbage cycles until a run ends, and scanning its objec
 third of the run time. A user's code may create them, for example with a networkx graph per probe.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

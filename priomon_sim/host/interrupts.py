@@ -1,7 +1,5 @@
 """Lets Ctrl-C stop a simulation between two events, where its state can still be summarised."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager

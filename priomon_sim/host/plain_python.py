@@ -1,7 +1,5 @@
 """Says when the simulator runs as plain Python, what that costs, and how to compile it."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys
@@ -9,13 +7,10 @@ from collections.abc import Sequence
 from functools import cache
 from math import ceil
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from priomon_core import IS_COMPILED, ROOT
 from priomon_sim.host.resources import count_compile_jobs
-
-if TYPE_CHECKING:
-    from priomon_sim.scenario.document import Scenario
+lazy from priomon_sim.scenario.document import Scenario
 
 # The loops over all nodes gain most from compilation, so the slowdown grows with the cluster.
 NODES_PER_ADDED_FACTOR = 33  # fitted to benchmarks/simulator/plain_python.py

@@ -1,7 +1,5 @@
 """Progress bars on stderr. They are hidden if `quiet` is set or stderr is not a terminal."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
@@ -9,13 +7,13 @@ from dataclasses import dataclass
 from functools import partial
 from os import getpid
 from time import monotonic
-from typing import TYPE_CHECKING
+
+lazy from rich.console import Console
+lazy from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
 
 from priomon_sim.host.plain_python import warn_if_not_compiled
 from priomon_sim.inputs.progress import show_status
-
-if TYPE_CHECKING:
-    from priomon_sim.scenario.document import Scenario
+lazy from priomon_sim.scenario.document import Scenario
 
 LOG_LINE_SECONDS = 15
 
@@ -112,10 +110,6 @@ def progress_bar(label: str, quiet: bool) -> Iterator[Callable[..., None]]:
     if quiet or not sys.stderr.isatty():
         yield lambda **fields: None
         return
-    # Imported here because loading rich would noticeably delay a short run.
-    from rich.console import Console
-    from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
-
     columns = (
         TextColumn("{task.description}"),
         BarColumn(),

@@ -4,8 +4,6 @@ Results identify the code by a hash of its source, because a git commit does not
 changes.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import subprocess
@@ -62,7 +60,7 @@ def _git_commit() -> str:
     command = ["git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*"]
     try:
         result = subprocess.run(command, cwd=root, capture_output=True, text=True, timeout=5)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""
     return result.stdout.strip()
 

@@ -6,14 +6,13 @@ and with cgroups, of which psutil knows nothing.
 setup.py loads this file by its path, so it must not import anything from PrioMon.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from math import ceil, inf
 from pathlib import Path, PurePosixPath
+lazy import resource
 
 import psutil
 
@@ -57,8 +56,6 @@ def peak_memory_bytes() -> int:
     if sys.platform == "win32":
         return int(psutil.Process().memory_info().peak_wset)
 
-    import resource
-
     peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     return peak if sys.platform == "darwin" else peak * 1024
 
@@ -67,7 +64,7 @@ def free_swap_bytes() -> int:
     """Return the free swap space, or 0 if the system does not report it."""
     try:
         return int(psutil.swap_memory().free)
-    except (OSError, RuntimeError):  # Windows without performance counters
+    except OSError, RuntimeError:  # Windows without performance counters
         return 0
 
 

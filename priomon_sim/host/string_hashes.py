@@ -4,8 +4,6 @@ Python draws new hashes for each process, unless `PYTHONHASHSEED` is set when th
 PrioMon's own code does not depend on them, but a user's code easily does.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

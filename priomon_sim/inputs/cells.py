@@ -1,7 +1,5 @@
 """The separators and numbers that all tables share: traces, matrices and edge lists."""
 
-from __future__ import annotations
-
 import csv
 import re
 from collections.abc import Iterable, Iterator, Sequence

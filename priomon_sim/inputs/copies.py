@@ -4,8 +4,6 @@ Releases up to 0.13.0 accepted more than today's, and read some files differentl
 therefore exempt from today's limits, and is read as in the run that stored it.
 """
 
-from __future__ import annotations
-
 import re
 from codecs import getincrementaldecoder, register_error
 from collections.abc import Mapping
@@ -13,14 +11,12 @@ from functools import lru_cache, partial
 from hashlib import blake2b, file_digest
 from json import detect_encoding
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy import networkx as nx
 
 from priomon_core.errors import SettingError
 from priomon_sim.inputs.folders import list_data_files
 from priomon_sim.network.topology import EDGE_ROWS
-
-if TYPE_CHECKING:
-    import networkx as nx
 
 INPUTS_FOLDER = "inputs"
 LARGE_FILE_BYTES = 10_000_000  # the hash of a larger file is kept until the file changes

@@ -4,8 +4,6 @@ These functions know no rule for untidy input. They return None for it, and the 
 the general path, which reads row by row and cell by cell.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -17,7 +15,7 @@ from numpy.typing import NDArray
 
 from priomon_sim.inputs.cells import SPACES, is_number
 
-Floats = NDArray[np.float64]
+type Floats = NDArray[np.float64]
 
 PADDING = " \t\v\f\x1c\x1d\x1e\x1f"  # the ASCII characters that `str.strip` removes within a line
 ISO_SECOND = r"[12]\d{3}-\d\d-\d\d[T ]\d\d:\d\d:\d\d"

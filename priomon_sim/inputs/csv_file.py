@@ -1,7 +1,5 @@
 """Opens a text file that may be gzipped, and reads it by lines, records or blocks of lines."""
 
-from __future__ import annotations
-
 import csv
 import gzip
 import io

@@ -1,7 +1,5 @@
 """Finds the header and the separator of a table in its first lines."""
 
-from __future__ import annotations
-
 import csv
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set

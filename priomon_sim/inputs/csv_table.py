@@ -9,8 +9,6 @@ Errors quote nothing but the names in a recognised header. The file may be a sec
 table, and the person who sees the error may not be allowed to read it.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Iterable, Iterator
@@ -19,6 +17,7 @@ from functools import cached_property
 from itertools import islice
 
 import numpy as np
+lazy from dateutil.parser import parse
 
 from priomon_sim.inputs.cells import (
     KNOWN_UNITS,
@@ -385,7 +384,7 @@ class CsvTable:
         line, cells = self.first_row
         try:
             return self._parse_date(line, "", index, cells[index]) is not None
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             return False
 
     def detect_serial_dates(self, column: str, index: int, node_index: int | None) -> bool:
@@ -417,7 +416,7 @@ class CsvTable:
                     return time
             except TraceError:  # a subclass of ValueError
                 raise
-            except (ValueError, OverflowError):
+            except ValueError, OverflowError:
                 message = "expected seconds, or a time such as 2026-01-31 14:05:00"
                 if ZONE_NAME.search(cell):
                     message += "; write a time zone as an offset, such as +01:00"
@@ -511,7 +510,6 @@ def _find_day_first(cells: Iterable[str]) -> bool | None:
 
 def _parse_other_date(text: str, day_first: bool) -> float:
     """Return the Unix time of a date such as 31 Jan 2024 14:05. Raises `ValueError`."""
-    from dateutil.parser import parse  # few files need it
 
     def offset_of(zone: str | None, offset: int | None) -> int:
         if zone and offset is None:

@@ -4,8 +4,6 @@ Each line has the names of two nodes. They can be followed by a weight, by a dic
 by further columns that a header names. A header can also put the two names into any columns.
 """
 
-from __future__ import annotations
-
 import ast
 import csv
 import re
@@ -107,7 +105,7 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
         if line.attributes:
             try:
                 attributes.update(ast.literal_eval(NUMPY_TYPE.sub("", line.attributes)))
-            except (ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
+            except ValueError, SyntaxError, TypeError, RecursionError, MemoryError:
                 raise TopologyError(
                     f"{where}: expected edge attributes such as {{'latency': '20 ms'}}"
                 ) from None

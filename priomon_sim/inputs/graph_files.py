@@ -1,7 +1,5 @@
 """Reads a topology from an edge list, a GML file or a GraphML file, optionally gzipped."""
 
-from __future__ import annotations
-
 import gzip
 import re
 import zlib

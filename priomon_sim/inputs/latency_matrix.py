@@ -4,8 +4,6 @@ The first row and column name the regions. Public data sets are often only a squ
 whose regions are then called region0, region1 and so on.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from contextlib import suppress

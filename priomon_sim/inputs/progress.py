@@ -1,7 +1,5 @@
 """Lets the readers of large files report their progress to whatever bar is on the screen."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextvars import ContextVar
 

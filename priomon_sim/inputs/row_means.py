@@ -3,18 +3,15 @@
 Simulated nodes and the real agents that replay a workload both use it, so it needs no numpy.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import fsum, isfinite
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from numpy.typing import NDArray
 
 from priomon_core.alarm_checks import Reading
-
-if TYPE_CHECKING:
-    from numpy.typing import NDArray
 
 
 @dataclass(frozen=True, slots=True)

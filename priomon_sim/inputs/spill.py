@@ -1,7 +1,5 @@
 """Keeps arrays in a temporary file, so that a recording needs little memory at any size."""
 
-from __future__ import annotations
-
 import math
 import mmap
 import os
@@ -11,6 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from tempfile import SpooledTemporaryFile, gettempdir
 from typing import Any, Protocol
+lazy from multiprocessing.reduction import DupFd
 
 import numpy as np
 from numpy.typing import NDArray
@@ -48,8 +47,6 @@ class Spill:
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Let a worker process that is being started `map` the same file."""
-        from multiprocessing.reduction import DupFd
-
         return Spill, (DupFd(self._file.fileno()),)
 
     def write(self, arrays: Iterable[Floats]) -> int:

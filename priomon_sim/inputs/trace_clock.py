@@ -5,8 +5,6 @@ advances by one row per tick, and waits or skips only when its row is too far fr
 therefore costs no rows, and machines with the same times stay as they are.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Finds the columns of a recording that make up each metric."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
@@ -122,7 +120,7 @@ WINDOWS_COUNTERS = {
 IDLE_KEY = re.compile(r"(?!.*\b(non|not)\b).*\b(idle|idl|iowait)\b.*")
 SAYS_PERCENT = re.compile(r"%|percent|usage_idle", re.IGNORECASE)
 
-Column = tuple[int, str]  # the index and the name of a column
+type Column = tuple[int, str]  # the index and the name of a column
 
 
 class Formula(NamedTuple):

@@ -5,8 +5,6 @@ Values alone do not either, because a load can rise steadily. So both must agree
 them suggests a counter, the user must say which it is.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Joins the files of one host, such as sysstat's daily files, into one machine."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
 

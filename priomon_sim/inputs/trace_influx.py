@@ -3,8 +3,6 @@
 A row has one value, or after `pivot()`, one for each field of a measurement.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import numpy as np

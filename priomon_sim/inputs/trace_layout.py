@@ -12,8 +12,6 @@ Evidence never removes the last reading, so that reading the file reports the li
 several remain, the most common kind is the suggestion in a refusal.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress

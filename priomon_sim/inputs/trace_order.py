@@ -4,8 +4,6 @@ A clock's unit is unknown. So unlike a time column, it only puts the rows in ord
 clock only under a clock's name, and dates that are written as text under any name.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence, Set
 from functools import reduce

@@ -8,8 +8,6 @@ To know how much of a replay was filled in, `mark_filled` gives each series a la
 stays with its row through aligning, rotating and repeating. `remove_marks` reads and removes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Finds the range of each metric in a recording, and checks that it fits the metric's unit."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 

@@ -6,8 +6,6 @@ too close together and empty cells are *gaps*. They are either rejected, or fill
 value and counted. A long pause between two files is left to trace_pauses.py.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple

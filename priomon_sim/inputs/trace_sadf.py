@@ -1,7 +1,5 @@
 """Reads the output of sysstat's `sadf -d`."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections import defaultdict, deque

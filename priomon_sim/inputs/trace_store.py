@@ -3,8 +3,6 @@
 The later steps load one column of one machine at a time.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any

@@ -4,8 +4,6 @@ Each column of numbers is one machine. A column of text gives the unit or the na
 is not used.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Set
 

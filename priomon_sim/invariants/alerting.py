@@ -9,8 +9,6 @@ alerts/recipients.py judges the notifications. Besides, no node may show the clu
 while a node is missing, or declare a healthy node dead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from random import Random

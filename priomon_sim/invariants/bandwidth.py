@@ -5,8 +5,6 @@ every update needs. The scenario runs twice: as it is, and with unlimited bandwi
 and faults are the same in both runs, so any difference is due to queues that the protocol filled.
 """
 
-from __future__ import annotations
-
 import math
 from itertools import accumulate
 from random import Random

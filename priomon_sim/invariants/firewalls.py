@@ -1,17 +1,13 @@
 """Networks in which firewalls keep some pairs of nodes apart, but leave the cluster connected."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import combinations, product
-from typing import TYPE_CHECKING
+
+lazy import networkx as nx
 
 from priomon_sim.faults.actions import CutLinks, StopNode
 from priomon_sim.network.sparse import is_sparse
 from priomon_sim.runner.building.replicas import ClusterPlan
-
-if TYPE_CHECKING:
-    import networkx as nx
 
 MAX_LOSS = 0.05  # up to this, firewalls must not get a running node declared dead
 ZONES = 4  # of a chain; its ends are too far apart for a relay
@@ -27,8 +23,6 @@ SHAPES: dict[str, Callable[[int, int, int], bool]] = {
 
 def build_paths(shape: str, size: int) -> nx.Graph[int]:
     """Return the graph of the pairs of nodes that reach each other."""
-    import networkx as nx
-
     return nx.Graph((a, b) for a, b in combinations(range(size), 2) if SHAPES[shape](a, b, size))
 
 
@@ -45,8 +39,6 @@ def has_only_firewalls(plan: ClusterPlan, loss: float) -> bool:
 
     A partition counts as a firewall if it never heals, and blocks both directions.
     """
-    import networkx as nx
-
     actions = [action for _, action in plan.timeline.actions]
     if loss > MAX_LOSS or any(plan.network.nat_groups or ()) or is_sparse(plan.peers):
         return False

@@ -11,8 +11,6 @@ Shrinking removes faults, nodes, time and settings for as long as the same check
 violation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -30,7 +28,7 @@ from priomon_sim.runner.building.replicas import plan_cluster
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.units import DURATION
 
-ScenarioData = dict[str, Any]
+type ScenarioData = dict[str, Any]
 WARMUP_SECONDS = 5.0  # before the first fault
 UNPLUGGED_SECONDS = 90.0  # the length of the partition in scenarios that have no other fault
 MARGIN_SECONDS = 10.0  # how long a run continues after the convergence deadline
@@ -145,7 +143,7 @@ def runnable_scenario(data: Mapping[str, Any]) -> Scenario | None:
     try:
         scenario = parse_scenario(data)
         plan_cluster(scenario)
-    except (PriomonError, ValidationError):
+    except PriomonError, ValidationError:
         return None
     return scenario
 

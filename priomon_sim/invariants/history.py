@@ -6,8 +6,6 @@ snapshots and messages in order, and yields a description of each violation. `Fa
 injected faults, during which some invariants need not hold.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 

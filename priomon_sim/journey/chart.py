@@ -1,7 +1,5 @@
 """Draws a journey as a sequence chart: a row for each node on its way, and time to the right."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 

@@ -9,8 +9,6 @@ that failure, even if the update then comes by another way. Only a dropped packe
 *recovering losses*. The time of a partition or a pause is waiting, whatever it interrupts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from priomon_sim.journey.model import Datagram, Hop, Journey, Outage, Part, Stage, Wait

@@ -1,7 +1,5 @@
 """Writes the command that explains one run of a sweep, whose database has only summaries."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

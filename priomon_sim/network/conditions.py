@@ -1,7 +1,5 @@
 """The conditions of a link, such as latency, packet loss and bandwidth, and changes to them."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from bisect import bisect_left

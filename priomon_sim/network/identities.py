@@ -1,7 +1,5 @@
 """The names and addresses of simulated nodes."""
 
-from __future__ import annotations
-
 from priomon_core.state.identity import Address, Identity
 
 PORT = 7946

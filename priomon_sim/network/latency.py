@@ -5,8 +5,6 @@ rng.py turns such a tuple and a uniform random number into a delay, so one funct
 link. Delays are in nanoseconds and are never negative.
 """
 
-from __future__ import annotations
-
 import math
 from reprlib import repr as shortened
 

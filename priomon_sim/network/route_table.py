@@ -4,8 +4,6 @@ A path's *cost* is the sum of its edges' median latencies, and then its number o
 packed into one integer, so that every hop costs something, and equal paths compare as equal.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence, Set
 from functools import cached_property
@@ -13,6 +11,7 @@ from itertools import chain, pairwise
 
 import numpy as np
 from numpy.typing import NDArray
+lazy import networkx as nx
 
 from priomon_sim.network.conditions import LinkModel
 from priomon_sim.network.links import UNREACHABLE
@@ -23,7 +22,7 @@ NO_PATH = 1 << 61  # a cost; the sum of three still fits into 64 bits
 SEARCH_CELLS = 1 << 17  # the costs that one batch of a search works on, sized for the CPU cache
 
 Integers = NDArray[np.int64]
-Costs = NDArray[np.integer]
+type Costs = NDArray[np.integer]
 
 
 class RouteTable:
@@ -175,8 +174,6 @@ class Detours:
 
     @cached_property
     def _parts(self) -> dict[int, int]:
-        import networkx as nx  # slow to load
-
         graph = nx.DiGraph(dict(enumerate(self._table.neighbours)))
         graph.remove_edges_from(self._failed)
         parts = enumerate(nx.strongly_connected_components(graph))

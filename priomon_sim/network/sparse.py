@@ -3,8 +3,6 @@
 networkx needs about a kilobyte per edge, and these need about a tenth of that while they are built.
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Sequence
 from itertools import chain
@@ -15,8 +13,8 @@ from numpy.typing import NDArray
 
 from priomon_sim.network.topology import OtherNodes
 
-Nodes = NDArray[np.intp]
-Edges = tuple[Nodes, Nodes]  # the two ends of each edge
+type Nodes = NDArray[np.intp]
+type Edges = tuple[Nodes, Nodes]  # the two ends of each edge
 
 
 class Adjacency(Sequence[Sequence[int]]):

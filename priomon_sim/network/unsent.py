@@ -4,8 +4,6 @@ A run's traffic leaves out what a node's own uplink has dropped or still has in 
 knows how many bytes those are. The queue is first in, first out, so it holds the latest ones.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 

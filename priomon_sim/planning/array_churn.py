@@ -1,7 +1,5 @@
 """Generates the churn of an `ArrayProtocol` in batches. timeline.py does it node by node."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Counts the departures that churn causes, and compares them with its long-run rate."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Mapping

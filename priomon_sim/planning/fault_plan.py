@@ -1,7 +1,5 @@
 """Resolves a scenario's faults against its topology."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -3,8 +3,6 @@
 Nothing here is stored by pair of nodes, so a large fleet is planned as quickly as a uniform one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
@@ -14,7 +12,9 @@ from priomon_sim.scenario.errors import Idle
 from priomon_sim.scenario.groups import NodeGroup, are_connected
 from priomon_sim.scenario.model import Scenario
 
-Firewall = tuple[frozenset[int], frozenset[int]]  # no packet passes from the first to the second
+type Firewall = tuple[
+    frozenset[int], frozenset[int]
+]  # no packet passes from the first to the second
 
 
 class FleetNetwork:

@@ -1,7 +1,5 @@
 """Finds the settings that have no effect, and those that have less than they seem to."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 from functools import cache
@@ -27,7 +25,7 @@ from priomon_sim.scenario.network import Network
 
 ALL_REPLACED = "has no effect between neighbours, because each link has its own value"
 
-Finding = Idle | str  # a string is a note that never refuses a scenario
+type Finding = Idle | str  # a string is a note that never refuses a scenario
 
 
 def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> list[Finding]:

@@ -1,7 +1,5 @@
 """Assigns the nodes to the bandwidth groups (`network.groups`) and the regions of a network."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ The layers are the network's defaults, its groups and regions, the topology's ed
 of `network.links`. Each changes only the keys that it names. Faults go on top during the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

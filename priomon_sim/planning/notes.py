@@ -1,10 +1,10 @@
 """Notes the effects of a scenario's settings that its author may not expect."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from itertools import combinations
+
+lazy import networkx as nx
 
 from priomon_core.helpers.formatting import format_names
 from priomon_sim.scenario.agent_defaults import find_undelayed_metrics
@@ -34,8 +34,6 @@ def note_metered_gateways(scenario: Scenario, names: Sequence[str]) -> Iterator[
     unmetered = [node for node in group_of if not budgets[node]]
     if not unmetered or len(unmetered) == len(group_of):
         return
-    import networkx as nx
-
     routers = scenario.assign_routers(names) or [0] * len(names)
     graph: nx.Graph[int] = nx.empty_graph(group_of)
     for a, b in combinations(group_of, 2):

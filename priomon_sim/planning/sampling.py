@@ -1,7 +1,5 @@
 """Plans how nodes read their workload, and notes where that is not what a user may expect."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from statistics import fmean

@@ -1,7 +1,5 @@
 """Chooses the one node whose address all others know, for `start: seed`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from priomon_core.errors import SettingError

@@ -1,7 +1,5 @@
 """Plans how nodes read the `spike` faults, and notes where that differs from a real load."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

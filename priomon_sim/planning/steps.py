@@ -1,7 +1,5 @@
 """Chooses the time step of an `ArrayProtocol`, and rounds the network's latencies to it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any

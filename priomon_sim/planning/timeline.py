@@ -5,8 +5,6 @@ does. The whole timeline is therefore known before the run, including every rest
 Without replicas, churn is not stored, but generated again while the run advances.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
@@ -88,8 +86,8 @@ class EdgeEnd(NamedTuple):
     side: frozenset[int]
 
 
-FindModel = Callable[[Conditions], LinkModel | LinkChange]
-FindEdge = Callable[[NetworkFault], tuple[EdgeEnd, EdgeEnd]]
+type FindModel = Callable[[Conditions], LinkModel | LinkChange]
+type FindEdge = Callable[[NetworkFault], tuple[EdgeEnd, EdgeEnd]]
 
 
 class Timeline:

@@ -7,8 +7,6 @@ links last about equally long, so all nodes have nearly the same in-degree.
 A node starts with a sample of its neighbours in the topology, instead of joining by random walks.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal

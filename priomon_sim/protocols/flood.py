@@ -5,8 +5,6 @@ The number therefore identifies a message and its time of publication, even afte
 The workload and the measures use the true time, so clock skew affects only the protocol.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence

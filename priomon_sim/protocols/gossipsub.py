@@ -7,8 +7,6 @@ There is one topic, to which all nodes subscribe. The known peers are the neighb
 topology, and the heartbeat interval is `gossip.period`. Control messages are not piggybacked.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from itertools import islice

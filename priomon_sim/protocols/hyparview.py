@@ -8,8 +8,6 @@ restarts joins through a random neighbour in the topology. With `rejoin`, so doe
 passive view is empty.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 import priomon_sim as sim

@@ -7,8 +7,6 @@ The nodes' reports have the last word on what arrived in time, because subclasse
 Events add what no report has: late copies, and those of a node that stopped before a probe.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence

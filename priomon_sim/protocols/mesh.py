@@ -5,8 +5,6 @@ the link sends none, and the link expires. With `reliable`, a broken connection 
 once, and a transfer in progress counts as a keepalive, because the real ones wait behind it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 
 import priomon_sim as sim

@@ -8,8 +8,6 @@ All sources share one tree, which is not optimized for hop counts. The links are
 topology, or those of HyParView in `class Both(Plumtree, HyParView)`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import priomon_sim as sim

@@ -7,8 +7,6 @@ A lost message or a crash destroys its share, and a node that restarts adds its 
 estimates then still converge, but not to the exact mean.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 import numpy as np
@@ -17,7 +15,7 @@ from numpy.typing import NDArray
 import priomon_sim as sim
 from priomon_sim.protocols.recording import record
 
-Nodes = NDArray[np.intp]
+type Nodes = NDArray[np.intp]
 
 VALUES = 100  # node i has the value i % VALUES
 MESSAGE_BYTES = 24

@@ -1,7 +1,5 @@
 """Records the library's values in a way that every subclass can intercept."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import lru_cache
 

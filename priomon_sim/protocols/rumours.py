@@ -7,15 +7,13 @@ In synchronous rounds on a complete graph of n nodes, a rumour reaches all nodes
 - log3(n) + log2(ln(n)) rounds with push-pull (Karp, Schindelhauer, Shenker and Voecking 2000).
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 
 import priomon_sim as sim
 from priomon_sim.protocols.recording import record
 
-Nodes = NDArray[np.intp]
+type Nodes = NDArray[np.intp]
 
 
 class Rumour(sim.ArrayProtocol):

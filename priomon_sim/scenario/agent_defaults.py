@@ -3,8 +3,6 @@
 The simulator cannot import the agent, so a test compares them with a default agent's export.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Any
 

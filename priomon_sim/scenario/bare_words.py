@@ -4,8 +4,6 @@ Unlike a `Shorthand`, the word is expanded in the parsed file, so that `--set` a
 change the section's other keys.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 SECTIONS_WITH_KINDS = ("topology", "workload")

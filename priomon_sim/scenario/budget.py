@@ -1,7 +1,5 @@
 """The section `data` of a scenario: monthly data budgets for nodes on metered connections."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Annotated

@@ -1,7 +1,5 @@
 """Finds the custom classes that the settings of a scenario name, before they are validated."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterator, Mapping

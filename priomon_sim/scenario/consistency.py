@@ -1,7 +1,5 @@
 """Checks for settings that are valid on their own, but conflict with each other."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from difflib import get_close_matches

@@ -4,8 +4,6 @@
 The sections that pass are then checked for conflicts, so that one mistake does not hide another.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Converts pydantic's validation errors into readable problems with source locations."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
@@ -29,7 +27,7 @@ from priomon_sim.scenario.repairs import (
 )
 from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path, parse_scalar
 
-Schema = Mapping[str, Any]
+type Schema = Mapping[str, Any]
 MAX_CORRECTIONS = 4  # in a row, to find the mistakes behind one error
 
 # The text after "expected", by pydantic's error type.
@@ -82,7 +80,7 @@ def _list_problems(
         return
     try:
         target, corrected = _correct(detail, path, source, schema)
-    except (LookupError, TypeError, ScenarioError):  # there is no likely correction
+    except LookupError, TypeError, ScenarioError:  # there is no likely correction
         return
     for hidden in find_errors(corrected.data):
         if hidden["type"] == "missing" and target != path:
@@ -142,7 +140,7 @@ def fix_quotes_and_case(error: ValidationError, source: Source) -> bool:
         path = error_path(detail, source.data)
         try:
             value = source.value_at(path)
-        except (LookupError, TypeError):  # the value is missing, or is inside a shorthand
+        except LookupError, TypeError:  # the value is missing, or is inside a shorthand
             continue
         if not isinstance(value, str):
             continue

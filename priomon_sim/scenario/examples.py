@@ -1,7 +1,5 @@
 """Valid lines of a scenario, from which error messages take their examples."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import cache

@@ -1,7 +1,5 @@
 """The sections `faults` and `queries` of a scenario."""
 
-from __future__ import annotations
-
 import math
 from abc import abstractmethod
 from typing import Annotated, Literal, Self

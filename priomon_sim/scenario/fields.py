@@ -1,7 +1,5 @@
 """The strict base class and the custom field types of the scenario's pydantic models."""
 
-from __future__ import annotations
-
 import ast
 import os
 import sys

@@ -1,15 +1,14 @@
 """Converts a networkx graph to a topology, with node names and per-edge network conditions."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
+lazy import networkx as nx
 
 from priomon_core.errors import SettingError
 from priomon_core.helpers.text_files import NOT_UNICODE
@@ -26,9 +25,7 @@ from priomon_sim.scenario.vertex_attributes import (
     suggest_attributes,
 )
 from priomon_sim.scenario.yaml_source import parse_scalar
-
-if TYPE_CHECKING:
-    import networkx as nx
+lazy from priomon_sim.inputs.graph_files import read_graph_file
 
 QUANTITIES = {"latency": DURATION, "loss": SHARE, "bandwidth": RATE}
 DEFAULT_ATTRIBUTES = {name: name for name in QUANTITIES}
@@ -48,8 +45,6 @@ def read_graph(
     knows_zoo: bool = True,
 ) -> Graph:
     """Read a topology from a file. See `import_graph` for the rest. Raises `TopologyError`."""
-    from priomon_sim.inputs.graph_files import read_graph_file  # slow, because it loads networkx
-
     options = attributes, bandwidths, is_strict, knows_zoo
     graph = import_graph(read_graph_file(path), nodes, str(path), *options)
     if graph.successors is not None:

@@ -1,7 +1,5 @@
 """Finds the settings that conflict with a scenario's groups, and names the alternatives."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from priomon_core.helpers.formatting import join_words
@@ -10,7 +8,7 @@ from priomon_sim.scenario.groups import NodeGroup, are_connected
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.yaml_source import YamlPath
 
-Conflicts = Iterator[tuple[YamlPath, str]]
+type Conflicts = Iterator[tuple[YamlPath, str]]
 # The settings of `network` that also divide the nodes, and the keys of a group that replace them.
 REPLACED_SETTINGS = {"groups": "bandwidth", "regions": "latency", "routers": "nat"}
 

@@ -1,7 +1,5 @@
 """Fits the examples in error messages to the user's own groups."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -4,8 +4,6 @@ A group is only a name for some nodes. planning/fleet_network.py turns its keys 
 firewalls.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from hashlib import blake2b

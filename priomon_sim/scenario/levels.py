@@ -4,8 +4,6 @@ The protocol's class selects the level. A setting that has no effect on that lev
 because a result would otherwise seem to depend on it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from priomon_sim.scenario.model import Scenario

@@ -4,8 +4,6 @@ The file also has the scenario as it was exported. Only a run of that scenario s
 the model is, and any other is a prediction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from hashlib import sha256
 from pathlib import Path

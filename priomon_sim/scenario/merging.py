@@ -5,8 +5,6 @@ mapping of another `kind` or `model` has other keys, so it starts afresh. Anothe
 `detector` drops the `parameters` of the earlier one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The pydantic model of a whole scenario. document.py loads and validates it."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from copy import deepcopy

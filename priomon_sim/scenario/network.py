@@ -1,7 +1,5 @@
 """The section `network` of a scenario: latency, packet loss, bandwidth and NAT."""
 
-from __future__ import annotations
-
 import math
 from abc import abstractmethod
 from collections.abc import Callable, Sequence
@@ -47,7 +45,7 @@ QUEUE_NEEDS_BANDWIDTH = "a queue has no effect without a bandwidth; set both or 
 
 MIN_BURST_CYCLE_NS = 10_000  # a run draws every burst, also between datagrams
 
-Locate = Callable[[str], Path]  # resolves a file path that is relative to the scenario file
+type Locate = Callable[[str], Path]  # resolves a file path that is relative to the scenario file
 
 
 class Delay(Settings):

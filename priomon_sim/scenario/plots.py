@@ -1,7 +1,5 @@
 """The section `plots` of a scenario, which defines figures for its runs and its sweep."""
 
-from __future__ import annotations
-
 import re
 from typing import Annotated, Literal, Self
 

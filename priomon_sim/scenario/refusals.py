@@ -5,8 +5,6 @@ is checked, and not the variants that PrioMon derives from it. An idle setting i
 an effect in the scenario as it was before `--set`, or at some point of its sweep.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -32,7 +30,7 @@ from priomon_sim.scenario.yaml_source import (
     to_path,
 )
 
-Validate = Callable[[Source], Scenario]
+type Validate = Callable[[Source], Scenario]
 
 MAX_SEARCHED_POINTS = 100_000
 # The conditions of a link, by their paths without indexes, also among the values of a sweep.

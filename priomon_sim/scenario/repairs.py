@@ -4,8 +4,6 @@ A guess at what the user meant is shown only if it passes validation. If none do
 example from examples.py.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

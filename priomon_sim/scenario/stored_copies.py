@@ -3,8 +3,6 @@
 `priomon_results.stored_settings` has the format, and the values that those releases ran with.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from copy import deepcopy
 from pathlib import Path

@@ -5,8 +5,6 @@ A point is one combination of values for the varied settings. Each part of a swe
 Cartesian product.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect
 from collections.abc import Iterator, Set

@@ -1,7 +1,5 @@
 """The section `topology` of a scenario. A graph depends only on its kind, parameters and seed."""
 
-from __future__ import annotations
-
 import math
 from abc import abstractmethod
 from collections.abc import Sequence
@@ -10,6 +8,7 @@ from typing import Annotated, Any, Literal
 
 import numpy as np
 from pydantic import Field, PrivateAttr, field_validator
+lazy import networkx
 
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import numbered_names
@@ -495,6 +494,4 @@ Topology = Annotated[
 
 def _networkx() -> Any:
     """Import networkx on first use. The default topology, a complete graph, does not need it."""
-    import networkx
-
     return networkx

@@ -4,8 +4,6 @@ The base units are integer nanoseconds, a fraction from 0 to 1, bytes per second
 Parsing uses decimal arithmetic, so `0.1 s` is exactly 100,000,000 ns and formatting round-trips.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re
@@ -217,7 +215,7 @@ TABLE_UNITS = {DURATION: (1 / SECOND, "s"), SHARE: (1.0, ""), RATE: (1.0, "B/s")
 FREE_TEXT_PATH = re.compile(r"parameters\b|\b(name|unit|path|nodes)$")
 RANGE_DIGITS = 4  # the fewest significant digits of an interpolated value
 
-PlainValue = float | int | bool | str
+type PlainValue = float | int | bool | str
 Values = dict[str, Any]
 """Values of settings as they are written in a scenario, keyed by dotted path."""
 

@@ -1,7 +1,5 @@
 """Reads the bandwidths of the nodes' connections from the vertices of a graph."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal
 
@@ -16,7 +14,7 @@ from priomon_sim.scenario.units import QUANTITY, RATE
 
 Direction = Literal["upload", "download"]
 VertexAttributes = bool | dict[Direction, str]
-Vertices = Sequence[Mapping[str, Any]]  # the attributes of each node
+type Vertices = Sequence[Mapping[str, Any]]  # the attributes of each node
 
 UNIT = "UNIT"  # in advice, for a unit that the file does not give
 # The first one that a vertex has is used. Shadow's graphs have the long names.

@@ -1,7 +1,5 @@
 """The section `workload` of a scenario: metric values from a recording or from random models."""
 
-from __future__ import annotations
-
 import math
 from abc import abstractmethod
 from collections.abc import Callable, Mapping
@@ -37,7 +35,7 @@ Positive = Annotated[float, Field(gt=0, le=1e100)]
 NotNegative = Annotated[float, Field(ge=0, le=1e100)]
 Series = NDArray[np.float64]
 # Returns an independent random generator for one node, one metric and the given stream number.
-Streams = Callable[[int], np.random.Generator]
+type Streams = Callable[[int], np.random.Generator]
 VALUE_STREAM = 0
 STATE_STREAM = 1
 AS_RECORDED = 0  # the value of `Trace.every` that replays at the original speed

@@ -12,8 +12,6 @@ per node, to within 1% in all four cases. The prototype also loses values. The m
 favours the baseline.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from priomon_core.state.messages import Delta, Digest, Message

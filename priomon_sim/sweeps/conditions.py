@@ -5,8 +5,6 @@ replaced with a lookup of a varied setting, and everything except numbers, strin
 arithmetic and boolean operators is rejected. So a condition cannot reach attributes or functions.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 
@@ -46,7 +44,7 @@ def compile_condition(
         raise SettingError(SYNTAX_ERROR)
     try:
         code = compile(TOKEN.sub(translate, text).strip(), "skip_where", "eval")
-    except (SyntaxError, RecursionError, MemoryError):
+    except SyntaxError, RecursionError, MemoryError:
         raise SettingError(SYNTAX_ERROR) from None
 
     def evaluate(values: Mapping[str, PlainValue]) -> bool:

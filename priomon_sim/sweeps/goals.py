@@ -3,8 +3,6 @@
 A goal names a measure from the catalog, with underscores in place of spaces and punctuation.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterable, Mapping, Sequence

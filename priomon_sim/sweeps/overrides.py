@@ -1,7 +1,5 @@
 """Lets `--set` and keyword arguments take effect on the settings that a sweep varies."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from copy import deepcopy
 from typing import Any

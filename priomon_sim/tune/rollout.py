@@ -1,7 +1,5 @@
 """Divides tuned settings into those for `priomon apply`, and those for each machine."""
 
-from __future__ import annotations
-
 from dataclasses import fields, replace
 from typing import Any
 

@@ -8,8 +8,6 @@ The batch size does not depend on the number of workers. The candidates therefor
 scenario, the goals and the results, and a resumed search proposes the same ones again.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from importlib import import_module

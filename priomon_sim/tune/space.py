@@ -10,8 +10,6 @@ metrics that it covers. These are the settings that `priomon apply` can change i
 The gossip settings are varied only if there is another kind of goal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any

@@ -10,8 +10,6 @@ override:
     node -> Adapter.greet -> the user's greet -> Adapted.greet -> Scuttlebutt.greet(adapter)
 """
 
-from __future__ import annotations
-
 import reprlib
 from collections.abc import Callable
 from inspect import isfunction

@@ -4,8 +4,6 @@ Their folder is not added to `sys.path`. Libraries try to import many modules th
 installed, and would then run files that the scenario never asked for.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Sequence
 from importlib.machinery import ModuleSpec, PathFinder

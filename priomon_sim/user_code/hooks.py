@@ -4,11 +4,9 @@ A protocol may use a hook's name for a method of its own, which the simulator mu
 same reason, every new hook must be opt-in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import lru_cache
-from typing import Any, TypeVar
+from typing import Any
 
 from priomon_core.errors import SettingError
 
@@ -23,10 +21,8 @@ HOOK_NAMES = (
 )
 MARK = "is_priomon_hook"
 
-Method = TypeVar("Method", bound=Callable[..., Any])
 
-
-def hook(method: Method) -> Method:
+def hook[Method: Callable[..., Any]](method: Method) -> Method:
     """Mark a method of a `Protocol` as a hook. Overrides in subclasses inherit the mark.
 
     Raises `SettingError` if there is no hook with the method's name.

@@ -1,7 +1,5 @@
 """Imports the user's modules from collected sources, whatever their files contain by now."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -12,7 +10,7 @@ from types import CodeType, ModuleType
 from priomon_sim.user_code.imports import is_installed
 from priomon_sim.user_code.sources import ModuleSource, Sources
 
-ImportListener = Callable[[ModuleType], None]
+type ImportListener = Callable[[ModuleType], None]
 
 
 class _Loader(SourceFileLoader):

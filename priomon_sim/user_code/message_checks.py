@@ -1,7 +1,5 @@
 """Checks the peers and sizes that protocols pass, which compiled code then uses unchecked."""
 
-from __future__ import annotations
-
 import reprlib
 from typing import Any
 
@@ -33,5 +31,5 @@ def _to_int(value: Any) -> int | None:
     """Return any kind of finite number without its fraction, and None for other values."""
     try:
         return None if isinstance(value, str | bytes) else int(value)
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         return None

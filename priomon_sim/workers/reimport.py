@@ -1,17 +1,16 @@
 """Lets a new process import the user's code again, where a fork of the caller is impossible."""
 
-from __future__ import annotations
-
 import os
 import pickle
 import sys
+from annotationlib import Format, get_annotations
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from io import BytesIO
 from types import FunctionType
 from typing import Any
 
-from annotationlib import Format, get_annotations
+lazy from cloudpickle import Pickler
 
 from priomon_core.errors import SettingError
 from priomon_sim.user_code.sources import modules_without_file
@@ -81,7 +80,6 @@ def pack_classes(classes: Iterable[type]) -> bytes:
     """Pickle the classes that have no file, with what they use. Raises `SettingError`."""
     if not (own := [*filter(modules_without_file, classes)]):
         return b""
-    from cloudpickle import Pickler
 
     class AnnotationPickler(Pickler):  # type: ignore[misc]
         def reducer_override(self, value: Any) -> Any:

@@ -4,8 +4,6 @@ Only one of their pieces is in the line's transmit queue at a time, so streams n
 datagrams.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from heapq import heappop, heappush
 from itertools import count
@@ -13,7 +11,9 @@ from itertools import count
 from priomon_sim.engine.clock import Clock
 from priomon_sim.network.routes import Pair
 
-Turn = Callable[[], int]  # transmits a piece, and returns the time when the line is free again (ns)
+type Turn = Callable[
+    [], int
+]  # transmits a piece, and returns the time when the line is free again (ns)
 
 
 class FairQueue:

@@ -9,8 +9,6 @@ Lost packets are resent after a timeout that doubles with each attempt. If nothi
 in that time, the stream is *stalled*, and retries only a few packets until one gets through.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import deque
 from collections.abc import Callable, Iterable

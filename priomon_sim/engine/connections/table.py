@@ -6,8 +6,6 @@ peer keeps its end, and loses the messages that it sends there, until a *reset* 
 reset follows the last message of the old generation, and precedes the first of the new one.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

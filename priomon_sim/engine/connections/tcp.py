@@ -7,8 +7,6 @@ Acknowledgements take the latency of the way back, but use no bandwidth, and are
 one. The ideal window still applies, so a stream causes no loss by overflowing a queue.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Merges a run's faults and membership events in time order, to measure failure detection."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence, Set
 from functools import partial
 from math import log10
@@ -36,11 +34,11 @@ from priomon_sim.planning.network_plan import NetworkPlan
 
 MAX_LISTED_NODES = 3  # for more nodes, the fault table shows their number instead of names
 
-FaultRow = tuple[int, float, float | None, str, str]
+type FaultRow = tuple[int, float, float | None, str, str]
 """A fault's number, start (s), end (s, or None if it has not ended), kind and affected nodes."""
-ObserversOf = Callable[[int], Iterable[int]]
+type ObserversOf = Callable[[int], Iterable[int]]
 """A function that returns the slots of all observers that know the node in a given slot."""
-PairTest = Callable[[int, int], bool]
+type PairTest = Callable[[int, int], bool]
 
 
 class EventDispatcher:

@@ -1,7 +1,5 @@
 """Builds a simulation without replicas: of an `ArrayProtocol`, or with `has_replica = False`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Builds a simulated cluster from a scenario: its topology, links, workload, nodes and faults."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial

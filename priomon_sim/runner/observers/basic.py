@@ -1,7 +1,5 @@
 """The small observers of a run. See also replay.py, processes.py and experiments/twin.py."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -8,8 +8,6 @@ would multiply the stored values by the cluster's size, and their median is a va
 had.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

@@ -7,8 +7,6 @@ A process is a generator function that takes an environment and a `Cluster`:
         cluster.crash("node3")
 """
 
-from __future__ import annotations
-
 import math
 from bisect import insort
 from collections.abc import Callable, Generator, Mapping, Sequence

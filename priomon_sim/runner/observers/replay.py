@@ -1,7 +1,5 @@
 """Records a simulated run for the replay page and the plot of values, without affecting the run."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections.abc import Generator, Iterable, Mapping, Sequence
@@ -175,7 +173,7 @@ class _Feed:
         versions = driver.versions[np.ix_(np.array(driver.slots), self.recorder.tracks)]
         self._record_peers(self.recorder.record_versions(driver.now, versions))
 
-    def _take_snapshots(self, interval: int) -> Generator[simpy.Event, Any, None]:
+    def _take_snapshots(self, interval: int) -> Generator[simpy.Event, Any]:
         """Take a snapshot in every interval around faults, and fewer while a long run is calm."""
         driver = self._simulation.driver
         calm_interval = self._simulation.scenario.duration // MAX_CALM_SNAPSHOTS

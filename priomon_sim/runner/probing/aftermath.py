@@ -1,7 +1,5 @@
 """Explains why a run has no time, or a long one, for detection, recovery or agreement."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Logs when updates arrive: all updates of the tracked origins, and the alarms of other nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Summarises the faults of a simulated or live run: what happened, and how it ended."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Mapping, Sequence, Set

@@ -6,8 +6,6 @@ A node assumes a firewall while it has closed any peer (see priomon_core/failure
 A node that knows only addresses tries them in turn, and cannot tell which of them it can reach.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import accumulate

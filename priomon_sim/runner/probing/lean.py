@@ -1,7 +1,5 @@
 """Measures a simulation without replicas. It stores totals over all nodes, and no row per node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Mapping
 from itertools import chain
 from typing import Any, Protocol
@@ -40,7 +38,7 @@ class MeasuredCluster(Protocol):
 
 def probe_regularly(
     scenario: Scenario, clock: simpy.Environment, probe: Callable[[int], None]
-) -> Generator[simpy.Event, Any, None]:
+) -> Generator[simpy.Event, Any]:
     """Call `probe(now)` once per `measure.every`, and at the end. This is a SimPy process."""
     while clock.now < scenario.duration:
         yield clock.timeout(min(scenario.measure.every, scenario.duration - clock.now))

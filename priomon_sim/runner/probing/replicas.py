@@ -6,12 +6,10 @@ only the time series. The headline measures rest on the samples and arrivals bet
 logged with their times. The other figures come from one spot check at random in each interval.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Generator, Iterator
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 import simpy
@@ -49,10 +47,8 @@ MAX_COVERAGE_OBSERVERS = 500
 JOIN_RESOLUTION = 50  # joins are timed to a fiftieth, or to `MIN_JOIN_POLL_NS`
 MIN_JOIN_POLL_NS = 10 * MILLISECOND
 
-ObserverT = TypeVar("ObserverT", bound=Observer)
 
-
-def create_observer(
+def create_observer[ObserverT: Observer](
     observer_class: type[ObserverT],
     scenario: Scenario,
     plan: ClusterPlan,
@@ -174,7 +170,7 @@ class ReplicaProber(Prober):
         for listener in self.listeners:
             listener(driver.now)
 
-    def _spot_check_at_random(self) -> Generator[simpy.Event, Any, None]:
+    def _spot_check_at_random(self) -> Generator[simpy.Event, Any]:
         driver = self._simulation.driver
         for moment in draw_spot_checks(self._simulation.scenario):
             yield driver.clock.timeout(moment - driver.now)
@@ -235,7 +231,7 @@ class ReplicaProber(Prober):
         self._samples.clear()
         return snapshot
 
-    def _await_joins(self, start: int) -> Generator[simpy.Event, Any, None]:
+    def _await_joins(self, start: int) -> Generator[simpy.Event, Any]:
         """Poll the nodes that join at `start`, to time them more exactly than the probes do."""
         driver, joins = self._simulation.driver, self.observer.joins
         yield driver.clock.timeout(start)
@@ -245,7 +241,7 @@ class ReplicaProber(Prober):
             )
             joins.observe(driver.now, driver.versions, driver.awake_mask(), np.array(driver.slots))
 
-    def _await_convergence(self) -> Generator[simpy.Event, Any, None]:
+    def _await_convergence(self) -> Generator[simpy.Event, Any]:
         """Poll until all nodes know each other, so that the observer records the convergence time.
 
         The polling interval is 1 ms or 0.1% of the elapsed time, whichever is longer. A snapshot is
@@ -445,7 +441,7 @@ def _flush_queries_and_events(simulation: ReplicaSimulation, observer: Observer)
 
 def _repeat(
     simulation: ReplicaSimulation, interval: int, callback: Callable[[], None]
-) -> Generator[simpy.Event, Any, None]:
+) -> Generator[simpy.Event, Any]:
     """Call `callback` after every `interval` ns, and at the end of the run."""
     driver = simulation.driver
     end = simulation.scenario.duration

@@ -5,8 +5,6 @@ of the alarm threshold. A node *knows* of a spike once it has such a value that 
 the spike. Having a later version is not enough, because that may be from after the spike.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence

@@ -5,8 +5,6 @@ fault only if two peers that can talk to each other stay in different trees. Suc
 *bridge*. The watch keeps one for each tree but the largest, and times it until its trees merge.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass
 from typing import Any
