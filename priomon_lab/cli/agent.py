@@ -52,7 +52,7 @@ def agent(file: Path | None, once: bool, extra_seconds: float, **options: object
         raise click.UsageError(
             "the agent derives its certificate from the token; remove --http-tls-certificate"
         )
-    from priomon_lab.experiment.api import ExperimentApi
+    from priomon_lab.experiment.api import ExperimentApi  # before the event loop starts
 
     serve(
         load_settings,

@@ -161,7 +161,7 @@ class StageTracker:
     ) -> tuple[Integers, Integers, Floats]:
         nodes, starts = interval.origins[active].tolist(), self._done_until[active].tolist()
         ends = [interval.end + 1] * len(active)
-        times, values = zip(*map(workload.steps, nodes, starts, ends), strict=True)
+        times, values = zip(*map(workload.steps, nodes, starts, ends, strict=True), strict=True)
         return active.repeat([*map(len, times)]), np.concatenate(times), np.concatenate(values)
 
     def _list_versions(
@@ -174,7 +174,7 @@ class StageTracker:
 
     def _to_positions(self, values: Floats) -> Floats:
         measured = np.where(np.isfinite(values), values, np.nan)
-        return np.column_stack([*map(to_positions, self._metrics, measured.T)])
+        return np.column_stack([*map(to_positions, self._metrics, measured.T, strict=True)])
 
 
 def published_positions(publications: Publications, slots: Integers, versions: Integers) -> Floats:

@@ -302,13 +302,15 @@ class Staleness:
 
         samples = views.samples[probes, origins].T
         weights = pairs * (is_known & np.isfinite(samples))
-        sampled = np.array([*map(to_positions, metrics, samples)])
+        sampled = np.array([*map(to_positions, metrics, samples, strict=True)])
         published = publications.levels[origins, newest].T / STEPS_PER_BOUND
         seen = levels * is_known / STEPS_PER_BOUND
         errors = np.abs(sampled - seen)
         self._in_bounds = _Weighted(errors, weights)
         self._settled = _Weighted(errors, weights * (versions == newest))
-        self._in_units = _Weighted(np.abs(samples - [*map(to_values, metrics, seen)]), weights)
+        self._in_units = _Weighted(
+            np.abs(samples - [*map(to_values, metrics, seen, strict=True)]), weights
+        )
         self._within_bound = weights * (errors <= 1)
         self._beyond_by_filter = weights * ((errors > 1) & (np.abs(sampled - published) > 1))
 

@@ -11,8 +11,7 @@ def matplotlib_defaults() -> Iterator[None]:
     """Import matplotlib, and use its default settings until the block ends."""
     # A notebook passes MPLBACKEND on to its commands, and the import fails if they lack that one.
     backend = None if "matplotlib" in sys.modules else os.environ.pop("MPLBACKEND", None)
-    # Importing matplotlib takes half a second, which most SVG files do not need.
-    from matplotlib import rcParams, style
+    from matplotlib import rcParams, style  # a lazy import would come after the next line
 
     if backend:
         os.environ["MPLBACKEND"] = backend

@@ -107,7 +107,7 @@ def store(nodes: int, seconds: int, folder: Path) -> dict[str, Any]:
 
     `folder` must be empty. `bytes_written` comes from /proc/self/io, and is None without that file.
     """
-    from priomon_results.store import Store  # slow to import, and only this benchmark needs it
+    from priomon_results.store import Store  # here, so that no timing includes it
 
     figures: dict[str, Any] = {"rows": nodes * seconds}
     for name, batch in (("batched", nodes), ("row_by_row", 1)):

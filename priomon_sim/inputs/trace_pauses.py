@@ -57,7 +57,7 @@ class _Held:
 
 def mark_filled(trace: Trace) -> Trace:
     """Append a column with the share of each row's values that were filled in."""
-    series: list[Rows] = [*map(_Marked, trace.series, trace.filled_shares)]
+    series: list[Rows] = [*map(_Marked, trace.series, trace.filled_shares, strict=True)]
     return replace(trace, series=series, filled_shares=())
 
 

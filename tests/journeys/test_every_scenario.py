@@ -93,7 +93,7 @@ def command(request, monkeypatch):
         monkeypatch.setattr("priomon_lab.cli.cluster.isolate_process", Mock())
         stopped = Mock(side_effect=local_agents.StartError(AGENTS_REQUESTED))
         monkeypatch.setattr("priomon_lab.sweep.run.run_sweep", stopped)
-        monkeypatch.setattr("priomon_node.web.server.serve", listen_and_stop)
+        monkeypatch.setattr("priomon_lab.cli.orchestrate.serve", listen_and_stop)
     monkeypatch.setattr("priomon_lab.orchestrator.validation.RANGE_SEEDS", 3)
     monkeypatch.setattr("priomon_lab.orchestrator.validation.MAX_EXTRA_SEEDS", 0)
     monkeypatch.setattr("priomon_lab.sockets.validation.RANGE_SEEDS", 3)

@@ -19,7 +19,10 @@ LAYOUT_COLUMNS = ("x", "y")
 
 @pytest.fixture
 def windows(tmp_path):
-    return Machine("windows", tmp_path, emulated_python("windows"))
+    machine = Machine("windows", tmp_path, emulated_python("windows"))
+    if machine.run("-c", "import sys; print(sys.version_info < (3, 15))").split() == ["True"]:
+        pytest.skip("the simulator needs Python 3.15, which conda-forge did not have for Windows")
+    return machine
 
 
 def read_tables(database):

@@ -113,7 +113,7 @@ LOSSY = {"network": {"loss": "10%", "latency": "30 ms"}, "duration": 20}
 def test_every_figure_that_a_summary_leads_with_is_in_its_sweep_and_can_be_a_goal(
     tmp_path, monkeypatch, settings, count
 ):
-    monkeypatch.setattr("priomon_sim.experiments.outputs.write_outputs", lambda *_: tmp_path)
+    monkeypatch.setattr("priomon_sim.experiments.run_all.write_outputs", lambda *_: tmp_path)
     settings = SMALL | settings
     (tmp_path / "it.yaml").write_text(yaml.safe_dump(settings))
     words = [str(tmp_path / "it.yaml"), "-o", str(tmp_path)]

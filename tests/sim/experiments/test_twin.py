@@ -58,7 +58,7 @@ def call(tmp_path, monkeypatch):
 
 @pytest.fixture
 def without_plots(monkeypatch):
-    monkeypatch.setattr("priomon_results.plots.run.draw_all", lambda *_, **__: [])
+    monkeypatch.setattr("priomon_sim.experiments.outputs.draw_all", lambda *_, **__: [])
 
 
 @pytest.fixture

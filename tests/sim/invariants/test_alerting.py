@@ -180,7 +180,7 @@ def test_incidents_command_adds_up_its_runs(monkeypatch) -> None:
         counts = Counter({"lost": 1, "end twice": seed, FALSE_DEATHS: 2})
         return AlertingResult([seed, 4.0], [seed], [], 9.0 - seed, counts, [f"finding {seed}"])
 
-    monkeypatch.setattr(alerting, "run_chaos_test", run_once)
+    monkeypatch.setattr("priomon_sim.cli.incidents.run_chaos_test", run_once)
     command = ["incidents", "--seeds", "1..3", "--jobs", "1"]
     assert CliRunner().invoke(main, [*command, "--quiet"]).output.splitlines() == [
         *("finding 1", "finding 2", "finding 3"),

@@ -57,7 +57,7 @@ def test_updates_of_the_largest_cluster_need_under_a_tenth_of_the_slowest_line(h
 def test_command_reports_and_saves_a_network_that_is_too_slow(monkeypatch, tmp_path):
     monkeypatch.setattr(bandwidth, "NODE_KILOBITS", (0.5,))
     monkeypatch.setattr(
-        "priomon_sim.workers.pools.compute_all", lambda job, seeds, _: map(job, seeds)
+        "priomon_sim.cli.options.compute_all", lambda job, seeds, _: map(job, seeds)
     )
     result = CliRunner().invoke(fuzz, ["--bandwidth", "--seeds", "7..7", "--json", "-o", tmp_path])
     (failure,) = json.loads(result.output)["failures"]

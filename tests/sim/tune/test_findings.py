@@ -4,7 +4,6 @@ from math import inf
 
 import pytest
 
-from priomon_results.plots import render
 from priomon_sim.tune.report import TuningResult
 from priomon_sim.tune.search import Trial, load_problem
 
@@ -70,7 +69,9 @@ def test_files_say_what_was_achieved_and_the_plot_shows_frontier_and_goal(
     result_of, tmp_path, monkeypatch
 ):
     charts = []
-    monkeypatch.setattr(render, "save_chart", lambda chart, stem: charts.append(chart) or [])
+    monkeypatch.setattr(
+        "priomon_sim.tune.report.save_chart", lambda chart, stem: charts.append(chart) or []
+    )
     for file in result_of(*TRIALS).write(tmp_path):
         command, goals, worst, median = file.read_text().splitlines()[:4]
         assert (command, goals[-18:]) == ("# Written by: tune it", "with seeds 3 to 5.")
