@@ -6,7 +6,7 @@ import pytest
 
 from benchmarks.alerts import open_alerts
 from benchmarks.figures import __main__ as figures
-from benchmarks.figures import pages
+from benchmarks.figures import pages, readme
 from priomon_core import __version__
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.render import save_chart
@@ -56,6 +56,15 @@ def test_failed_part_keeps_its_text_and_the_next_one_runs(
     assert capsys.readouterr().err.endswith("failed: demo\n")
     assert page.read_text().startswith(FIRST)
     assert "fresh" in page.read_text()
+
+
+def test_demo_is_shortened_to_its_events_and_main_rows_and_must_have_them_all() -> None:
+    rows = "Traffic  1 kB/s\nAccuracy  88%\nTraffic cut  3x,\n   before the crash\n"
+    metrics = "Metric  Priority\nalarms  critical\ncpu  high\n"
+    summary = f"At 1 s\n\nFalse deaths  0\n{rows}Samples  9%\n\n{metrics}memory  low\nreport: a\n"
+    assert readme.shorten(summary) == f"At 1 s\n...\n{rows}...\n{metrics}..."
+    with pytest.raises(ValueError, match="no row 'Traffic cut'"):
+        readme.shorten(summary.replace("Traffic cut", "Delivery rate"))
 
 
 @pytest.mark.verify

@@ -72,6 +72,7 @@ def peers(folder: Path) -> None:
 
 GROUPS: dict[str, dict[str, Part]] = {
     "questions": {
+        "readme": readme.first_screen,
         "convergence-by-size": questions.convergence,
         "query-success": questions.query_success,
         "filter-factor": questions.filter_factor,
@@ -113,7 +114,6 @@ GROUPS: dict[str, dict[str, Part]] = {
         "experiment": guides.experiment,
     },
     "live": {
-        "readme": readme.first_screen,
         "live-alarms": live.alarms,
         "live-sweep": live.sweep,
         "live-verdict": table_from("live.live_verdict"),

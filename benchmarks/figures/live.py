@@ -32,8 +32,10 @@ def compare(name: str, options: str, folder: Path) -> str:
 
 
 def alarms(folder: Path) -> str:
-    """Compare the scenario of docker-compose.yml."""
-    return compare("live-alarms", "--strict", folder)
+    """Compare the scenario of docker-compose.yml, and draw the README's plot of it."""
+    text = compare("live-alarms", "--strict", folder)
+    publish_picture(folder / "compare/reaction.png", "simulated-against-live")
+    return text
 
 
 def scale(folder: Path) -> str:

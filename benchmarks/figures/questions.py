@@ -1,4 +1,4 @@
-"""The parts that draw the README's answers to the first questions, and return their numbers."""
+"""The parts that draw the answers to a reader's first questions, and return their numbers."""
 
 from __future__ import annotations
 

@@ -32,8 +32,8 @@ def test_run_validate_and_sweep(clone):
     with following("README.md") as commands:
         commands.leave_out("priomon up$")  # the monitoring tutorial begins with it
         commands.leave_out(".* outage.yaml")  # see tests/test_readme.py
-        assert commands.take("live-grid") in Commands(GUIDE).remaining  # which has a journey
-        commands.remaining.append("python -m priomon_sim sweep scenarios/period.yaml")
+        for name in ("jumps", "period"):  # the results and the design pages show their charts
+            commands.remaining.append(f"python -m priomon_sim sweep scenarios/{name}.yaml")
 
         for name, words in QUESTIONS.items():
             output = run(commands.take(f"sweep scenarios/{name}.yaml"))
