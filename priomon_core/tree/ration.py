@@ -16,10 +16,10 @@ from priomon_core.state.description import precedes
 from priomon_core.state.messages import Push, Rumour
 from priomon_core.tree.neighbours import Neighbours
 
-INTERVAL_NS = 10 * SECOND  # between rumours, in the long run
-BURST_NS = 10 * INTERVAL_NS  # ten at once
-MAX_DEBT_NS = 2 * BURST_NS  # many nodes may start a rumour before they hear of each other's
-RECENT_NS = 600 * SECOND
+INTERVAL_PERIODS = 10  # between rumours, in the long run, because a long period is to save traffic
+BURST = 10  # rumours at once
+MAX_DEBT = 2 * BURST  # many nodes may start a rumour before they hear of each other's
+RECENT_INTERVALS = 60
 MAX_COUNTED = 32  # crossings that a node remembers, so that it counts each rumour once
 # An earlier release does not push what a rumour has brought, and then ignores the tree's copy.
 FIRST_RELEASE = (0, 15)
@@ -33,13 +33,14 @@ class Ration:
         self._neighbours = neighbours
         self._replica = neighbours.replica
         self._counted: list[tuple[int, int]] = []  # the key and version of recent crossings
+        self._interval = INTERVAL_PERIODS * max(neighbours.period, SECOND)
         self._paid_at = 0  # when the ration is whole again
         self._started_at = -NEVER
 
     def start(self, slot: int, now: int) -> None:
         """Start a rumour of an origin's latest crossing, if the ration has one left."""
-        share = BURST_NS // 2 if now - self._started_at < RECENT_NS else BURST_NS
-        has_share = self._paid_at + INTERVAL_NS <= now + share
+        is_recent = now - self._started_at < RECENT_INTERVALS * self._interval
+        has_share = self._has_share(BURST // 2 if is_recent else BURST, now)
         if has_share and self._rumours.may_send(now) and self._count(slot, now):
             self._started_at = now
             self._rumours.add(slot)
@@ -59,9 +60,12 @@ class Ration:
     def hear(self, known: dict[int, int], now: int) -> None:
         """Count the crossings of a rumour that was just applied, and forward the new ones."""
         for slot, version in known.items():
-            has_share = self._paid_at + INTERVAL_NS <= now + MAX_DEBT_NS
+            has_share = self._has_share(MAX_DEBT, now)
             if self._count(slot, now) and has_share and self._find_crossing(slot) > version:
                 self._rumours.add(slot)
+
+    def _has_share(self, rumours: int, now: int) -> bool:
+        return self._paid_at + self._interval <= now + rumours * self._interval
 
     def _find_crossing(self, slot: int) -> int:
         return self._replica.values.last_crossing(slot, self._replica.versions[slot])
@@ -72,7 +76,9 @@ class Ration:
         if crossing[1] <= 1 or crossing in self._counted:  # no peer knows a node before version 1
             return False
         self._counted = [crossing, *self._counted[: MAX_COUNTED - 1]]
-        self._paid_at = min(max(self._paid_at, now) + INTERVAL_NS, now + MAX_DEBT_NS)
+        self._paid_at = min(
+            max(self._paid_at, now) + self._interval, now + MAX_DEBT * self._interval
+        )
         return True
 
     def spread(self, now: int) -> None:

@@ -145,9 +145,10 @@ def test_tree_leaves_out_agents_that_would_not_push_what_a_rumour_brings():
     assert set(Agent(Gossip, count=5, old=[1, 2]).cross()) == {1, 2, 3, 4}
 
 
-def test_flapping_node_gets_half_of_the_ration_and_then_one_rumour_in_ten_seconds():
-    node = Agent(Tree)
-    started = [second for second in range(40) if node.cross(NOW + second * SECOND)]
+@pytest.mark.parametrize(("period", "step"), [(0.5, 1), (1, 1), (60, 60)])
+def test_flapping_node_gets_half_of_the_ration_and_then_one_rumour_in_ten_periods(period, step):
+    node = Agent(Tree, period=round(period * SECOND))
+    started = [number for number in range(40) if node.cross(NOW + number * step * SECOND)]
     assert started == [0, 1, 2, 3, 4, 10, 20, 30]
 
 
