@@ -187,8 +187,8 @@ def _read_memory_v2(folder: Path) -> CgroupUsage:
 
 
 def _read_memory_v1(folder: Path) -> CgroupUsage:
-    # v1 writes "no limit" as a number that is larger than any machine's memory.
-    limit = int((folder / "memory.limit_in_bytes").read_text())
+    number = int((folder / "memory.limit_in_bytes").read_text())
+    limit = number if number < 1 << 62 else math.inf  # v1 writes "no limit" as nearly 2 ** 63
     return _read_memory(folder, "memory.usage_in_bytes", "total_", limit)
 
 

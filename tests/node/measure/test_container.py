@@ -129,6 +129,10 @@ def test_cgroup_v1_without_limits_is_unlimited(root: Path) -> None:
     assert of(root).cpu() == CgroupUsage(3.0, 4)
     assert of(root).memory() == CgroupUsage(300, 8 * GIB)
     assert not of(root)
+    (machine(root) / "proc/meminfo").unlink()  # as where /proc is hidden
+    hidden = Machine(root=machine(root))
+    hidden.read(0, {"memory"})
+    assert "proc/meminfo" in hidden.missing["memory"]
 
 
 @pytest.mark.parametrize("text", ["", "max", "a b", "1 0"])
