@@ -364,3 +364,24 @@ def test_roll_call_of_200_nodes_asks_a_sample_and_allows_for_the_dead(dead, sile
     for peer in set(pinged) - set(range(dead + silent)):
         peers.receive(peer)
     assert outages.confirm_majority(peers.now, peers.now) is is_confirmed
+
+
+@pytest.mark.parametrize("lasts", range(30, 34))
+def test_node_that_was_cut_off_learns_of_a_goodbye_before_it_reports_a_death(lasts: int) -> None:
+    cluster = CoreCluster(5)
+    cluster.until(cluster.well, 60)
+    outages, verdicts = Outages(cluster.members["n0"].node), set()
+
+    def run(seconds: int) -> None:
+        for _ in range(seconds):
+            cluster.run(1)
+            verdicts.update(key for key, fires in outages.evaluate(cluster.now).items() if fires)
+
+    cluster.split(["n0"], ["n1", "n2", "n3", "n4"])
+    run(15)
+    cluster.leave("n1")
+    cluster.leave("n2")
+    run(lasts - 15)
+    cluster.heal()
+    run(25)
+    assert verdicts == {CUT_OFF}
