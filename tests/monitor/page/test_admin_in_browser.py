@@ -13,6 +13,7 @@ from types import SimpleNamespace
 from urllib.parse import urlsplit
 
 import pytest
+import yaml
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
@@ -20,6 +21,7 @@ from priomon_node.client.http_client import Client
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
 from tests.support.agent_process import Running
+from tests.support.agent_server import run
 from tests.support.axe import find_violations
 from tests.support.browser import PHONE, retry_while_page_changes, visiting
 from tests.support.page_browser import enter_password, ignore_host_usage, log_in_as_reader
@@ -86,6 +88,7 @@ def cluster(tmp_path_factory):
         yield SimpleNamespace(
             url=f"http://127.0.0.1:{pi.http}",
             key=key,
+            key_file=folder / "key",
             password=password,
             get=lambda path, key: client.request("GET", path, key)[key],
             nas=nas,
@@ -635,6 +638,109 @@ def test_form_saves_what_it_shows_in_every_field(admin, cluster, form):
             # The list behind the form may not have the change yet.
             until(lambda shown=shown: shows(shown))
         admin.press("Cancel")
+
+
+def export_secrets(cluster):
+    """Return the whole configuration, with its secrets as they are saved."""
+    options = ("--url", cluster.url, "--key-file", str(cluster.key_file))
+    return yaml.safe_load(run("export", "--secrets", *options).stdout)
+
+
+def test_settings_save_what_they_show_in_every_field(admin, cluster):
+    read_form = READ_FORM_SCRIPT.replace("dialog", "#cluster-settings")
+    go_to(admin, "settings")
+    with serving(WebhookServer()) as port:
+        typed = {
+            "watchdog": f"http://127.0.0.1:{port}/known",  # first, so that the others must keep it
+            "status_title": "Our <shop>",
+            "status_notice": "Two\nlines",
+            "public_url": "https://b.example/monitor",
+        }
+        assert until(lambda: admin.evaluate(read_form)).keys() == typed.keys()
+        for name, value in typed.items():
+            fill(admin, **{name: value})
+            admin.press("Save settings")
+            admin.until("#cluster-settings [role=status]", "Saved")
+        assert export_secrets(cluster)["settings"] == typed
+        admin.driver.refresh()
+        shown = until(lambda: admin.evaluate(read_form))
+        assert "known" not in shown["watchdog"]
+        assert shown == typed | {"watchdog": shown["watchdog"]}
+        fill(admin, **dict.fromkeys(typed, ""))
+        admin.press("Save settings")
+        admin.until("#cluster-settings [role=status]", "Saved")
+    assert not export_secrets(cluster).get("settings")
+
+
+# For each form: the request that adds its item, its view, the secret fields and what they save.
+SECRETS = {
+    "check": (
+        ("checks", {"target": "http://127.0.0.1:{port}/", "headers": ["X-Key: old"]}),
+        "check=secret-check",
+        {"headers": "X-Key: n3w s3cret"},
+        "X-Key: n3w s3cret",
+    ),
+    "heartbeat": (
+        ("heartbeats", {"every": "1d"}),
+        "check=secret-heartbeat",
+        {"token": "0123456789abcdef0123456789abcdef"},
+        "0123456789abcdef0123456789abcdef",
+    ),
+    "webhook": (
+        ("alerts/channels", {"add": "http://127.0.0.1:{port}/old"}),
+        "page=settings",
+        {"hasAddress": None, "address": "http://127.0.0.1:{port}/new?key=a%20b"},
+        "http://127.0.0.1:{port}/new?key=a%20b",
+    ),
+    "mail": (
+        ("alerts/channels", {"add": "smtp://localhost:{port}/?to=old@example.org"}),
+        "page=settings",
+        {"hasAddress": None, "address": "localhost:{port}", "to": "a@example.org,b@example.org"}
+        | {"user": "me@home", "password": " p@ss/w:rd"},
+        "smtp://me%40home:%20p%40ss%2Fw%3Ard@localhost:{port}/?to=a%40example.org&to=b%40example.org",
+    ),
+}
+
+
+@pytest.mark.parametrize("form", SECRETS)
+def test_form_saves_a_secret_as_typed_and_keeps_it_in_a_later_edit(admin, cluster, form):
+    def save(**values):
+        until(lambda: admin.driver.execute_script(REOPEN_SCRIPT, label))
+        assert saved not in json.dumps(until(lambda: admin.evaluate(READ_FORM_SCRIPT)))
+        for name, value in values.items():
+            admin.driver.execute_script(EDIT_SCRIPT, name, value)
+        admin.driver.execute_script("document.querySelector('dialog form').requestSubmit()")
+        until(lambda: not admin.evaluate(READ_FORM_SCRIPT))
+        assert saved in json.dumps(export_secrets(cluster)).replace('": "', ": ")
+
+    with Site(lambda request: request.reply(200, b"ok")) as site:
+        case = json.dumps(SECRETS[form]).replace("{port}", str(urlsplit(site.url).port))
+        (path, body), view, typed, saved = json.loads(case)
+        body["name"] = f"secret-{form}"
+        label = body["name"] if "add" in body else ""
+        with closing(Client(cluster.url, cluster.password)) as client:
+            client.request("POST", f"/v1/{path}", "warnings", body, WAIT_SECONDS)
+        admin.open(f"/#{view}")
+        until_listed(admin, "main", body["name"])
+        save(**typed)
+        admin.driver.refresh()  # so that the form starts from what is saved
+        save(**{"subjects" if label else "depends": "nas"})
+
+
+@pytest.mark.parametrize("view", ["settings", "history"])
+def test_view_fits_a_phone_with_large_text(admin, view):
+    def set_text_size(pixels):
+        admin.driver.execute_cdp_cmd("Page.setFontSizes", {"fontSizes": {"standard": pixels}})
+
+    admin.open(f"/#page={view}")
+    admin.read("#rules li, .view > .figures")
+    set_text_size(32)
+    try:
+        font_size = admin.evaluate("return getComputedStyle(document.documentElement).fontSize")
+        assert font_size == "30px"  # the page uses 15 for the usual 16
+        assert not admin.evaluate(OVERFLOW_SCRIPT)
+    finally:
+        set_text_size(16)
 
 
 def test_mail_server_may_have_a_scheme(admin, cluster):
