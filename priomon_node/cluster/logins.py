@@ -13,6 +13,7 @@ import time
 from itertools import count
 from typing import NamedTuple
 
+from priomon_core.alerting.freshness import CATCH_UP_NS
 from priomon_core.config import SECOND
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_node.agent import Agent
@@ -44,10 +45,12 @@ class Logins:
     peer, so it then accepts no login from that time.
     """
 
-    def __init__(self, agent: Agent, forgets: bool = False) -> None:
+    def __init__(self, agent: Agent, forgets: bool = False, has_seeds: bool = False) -> None:
         self._agent = agent
         self._store = agent.node.stores.config
-        self._known_since = int(time.time()) if forgets else 0
+        self._started_at = int(time.time())
+        self._forgets = forgets
+        self._has_seeds = has_seeds
         self._links = BoundedDict[str, int](MAX_LINKS)  # when each code expires, in ns
         self._logouts = dict.fromkeys(Permission, _Logouts(-1, {}, 0))
 
@@ -63,11 +66,19 @@ class Logins:
 
     def is_ended(self, login: Login, role: Permission) -> bool:
         """Return whether somebody has logged out of a login."""
-        if login.time < self._known_since and self._agent.peers.is_alone:
+        if self._forgets and login.time < self._started_at and self._agent.peers.is_alone:
             return True
         # 0.14.0 records the logouts of readers like those of admins.
         lists = map(self._read_logouts, {role, Permission.COMMAND})
         return any(login.time <= each.cutoff or login in each.by_key.values() for each in lists)
+
+    def may_have_ended(self, login: Login) -> bool:
+        """Return whether peers may be about to report a logout from before this agent's start."""
+        agent = self._agent
+        if login.time >= self._started_at or agent.now_ns() >= agent.started_ns + CATCH_UP_NS:
+            return False
+        has_peers = self._has_seeds or len(agent.registry.members) > 1
+        return has_peers and agent.node.stores.replicator.startup_comparisons > 0
 
     def end(self, login: Login, role: Permission) -> None:
         """End a login on all agents. Raises `StoreFullError`."""

@@ -108,6 +108,7 @@ class Tokens:
         self.are_derived = reading is None and commanding is None
         """Whether the tokens are the two passwords, and do not come from files."""
         self.is_logged_out: Callable[[Login, Permission], bool] = lambda *_: False
+        self.may_be_logged_out: Callable[[Login], bool] = lambda _: False
         self.permissions: dict[str, Permission] = {}
         self.keys: tuple[Key, ...] = ()
         """The keys whose tickets are accepted. The first one signs new tickets."""

@@ -17,6 +17,7 @@ reviewed in one place. Only the status page is middleware in front of that list.
 
 from __future__ import annotations
 
+import asyncio
 import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
@@ -53,6 +54,7 @@ PUBLIC_PREFIXES = (STATIC_PREFIX, PING_PREFIX, INSTALL_PREFIX)
 API_PREFIXES = ("/v1/", "/api/")  # cross-site navigation to these paths is rejected
 RELOAD_PATH = "/v1/reload"
 MAX_CONCURRENT_REQUESTS = 64  # event streams have their own limit, in streams.py
+LOGOUT_POLL_SECONDS = 0.1
 ADMIN_RESERVE = 16  # further requests, so that readers cannot keep admins out
 
 # The browser's port is appended, because cookies are shared between all ports of a host. So is an
@@ -140,6 +142,10 @@ class AccessMiddleware:
 
         if scope["path"] not in LIVENESS_PATHS:
             rejection = self._authorize(request)
+            # A refusal would send everybody to the login form after each restart.
+            while rejection is None and self._may_be_logged_out(request):
+                await asyncio.sleep(LOGOUT_POLL_SECONDS)
+                rejection = self._authorize(request)
             if rejection is None and "auth" in scope:  # a visitor holds only its connection
                 rejection = self._take_place(request)
             if rejection is not None:
@@ -157,6 +163,10 @@ class AccessMiddleware:
                 raise  # so that the server logs it
         finally:
             self._active_requests.discard(request)
+
+    def _may_be_logged_out(self, request: Request) -> bool:
+        holder = request.scope.get("holder")
+        return bool(holder and holder.login and self._tokens.may_be_logged_out(holder.login))
 
     def _take_place(self, request: Request) -> HTTPException | None:
         limit = MAX_CONCURRENT_REQUESTS + ADMIN_RESERVE * (request.auth is Permission.COMMAND)

@@ -640,6 +640,16 @@ def test_form_saves_what_it_shows_in_every_field(admin, cluster, form):
         admin.press("Cancel")
 
 
+def test_mail_server_may_have_a_scheme(admin, cluster):
+    go_to(admin, "settings")
+    admin.press("Add channel")
+    admin.press("E-mail")
+    fill(admin, to="a@example.org", name="mail", address="https://localhost/\n")
+    until_error_at(admin, "address", "expected a server")
+    fill(admin, address=f"smtp://localhost:{free_port()}\n")
+    until_listed(admin, "#channels", "through smtp localhost")
+
+
 def export_secrets(cluster):
     """Return the whole configuration, with its secrets as they are saved."""
     options = ("--url", cluster.url, "--key-file", str(cluster.key_file))
@@ -741,16 +751,6 @@ def test_view_fits_a_phone_with_large_text(admin, view):
         assert not admin.evaluate(OVERFLOW_SCRIPT)
     finally:
         set_text_size(16)
-
-
-def test_mail_server_may_have_a_scheme(admin, cluster):
-    go_to(admin, "settings")
-    admin.press("Add channel")
-    admin.press("E-mail")
-    fill(admin, to="a@example.org", name="mail", address="https://localhost/\n")
-    until_error_at(admin, "address", "expected a server")
-    fill(admin, address=f"smtp://localhost:{free_port()}\n")
-    until_listed(admin, "#channels", "through smtp localhost")
 
 
 def test_form_stays_open_while_it_saves_and_offers_a_login_when_that_has_ended(admin):
