@@ -111,7 +111,7 @@ def _fit_one_node(metrics: Sequence[Metric]) -> bool:
 
 
 def _format_section(section: type, values: Json) -> Json:
-    formatted = {}
+    formatted: Json = {}
     for field in fields(section):
         value = values[field.name]
         if field.name == "parameters" and value:

@@ -37,7 +37,8 @@ def add_defaults(given: dict[str, Any]) -> dict[str, Any]:
         del defaults["gossip"], defaults["detection"]
     if isinstance(groups := given.get("groups"), dict):
         defaults["groups"] = {name: _choose_workload_defaults(groups[name]) for name in groups}
-    return merge(defaults, given)
+    merged: dict[str, Any] = merge(defaults, given)
+    return merged
 
 
 @cache
