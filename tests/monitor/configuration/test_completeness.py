@@ -74,7 +74,10 @@ def test_every_module_that_writes_configuration_is_known():
         *("settings/store", "cluster/metric_settings"),
     }
     temporary = {"alerts/silences", "cluster/acceptances", "cluster/renames", "network/invitations"}
-    assert found == exported | temporary, "add a section for the new kind of configuration"
+    bound_to_key = {"cluster/lock_outs"}  # a rebuilt cluster has no lock-out behind it
+    assert found == exported | temporary | bound_to_key, (
+        "add a section for the new kind of configuration"
+    )
 
 
 def test_exports_match_the_schema(cluster, everything):

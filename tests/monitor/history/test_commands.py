@@ -30,7 +30,7 @@ from priomon_monitor.history.service import History
 from priomon_node.cli import main
 from priomon_node.client import http_client
 from priomon_sim.inputs.trace import read_trace
-from priomon_sim.scenario.workload import Columns
+from priomon_sim.inputs.trace_columns import Columns
 from tests.support.app_client import AppClient
 from tests.support.fake_agent import fake_program
 

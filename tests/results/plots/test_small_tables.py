@@ -158,8 +158,8 @@ def test_traffic_by_node_spans_the_nodes_and_compares_the_busiest_with_the_media
     assert all(0 <= position <= panel.x.high for position in panel.x.names)
 
 
-@pytest.mark.parametrize(("count", "note"), [(8, False), (10, True)])
-def test_published_and_filtered_shares_fill_each_of_at_most_eight_panels(run_with, count, note):
+@pytest.mark.parametrize(("count", "panels"), [(7, 7), (8, 4), (10, 4)])
+def test_published_and_filtered_shares_fill_each_panel_of_a_few_metrics(run_with, count, panels):
     samples = {
         "t": np.repeat([1.0, 2.0], count),
         "metric": [f"m{n}" for n in range(count)] * 2,
@@ -167,8 +167,8 @@ def test_published_and_filtered_shares_fill_each_of_at_most_eight_panels(run_wit
         "filtered": np.repeat([0, 4], count),
     }
     chart = plot_published_over_time(run_with(metric_sample=samples))
-    assert (len(chart.panels), "more metrics" in chart.caption) == (8, note)
-    assert ("· 2 more metrics" in chart.caption) is note
+    assert len(chart.panels) == panels
+    assert (f"{panels} of {count} metrics" in chart.caption) is (panels < count)
     published, filtered = chart.panels[0].shapes
     assert published.x[:4].tolist() == [0, 1, 1, 2]
     assert published.y.tolist() == [0, 0, 0, 0, 0, 0, 1, 1]

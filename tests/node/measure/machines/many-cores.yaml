@@ -2,7 +2,11 @@ about: >
   A server with 256 cores, 2 TiB of memory, a disk that two paths lead to, and a disk that does not answer. One of its two processors has no
   thermometer any more, and a card has told a nonsensical number of bytes.
 values: {cpu: 75, memory: 90, network: 2000000000, storage: 88, load: 1.5, disk: 5120000, temperature: 81}
-missing: {/scratch: Input/output error, /var/lib/app: this user may not enter its parent directory}
+missing:
+  /scratch: Input/output error
+  storage_var_lib_app: >-
+    /var/lib/app is in a folder that the agent may not enter; let root measure it with
+    `sudo priomon up --service --inspect`, or add `disable: storage_var_lib_app` to the settings
 disks: {/: 88, /scratch: EIO, /var/lib/app: EACCES}
 files:
   proc/stat: |
