@@ -9,5 +9,6 @@
     reason: With scuttlebutt, an alarm no longer waits for a round.
     changelog: Alarms spread as
   - simulations: ["*defaults.stored_format"]
+    fleets: ["settings.stored_format"]
     reason: The format tells which stored scenarios ran scuttlebutt without rumours.
     changelog: Stored scenarios get that by themselves
