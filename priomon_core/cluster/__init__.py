@@ -4,6 +4,7 @@ members.py        the machines that belong to the cluster, present or not
 live_nodes.py     those that are alive, and their turns at shared work
 former_members.py the addresses of those that were removed
 goodbyes.py       the peers to which a guest says goodbye
+conflicts.py      a new identity for a node whose own is in use
 renames.py        the names that machines had before
 acceptances.py    known problems that a user has accepted
 requirements.py   the containers and services that must be running

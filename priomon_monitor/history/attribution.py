@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
+from priomon_core.cluster.conflicts import NAMESAKE_TIMEOUT_NS
 from priomon_core.cluster.members import Member
-from priomon_core.conflicts import NAMESAKE_TIMEOUT_NS
 from priomon_core.state.identity import Address, Identity
 from priomon_node.agent import Agent
 

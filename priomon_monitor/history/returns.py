@@ -15,9 +15,9 @@ from math import inf
 from random import choice
 from typing import NamedTuple
 
+from priomon_core.cluster.conflicts import NAMESAKE_TIMEOUT_NS
 from priomon_core.cluster.live_nodes import rank_of
 from priomon_core.config import SECOND
-from priomon_core.conflicts import NAMESAKE_TIMEOUT_NS
 from priomon_core.state.identity import Identity
 from priomon_monitor.history.fetcher import MAX_BACKFILL_SECONDS, Fetcher, NoHistoryError
 from priomon_monitor.history.gaps import Gap, GapState

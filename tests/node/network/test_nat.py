@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from priomon_core.cluster.conflicts import RENEWAL_BURST, RENEWAL_INTERVAL_NS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.conflicts import RENEWAL_BURST, RENEWAL_INTERVAL_NS
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import describe_router, local_address_of
 from priomon_node.cluster.views import describe_nodes

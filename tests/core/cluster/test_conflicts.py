@@ -7,9 +7,9 @@ from itertools import count
 
 import pytest
 
-from priomon_core import conflicts
+from priomon_core.cluster import conflicts
+from priomon_core.cluster.conflicts import NAMESAKE_TIMEOUT_NS, RENEWAL_BURST, RENEWAL_INTERVAL_NS
 from priomon_core.config import SECOND, STRATEGIES, GossipSettings
-from priomon_core.conflicts import NAMESAKE_TIMEOUT_NS, RENEWAL_BURST, RENEWAL_INTERVAL_NS
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import MAX_GENERATION, Address, Identity, origin_key
