@@ -4,7 +4,8 @@ SWIM assumes that pings are cheap, and that a running node hears an accusation w
 metered node can afford only about one exchange per send interval. Behind NAT it is also *dormant*:
 it receives nothing until it sends something itself. So these rules apply:
 
-- A dormant suspect gets enough time to send, hear of the suspicion and refute it.
+- A dormant suspect gets enough time to send, hear of the suspicion and refute it. It is probed
+  when it sends, because a keepalive gets no answer, and only a probe repeats a lost refutation.
 - A node that hears that a dormant node is believed dead passes that on when the node next sends.
 - A metered leaf leaves reported suspicions to others, and waits for the verdict. It sees too little
   of the cluster to judge, so it sends its own verdicts only as questions (liveness.py).

@@ -129,6 +129,24 @@ def test_dormant_device_outlives_a_false_suspicion():
     assert membership(cluster, 0).suspect_count == 0
 
 
+def test_dormant_device_outlives_the_loss_of_its_refutation():
+    cluster = start(1, size=3, metered=[2], behind_nat=[2])
+    driver, refutations = cluster.driver, []
+
+    def lose_first_refutation(node, message, now):
+        if node == 2 and message.claims:
+            refutations.append(message)
+            if len(refutations) == 1:
+                cluster.cut_off([2])
+                driver.clock.call_at(now + 1, lambda _: cluster.heal())
+
+    driver.on_send = lose_first_refutation
+    driver.nodes[0].detection.accuse(driver.nodes[2].replica.key, driver.now, "a mistake")
+    driver.flush(0)
+    cluster.run(250)
+    assert refutations and take_events(cluster, Died, observers=(0, 1)) == []
+
+
 def time_verdict_beside_stalls(seed):
     stalling, crashing, *healthy = [(seed + step) % 5 for step in range(5)]
     fault = {"kind": "starve", "at": 150, "blocked": 8, "running": 1}
