@@ -108,7 +108,7 @@ def invoke(command, path, nodes):
         lines = result.stdout.splitlines()
         limit = 48 if "\nGroup " in result.stdout else 30  # groups add a second screen
         before_notes = result.stdout.partition("\nnote: ")[0].splitlines()
-        assert len(before_notes) <= limit and max(map(len, lines)) <= 80, result.stdout
+        assert len(before_notes) <= limit and all(len(each) <= 80 for each in lines), result.stdout
     return result.exit_code, " ".join(result.output.split())
 
 

@@ -16,7 +16,8 @@ from tests.support.waiting import WAIT_SECONDS
 pytestmark = pytest.mark.journeys
 
 SMALL = (
-    " --set duration=4s --set measure.after=1s --set 'sweep.grid={nodes: [2, 3]}' --set 'plots={}'"
+    " --set duration=4s --set measure.after=1s --set 'plots={}'"
+    " --set 'sweep.grid={}' --set 'sweep.grid={nodes: [2, 3]}'"
 )
 FOLDER = Path("results/live-grid")
 
