@@ -103,7 +103,8 @@ def repair_key(path: YamlPath, source: Source, known: Collection[str]) -> tuple[
         targets.sort(key=lambda target: target[-1] != key)  # rather misplaced than misspelled
     written = {name: each for name, each in source.value_at(parent).items() if name != key}
     for target in targets:
-        if line := _write_value(target, value, written):
+        line = _rename_in_section(path, target, value, source)
+        if line := line or _write_value(target, value, written):
             return target, line
     if sibling:
         words = (key, value, written if parent else "")
@@ -232,6 +233,23 @@ def _find_targets(path: YamlPath) -> list[YamlPath]:
         targets,
         key=lambda target: (meanings.index(str(target[-1])), -count_common_steps(path, target)),
     )
+
+
+def _rename_in_section(path: YamlPath, target: YamlPath, value: Any, source: Source) -> str:
+    """Return the user's whole section with one key corrected, or "" if that is no valid line.
+
+    The key alone may not work: a queue needs its bandwidth, and a restart needs its crash.
+    """
+    section = str(path[0])
+    settings = {section: deepcopy((source.written or {}).get(section))}  # without overrides
+    is_sibling = len(path) > 1 and path[:-1] == target[:-1] and path in walk_paths(settings)
+    if not is_sibling or target[-1] in PARAMETER_USERS.get(section, ()):  # see _place
+        return ""
+    parent = Source(settings).value_at(path[:-1])
+    del parent[path[-1]]
+    parent[target[-1]] = value
+    line = _format_line(settings)
+    return line if len(line) <= MAX_LINE_CHARS and _is_valid(settings) else ""
 
 
 def _write_value(path: YamlPath, value: Any, written: object, is_refused: bool = False) -> str:

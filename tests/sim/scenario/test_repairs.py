@@ -5,8 +5,6 @@ import re
 
 import pytest
 import yaml
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from priomon_core.errors import PriomonError
 from priomon_sim.runner.building.replicas import build_simulation
@@ -140,13 +138,19 @@ def test_mistake_in_an_option_ends_with_an_option(read):
         read("seed: 1", ("period", "2 s"))
 
 
-@settings(max_examples=30, derandomize=True)
-@given(st.sampled_from(LINES), st.data())
-def test_line_works_after_any_typo_in_a_key(read, line, data):
+NAMED_BY_USERS = {("groups",), ("plots",), ("network", "regions", "nodes")}
+KEYS = [
+    pytest.param(line, path, id=f"{number}-{path[-1]}")
+    for number, line in enumerate(LINES)
+    for path in walk_paths(yaml.safe_load(line))
+    if isinstance(path[-1], str) and path[:-1] not in NAMED_BY_USERS
+]
+
+
+@pytest.mark.parametrize(("line", "path"), KEYS)
+def test_line_works_after_any_typo_in_a_key(read, line, path):
     section = guess = yaml.safe_load(line)
-    paths = [path for path in walk_paths(guess) if isinstance(path[-1], str)]
-    paths = [path for path in paths if path[:-1] != ("groups",)]  # a group can have any name
-    *parents, key = data.draw(st.sampled_from(paths))
+    *parents, key = path
     for step in parents:
         section = section[step]
     section[key + key[-1]] = section.pop(key)
