@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from priomon_results.store import Store
 from priomon_sim.host.string_hashes import DEFAULT_SEED, RANDOM, VARIABLE, explain_difference
 from priomon_sim.scenario.classes import names_user_code
 
@@ -76,13 +77,21 @@ def test_seed_repeats_if_python_ignores_the_environment(python):  # as under pip
 
 
 @pytest.mark.verify
-def test_sweep_resumes_in_workers_and_names_the_cause_in_a_notebook(python) -> None:
-    notebook = "import priomon_sim as sim; sim.sweep('ids.yaml', folder='results/ids', jobs={})"
-    python(*COMMAND, "sweep", "ids.yaml", "--on", "serial")
+def test_script_resumes_and_repeats_the_sweep_of_a_command(python, tmp_path: Path) -> None:
+    def read_traces() -> list[tuple[str]]:
+        with Store(tmp_path / "results/ids/ids-sweep.db", readonly=True) as store:
+            query = "SELECT json_extract(summary, '$.trace_hash') FROM point ORDER BY sweep, seed"
+            return store.query(query)
 
-    in_workers = python("-c", notebook.format(2))
-    assert (in_workers.returncode, "starting over" in in_workers.stderr) == (0, False)
-    assert "a set of strings" in python("-c", notebook.format(1), seed="1").stderr
+    script = "import priomon_sim as sim; sim.sweep('ids.yaml', folder='results/ids', jobs=2, {})"
+    python(*COMMAND, "sweep", "ids.yaml", "--on", "serial")
+    first = read_traces()
+    assert len(set(first)) == 2
+
+    resumed = python("-c", script.format("resume=True"))
+    assert (resumed.returncode, "note:" in resumed.stderr, read_traces()) == (0, False, first)
+    assert "not reusing 2 runs" in python("-c", script.format(""), seed=DEFAULT_SEED).stderr
+    assert read_traces() == first * 2
 
 
 @pytest.mark.parametrize(

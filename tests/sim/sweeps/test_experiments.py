@@ -226,11 +226,11 @@ def test_sweep_draws_the_plots_of_its_file_and_can_be_repeated_from_its_folder(s
     plots = tmp_path / "results/study/plots"
     assert "4 completed" in study(*command)
     assert (plots / "sweep-level.pdf").read_bytes().startswith(b"%PDF")
-    assert "4 reused" in study(*command, "--set", "plots.level.title=Other")
+    assert "4 reused" in study(*command, "--resume", "--set", "plots.level.title=Other")
     assert all(text in (plots / "sweep-level.svg").read_text() for text in (">Other<", ">peers 2<"))
 
     (tmp_path / "study_base.py").write_text(BASE.replace("len(peers)", "777"))
-    assert "4 completed" in study(*command)
+    assert "4 completed" in study(*command, "--resume")
     for name in ("study_base.py", "study_child.py", "graph.txt"):
         (tmp_path / name).unlink()
     assert "777" in study("sweep", "results/study/study-sweep.yaml", "--on", "serial", "-o", "new")
