@@ -115,6 +115,7 @@ queries: {{rate: 5, level: from(5)}}
 
 def test_plot_of_alarms_uses_one_measure_for_all_of_its_runs():
     settings = {"nodes": 4, "duration": 40, "sample_every": 5, "metrics": {"cpu": {"alarm": 30}}}
+    settings["measure"] = {"after": 5}  # a detected warm-up can cover all alarms
     new, old = (bare.run(name=name, quiet=True, **settings) for name in ("new", "old"))
     del old._rows.run.summary["truth"]
     [panel] = old.plot("alarms", new)._chart.panels

@@ -333,8 +333,12 @@ def test_unknown_setting_or_measure_is_reported(table: SweepTable) -> None:
     ],
 )
 def test_measures_are_found_by_identifier_and_deprecated_name(
-    table: SweepTable, text: str, name: str
+    make_sweep: MakeSweep, text: str, name: str
 ) -> None:
+    def add_measure(summary, **values) -> None:
+        summary["every_update_once_bytes_per_node_per_second"] = 7.0
+
+    table = read(make_sweep({FANOUT: [1, 2]}, lambda fanout, seed: 100.0, change=add_measure))
     assert plot_measure(table, FANOUT, text).panels[0].y.label.startswith(name)
 
 
