@@ -525,7 +525,10 @@ def test_check_that_no_machine_may_run_is_unknown_after_five_minutes(cluster):
     cluster.wait(280)
     assert cluster.check_alerts == []
     (title,) = wait_for_alerts(cluster, 1, 70)
-    assert title.startswith("shop has no verdict: n0 and n1 cannot probe it: the setting check_")
+    assert title == (
+        "shop has no verdict: n0 and n1 cannot probe it: in this machine's settings file, "
+        "check_networks does not include this loopback address"
+    )
     cluster["n0"].reload(check_networks="loopback")
     assert wait_for_alerts(cluster, 2, 90)[1:] == ["Resolved: shop can be checked again"]
 

@@ -194,7 +194,7 @@ def test_resuming_forgets_failed_and_missed_runs(site):
     site.wait(20)
     site.pause(False)
     site.wait(5)
-    assert (service.rows()[0]["reason"], site.titles) == ("waiting for the first ping", [])
+    assert (service.rows()[0]["reason"], site.titles) == ("resumed, and waiting for a ping", [])
 
 
 def test_resuming_resolves_a_failure_even_if_no_agent_saw_the_pause(site):
