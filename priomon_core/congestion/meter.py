@@ -9,6 +9,7 @@ from priomon_core.config import SEAL_OVERHEAD, SECOND, UDP_IPV4_HEADERS
 DATAGRAM_OVERHEAD = UDP_IPV4_HEADERS + SEAL_OVERHEAD  # bytes counted in addition to each message
 MAX_DEBT_NS = 3 * SECOND  # the longest backlog that is counted
 WINDOW_NS = 5 * SECOND  # the window for measuring throughput
+STEP_NS = WINDOW_NS // 32  # datagrams this close share an entry, so a flood takes no more memory
 
 
 class Meter:
@@ -22,7 +23,9 @@ class Meter:
 
     def count(self, size: int, rate: float, now: int) -> None:
         """Count a datagram against a rate in bytes per second, where 0 means no limit."""
-        self._recent.append((now, size))
+        is_close = self._recent and now - self._recent[-1][0] < STEP_NS
+        at, earlier = self._recent.pop() if is_close else (now, 0)
+        self._recent.append((at, earlier + size))
         while now - self._recent[0][0] > WINDOW_NS:
             self._recent.popleft()
         if rate:
