@@ -64,6 +64,7 @@ class Throttle:
         pulse: The last heartbeat of the tree's root that was sent over the link.
         lost: The range of pushes that the peer has reported missing.
         owes_ack: Whether the peer is waiting for an acknowledgement.
+        unanswered: How many pushes with alarms a parent was sent since its last push.
     """
 
     def __init__(
@@ -79,6 +80,7 @@ class Throttle:
         self.pulse: Pulse | None = None
         self.lost: tuple[int, int] | None = None
         self.owes_ack = False
+        self.unanswered = 0
         self._replica = replica
         self._congestion = congestion
         self._period = settings.period
@@ -163,6 +165,7 @@ class Throttle:
         next push reveals the loss of the previous one.
         """
         self.owes_ack |= push.asks
+        self.unanswered = 0
         if not push.got or push.got - 1 < acked:
             return acked
         acked = push.got - 1

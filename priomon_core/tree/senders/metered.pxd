@@ -24,6 +24,7 @@ cdef class MeteredSender(Sender):
     cdef bint maintain(self, Link link, long long now) except -1
     @cython.locals(neighbours=Neighbours, flow=Flow, log=PeerGroup, is_urgent=bint, keyed=bint, parts=list, turn=cython.longlong, pushes=list, last=Push)
     cdef _push_updates(self, Link link, bint is_due, bint always, long long now)
+    cdef retransmit(self, Link link, long long after, long long upto, long long now)
     cdef bint _try_copy(self, Link link, long long now) except -1
     @cython.locals(log=PeerGroup, critical=Entries, index=int)
     cdef bint _try_urgent_push(self, Link link, long long now) except -1

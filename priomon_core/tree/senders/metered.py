@@ -78,6 +78,16 @@ class MeteredSender(Sender):
             link.probed_at = now
         return True
 
+    def retransmit(self, link: Link, after: int, upto: int, now: int) -> None:
+        """Resend the pushes (after, upto], unless the last resend may still be in a queue.
+
+        Each resend asks for an ack, and a queued ack reports the same gap, which would feed itself.
+        """
+        answer_time = self._strategy._core_congestion.answer_time(link.key, now)
+        if not 0 < now - link.resent_at < answer_time:
+            link.resent_at = now
+            Sender.retransmit(self, link, after, upto, now)
+
     def _max_pause(self, link: Link, is_unacked: bool) -> int:
         """Return the longest pause between retries. They bring a node back after a dropout."""
         replica = self._neighbours.replica

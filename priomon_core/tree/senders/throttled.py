@@ -5,13 +5,16 @@ anyway sends like any other, which costs fewer datagrams and repairs a loss soon
 
 A throttled link has its own update log, and a `Throttle` decides what it carries and when. It may
 skip pulses, so it marks them as not busy, which makes the nodes below wait longer for the next one.
+A node that has alarms to send cannot wait that long, so it asks a silent parent for an ack, and
+leaves a parent that gives none.
 """
 
 from __future__ import annotations
 
+from priomon_core.config import SECOND
 from priomon_core.metrics import Priority
 from priomon_core.state.messages import Pulse, Push
-from priomon_core.state.update_log import Entries
+from priomon_core.state.update_log import Entries, has_alarm
 from priomon_core.strategy import Strategy
 from priomon_core.tree.links import IDLE_PULSE_PERIODS, Link
 from priomon_core.tree.neighbours import Neighbours
@@ -20,6 +23,9 @@ from priomon_core.tree.senders.base import LINK_TIMEOUT_PERIODS, Sender
 
 THROTTLE_TICKS = 8  # how often per period throttled links are polled
 MAX_PULSE_PAUSE_PERIODS = 3  # after this long, a pulse or keepalive is sent even under congestion
+UNASKED_ALARMS = 3  # further pushes with alarms ask a silent parent for an ack
+UNANSWERED_ALARMS = 7  # the parent has failed if this many bring no answer,
+ANSWER_TIMEOUT_NS = 8 * SECOND  # and it has had this long besides any known queue
 
 
 class ThrottledSender(Sender):
@@ -111,9 +117,12 @@ class ThrottledSender(Sender):
         neighbours = self._neighbours
         throttle = link.throttle
         assert throttle is not None
-        silence = now - link.received_at - 2 * self._congestion.answer_time(link.key, now)
+        delay = 2 * self._congestion.answer_time(link.key, now)
+        silence = now - link.received_at - delay
+        is_overdue = now - link.asked_at - delay > ANSWER_TIMEOUT_NS
         if (
             link.key in self._strategy.departed
+            or (is_overdue and throttle.unanswered >= UNANSWERED_ALARMS)
             or silence > LINK_TIMEOUT_PERIODS * neighbours.period
         ):
             return False
@@ -179,7 +188,13 @@ class ThrottledSender(Sender):
             if updates is None and not is_due:
                 return
             parts = [] if updates is None else self._flow.split_into_pushes(updates, now, 0, slack)
-            self._push(link, self._flow.build_pushes(parts, link.index, link.sent), is_due, now)
+            pushes = self._flow.build_pushes(parts, link.index, link.sent)
+            self._push(link, pushes, is_due, now)
+            if is_parent and pushes and has_alarm(pushes[0].entries, neighbours.replica.values):
+                if throttle.unanswered == UNASKED_ALARMS:
+                    link.asked_at = now
+                pushes[0].asks = throttle.unanswered >= UNASKED_ALARMS
+                throttle.unanswered += 1
             self._flow.mark_sent(parts, log)
         throttle.pulse = neighbours.pulses.pulse
         throttle.owes_ack = False
