@@ -83,11 +83,10 @@ def save_configured_agent(release: Release, port: int) -> None:
             time.sleep(60)  # until the second inspection
             until(lambda: any(state.glob("containers/*")))
             cluster.run("export", "--secrets", "--output", str(folder / "export.yaml"))
-            # The agent has saved only the first step.
-            first, *_ = container_history(url, container).items()
+            history = container_history(url, container)
     for file in state.glob("history.db*"):  # state/ has a history
         file.unlink()
-    answers = {"port": port, "container": container, "history": dict([first])}
+    answers = {"port": port, "container": container, "history": history}
     (folder / "answers.yaml").write_text(yaml.safe_dump(answers))
 
 
