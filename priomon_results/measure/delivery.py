@@ -77,7 +77,9 @@ class DeliveryTracker:
         sampled_at = np.full(has_priority.shape, NEVER)
         sampled_at[:, Priority.CRITICAL] = np.where(updates["is_alarm"], published_at, NEVER)
         by_metric = np.where(alarms == NEVER, self._by_update(sampled, updates), NEVER)
-        priorities = self._fleet.priorities[self._fleet.group_of[updates["node"]]]
+        nodes: Integers = updates["node"]  # mypy takes minutes for the nested expression
+        groups: Integers = self._fleet.group_of[nodes]
+        priorities: Integers = self._fleet.priorities[groups]
         np.minimum.at(sampled_at, (np.arange(len(updates))[:, None], priorities), by_metric)
 
         has_change, times = sampled_at != NEVER, updates["published_at"].copy()

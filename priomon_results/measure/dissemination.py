@@ -293,7 +293,10 @@ class DisseminationTracker:
 
     def _count_others(self) -> Integers:
         """Return the number of live nodes other than each update's origin, as a column."""
-        return np.asarray(self._live.sum() - self._live[self._updates["node"]])[:, None]
+        origins: Integers = self._updates["node"]
+        is_origin_live: Booleans = self._live[origins]
+        others: Integers = self._live.sum() - is_origin_live
+        return others[:, None]
 
     def _count_spare(self) -> Integers:
         """Return how many nodes may lack each update (row) when it has reached each share."""
@@ -413,7 +416,8 @@ def median_dissemination(
 
     `weights` is by node.
     """
-    counts = weights[updates["node"][selected]]
+    origins: Integers = updates["node"]
+    counts = weights[origins[selected]]
     return {
         f"t{share * 100:g}": finite_or_none(quantile(times[selected], 0.5, counts))
         for share, times in zip(SHARES, updates["reached"].T, strict=True)

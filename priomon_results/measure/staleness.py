@@ -55,7 +55,9 @@ class Publications:
     def lags(self, origins: Integers, versions: Versions, now: int | Integers) -> Integers:
         """Return for how long (ns) some versions have been out of date at `now`, or 0."""
         is_old = versions < self.newest[origins]
-        return np.where(is_old, np.maximum(now - self.times[origins, versions + is_old], 0), 0)
+        ages = now - self.times[origins, versions + is_old]
+        lags = np.maximum(ages, 0)
+        return np.where(is_old, lags, 0)
 
     def find_next_changes(self, origins: Integers, versions: Integers, until: Integers) -> Integers:
         """Return the first later version that changes each metric, as [metrics, versions].

@@ -248,10 +248,8 @@ def traffic_curve(run: RunRows) -> Curve:
     """Return the mean bytes per second sent by a running node, over time."""
     sample = run.rows("sample")
     ends = _step_ends(sample["t"])
-    return _rate_curve(
-        sample["t"][ends],
-        np.diff(sample["bytes_sent"][ends], prepend=0) / np.maximum(sample["live"][ends], 1),
-    )
+    times, sent, live = (sample[column][ends] for column in ("t", "bytes_sent", "live"))
+    return _rate_curve(times, np.diff(sent, prepend=0) / np.maximum(live, 1))
 
 
 def _draw_node_range(panel: Panel, run: RunRows) -> None:
