@@ -91,7 +91,9 @@ class AlarmCluster:
         slot = driver.slots[origin]
         before = driver.versions[slot, slot]
         driver.workload.spikes_of(origin).set_value(self._memory, value, driver.now)
-        driver.nodes[origin].sample(driver.workload.sample(origin, driver.now), driver.now)
+        skew = driver.members[origin].skew
+        local = driver.now if skew is None else skew.to_local(driver.now)
+        driver.nodes[origin].sample(driver.workload.sample(origin, driver.now), local)
         driver.flush(origin)
         assert driver.versions[slot, slot] == before + 1
         connected = nx.node_connected_component(self.graph.subgraph(self.awake()), origin)
