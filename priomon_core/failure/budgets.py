@@ -11,6 +11,7 @@ it receives nothing until it sends something itself. So these rules apply:
   of the cluster to judge, so it sends its own verdicts only as questions (liveness.py).
 - A metered leaf probes a node itself if its polls keep bringing a question in place of a verdict.
 - A metered leaf pays for every probe of it, so a probe asks few helpers.
+- An accuser rarely pings a metered suspect, so a node that missed the suspicion checks the verdict.
 - Nodes leave the suspects beyond a saving gateway to the other side. Behind NAT, they are dormant
   between their keepalives while their relay saves.
 - After an outage, it is the metered node that restores the contact. Others ping it only rarely.
@@ -89,6 +90,12 @@ class BudgetRules:
         """
         budget_interval = max(self._replica.pace(self._replica.key), self._replica.pace(key))
         return budget_interval <= interval or self._random.random() * budget_interval < interval
+
+    def is_rarely_pinged(self, key: int) -> bool:
+        """Return whether a ping would reach a node, but its accuser skips most (`may_ping`)."""
+        if self._replica.pace(key) <= self._membership.period or self.time_to_reach(key):
+            return False
+        return self.find_saving_relay(key) is None
 
     def may_reconnect(self, key: int, is_contested: bool, now: int) -> bool:
         """Return whether to send a ping that is due to a departed node.

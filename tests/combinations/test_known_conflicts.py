@@ -147,6 +147,18 @@ def test_dormant_device_outlives_the_loss_of_its_refutation():
     assert refutations and take_events(cluster, Died, observers=(0, 1)) == []
 
 
+@pytest.mark.parametrize("has_crashed", [False, True])
+def test_verdict_on_a_metered_device_is_checked_if_its_suspicion_went_unheard(has_crashed):
+    cluster = start(1, size=4, metered=[3])
+    driver = cluster.driver
+    if has_crashed:
+        driver.stop(3)
+    driver.links.cut(0, frozenset([0]), frozenset([3]))
+    driver.nodes[0].detection.condemn(driver.nodes[3].replica.key, driver.now, "a lone accuser")
+    cluster.run(10)
+    assert len(take_events(cluster, Died, observers=(1, 2))) == 2 * has_crashed
+
+
 def time_verdict_beside_stalls(seed):
     stalling, crashing, *healthy = [(seed + step) % 5 for step in range(5)]
     fault = {"kind": "starve", "at": 150, "blocked": 8, "running": 1}
