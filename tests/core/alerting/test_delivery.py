@@ -7,13 +7,14 @@ from itertools import pairwise
 
 import pytest
 
-from priomon_core.alerting.delivery import Notification
+from priomon_core.alerting.delivery import Notification, Outbox
 from priomon_core.alerting.episodes import RESOLVE_DELAY_NS, Episode
 from priomon_core.alerting.outages import Outages
 from priomon_core.alerting.receipts import Kind, Receipt
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_core.shared.replication import Replicator
+from priomon_core.state.messages import State
 from tests.support import notifying_cluster
 from tests.support.core_cluster import seeds
 from tests.support.notifying_cluster import settled
@@ -72,6 +73,28 @@ def test_recovered_node_is_reported_down_again_if_it_and_the_notifier_are_partit
     # The majority gets no receipt, so it repeats the recovery unless it suspects n5 by then.
     assert inbox.changes[:-2] in ([down, up], [down, up, up])
     assert sorted(inbox.changes[-2:]) == sorted([down, (f"down {sender}", True)])
+
+
+@pytest.mark.parametrize("is_refuted", [False, True])
+def test_late_all_clear_waits_for_the_verdict_on_a_suspect(monkeypatch, is_refuted) -> None:
+    inbox = settled(4, loss=0)
+    cluster = inbox.cluster
+    cluster.crash("n3")
+    inbox.run(20)
+    monkeypatch.setattr(Outbox, "is_paused", lambda *_: True)
+    cluster.start("n3", 2)
+    inbox.run(75)
+    cluster.split(["n3"], ["n0", "n1", "n2"])
+    while any(cluster.state(name, "n3") != State.SUSPECT for name in ("n0", "n1", "n2")):
+        cluster.run(0.1)
+    monkeypatch.undo()
+    inbox.ask()
+    inbox.run(1)
+    assert inbox.changes == [("down n3", True)]
+    if is_refuted:
+        cluster.heal()
+    inbox.run(25)
+    assert inbox.changes == [("down n3", True), ("down n3", not is_refuted)]
 
 
 @pytest.mark.parametrize("was_firing", [False, True])
