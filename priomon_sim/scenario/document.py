@@ -129,13 +129,14 @@ def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = 
     if problems:
         raise ScenarioError(problems)
     is_plain = scenario.gossip.strategy == "scuttlebutt" and not scenario.conventions.has_rumours
-    if is_plain and _has_critical_updates(scenario):  # without them, the two do the same
+    if is_plain and has_critical_updates(scenario):  # without them, the two do the same
         source.data["gossip"]["strategy"] = PLAIN_SCUTTLEBUTT
         return validate_source(source, folder)
     return scenario
 
 
-def _has_critical_updates(scenario: Scenario) -> bool:
+def has_critical_updates(scenario: Scenario) -> bool:
+    """Return whether any node may publish a critical update."""
     return any(
         metric.priority == Priority.CRITICAL
         or (metric.alarm, metric.jump) != (None, None)
