@@ -153,7 +153,7 @@ SATURATED = Caveat(
 )
 TOO_SHORT = Caveat(
     "too short",
-    "the time without faults was too short to reach a steady state, "
+    "there was too little time to reach a steady state before the end or any fault, "
     "so the warm-up may distort the figures",
     lambda summary: summary.get("settled") is False,
 )

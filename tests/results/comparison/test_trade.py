@@ -184,7 +184,7 @@ def test_setting_that_dumps_omit_by_default_is_a_change_within_a_release(vary):
 
 def test_warnings_of_the_runs_reach_their_comparison(vary):
     trade = weigh_change([vary({"settled": None})], [vary({"settled": False})])
-    assert "In the run after the change, the time without faults was too" in " ".join(trade.notes)
+    assert "In the run after the change, there was too little time" in " ".join(trade.notes)
 
 
 def test_changed_faults_are_named():

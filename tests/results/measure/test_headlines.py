@@ -142,14 +142,15 @@ def test_sweep_marks_the_points_whose_runs_were_too_short(call, tmp_path):
     printed = call("sweep", SMALL + sweep, "--set", "filter=none")
     assert "warning │ │ too short │" in printed
     for text in (printed, words_of(tmp_path / "sweep.html")):
-        assert 'At 1 point ("too short"), the time without faults was too short' in text
+        assert 'At 1 point ("too short"), there was too little time to reach' in text
     assert "JSON" not in printed
     assert "!: too short" in words_of(tmp_path / "plots/headlines.svg")
 
 
 def test_warning_of_one_seed_reaches_the_summary_of_all(call):
     printed = call("run", SMALL, "--seeds", "1..2", "--jobs", "1", "--set", "duration=3 s")
-    assert "In 2 of 2 runs, the time without faults was too short" in printed
+    assert "In 2 of 2 runs, there was too little time to reach a steady state" in printed
+    assert "without faults" not in printed  # these runs have none
 
 
 def test_healthy_run_has_no_caveat():
