@@ -22,20 +22,20 @@ from priomon_results.measure.names import (
 )
 from priomon_results.measure.pending import has_nothing_to_detect, is_detection_pending, is_pending
 from priomon_results.measure.readers import (
-    detection_reader,
-    false_positive_reader,
+    count_false_positives,
     format_alarms_in_time,
     format_crashes,
     format_false_positives,
     format_precise_percent,
-    has_changes_reader,
-    missed_reader,
-    percent_reader,
+    has_changes,
     published_percent,
     ratio,
+    read_detection_times,
+    read_missed,
+    read_percent,
+    read_worst_errors,
+    read_worst_true_error,
     skipped_percent,
-    worst_metric_reader,
-    worst_true_error_reader,
 )
 
 BYTES_KEY = "bytes_per_node_per_second"
@@ -63,7 +63,7 @@ NETWORK_LAG_TOLERANCE = Tolerance(0.35)
 def _detection_entry(stage: str, name: str, meaning: str, **more: Any) -> CatalogEntry:
     """Return the entry for the median time until crashes reached a stage of detection."""
     return CatalogEntry(
-        detection_reader(stage),
+        partial(read_detection_times, stage),
         name,
         "s",
         meaning,
@@ -209,14 +209,14 @@ COMMON_ENTRIES = (
     ),
     CatalogEntry(published_percent, "published", "%"),
     CatalogEntry(
-        worst_metric_reader("error_in_bounds"),
+        partial(read_worst_errors, "error_in_bounds"),
         "error",
         "bounds",
         parts=QUANTILE_PARTS,
         defined_by=ANY_BOUND,
     ),
     CatalogEntry(
-        worst_metric_reader("settled_error_in_bounds"),
+        partial(read_worst_errors, "settled_error_in_bounds"),
         SETTLED_ERROR,
         "bounds",
         parts={"max": ""},
@@ -263,7 +263,7 @@ CRASH_ENTRIES = only_with(
     ),
 )
 FALSE_DEATHS_ENTRY = CatalogEntry(
-    false_positive_reader("deaths", "death"),
+    partial(count_false_positives, "death"),
     "false deaths",
     "",
     "Running, reachable nodes that were declared dead, counted at each observer.",
@@ -284,7 +284,7 @@ DETECTION_ENTRIES = only_with(
     ),
     *CRASH_ENTRIES,
     CatalogEntry(
-        false_positive_reader("suspicions", "suspicion"),
+        partial(count_false_positives, "suspicion"),
         "false suspicions",
         "",
         "Running, reachable nodes that were suspected, counted at each observer.",
@@ -338,7 +338,7 @@ QUERY_ENTRIES = only_with(
 )
 
 OUTDATED_ENTRY = CatalogEntry(
-    percent_reader("queries.outdated"),
+    partial(read_percent, "queries.outdated"),
     "outdated answers",
     "%",
     "Share of the answers that lacked an update which had been published when the read finished.",
@@ -397,7 +397,7 @@ ALARM_ENTRIES = only_with(
 )
 
 TRUE_ERROR_ENTRY = CatalogEntry(
-    worst_true_error_reader("p99"),
+    partial(read_worst_true_error, "p99"),
     "true error p99",
     "bounds",
     applies=conditions.TRUE_VALUES,
@@ -411,13 +411,13 @@ TRUE_ALARM_ENTRIES = only_with(
         "s",
         "Time from the true value crossing its alarm threshold until another node knows.",
         parts=QUANTILE_PARTS,
-        count_key=has_changes_reader("truth.alarms"),
+        count_key=partial(has_changes, "truth.alarms"),
         strict_tolerance=REACTION_TOLERANCE,
         headline=HeadlineRule(4, kind=REACTION, is_alarm=True),
         defined_by=ANY_THRESHOLD,
     ),
     CatalogEntry(
-        percent_reader("truth.alarms.in_time"),
+        partial(read_percent, "truth.alarms.in_time"),
         "alarm accuracy",
         "%",
         "Share of the true crossings of a threshold that 99% of the nodes know in time.",
@@ -428,7 +428,7 @@ TRUE_ALARM_ENTRIES = only_with(
         defined_by=ALARM_SETTINGS,
     ),
     CatalogEntry(
-        missed_reader("truth.alarms", "count"),
+        partial(read_missed, "truth.alarms", "count"),
         "missed alarms",
         "%",
         "Share of the true crossings of a threshold that no sample saw.",
@@ -453,7 +453,7 @@ BUDGET_ENTRIES = only_with(
 DELIVERY_ENTRIES = only_with(
     conditions.DELIVERIES,
     CatalogEntry(
-        percent_reader("delivery.rate"),
+        partial(read_percent, "delivery.rate"),
         "delivery rate",
         "%",
         "Share of updates that reach a node, or are superseded there, by the deadline.",
@@ -476,7 +476,7 @@ DELIVERY_ENTRIES = only_with(
 ACCURACY_ENTRIES = only_with(
     conditions.KNOWN_VALUES,
     CatalogEntry(
-        percent_reader("within_bound.share"),
+        partial(read_percent, "within_bound.share"),
         "within bound",
         "%",
         "Share of the nodes' values that are within their error bound of the latest sample.",
@@ -495,14 +495,14 @@ ACCURACY_ENTRIES = only_with(
 BOTTLENECK_ENTRIES = only_with(
     conditions.LIMITED_LINES,
     CatalogEntry(
-        percent_reader("bottleneck.utilization"),
+        partial(read_percent, "bottleneck.utilization"),
         "line utilization",
         "%",
         "Share of the time in which the busiest link is in use.",
         needs_metrics=False,
     ),
     CatalogEntry(
-        percent_reader("bottleneck.queue_loss"),
+        partial(read_percent, "bottleneck.queue_loss"),
         "queue loss",
         "%",
         "Share of the datagrams that a full queue dropped.",

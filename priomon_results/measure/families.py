@@ -18,10 +18,10 @@ from priomon_results.measure.conditions import TRUE_VALUES, has_priority, only_w
 from priomon_results.measure.entry import CatalogEntry, Condition, HeadlineRule, Tolerance, look_up
 from priomon_results.measure.names import ACCURACY, REACTION
 from priomon_results.measure.readers import (
-    has_changes_reader,
-    missed_reader,
-    percent_reader,
-    worst_true_error_reader,
+    has_changes,
+    read_missed,
+    read_percent,
+    read_worst_true_error,
 )
 
 PRIORITY_LATENCY = Tolerance(0.25, min_seconds=0.1)
@@ -36,7 +36,7 @@ def priority_entries(priority: str) -> tuple[CatalogEntry, ...]:
             partial(has_priority, priority=priority),
         ),
         CatalogEntry(
-            percent_reader(f"{key}.rate"),
+            partial(read_percent, f"{key}.rate"),
             f"{priority} delivery rate",
             "%",
             f"Delivery rate of {priority}-priority updates.",
@@ -92,7 +92,7 @@ def lag_entry(priority: str) -> CatalogEntry:
 def truth_entries_for(units: Mapping[str, str], has_alarms: bool = True) -> list[CatalogEntry]:
     """Return the entries against the true values, given the unit of each metric."""
     mean_error = CatalogEntry(
-        worst_true_error_reader("mean"), "mean error", "bounds", defined_by=ANY_BOUND
+        partial(read_worst_true_error, "mean"), "mean error", "bounds", defined_by=ANY_BOUND
     )
     entries = [*quality_entries("truth", ""), mean_error, TRUE_ERROR_ENTRY]
     for metric, unit in units.items():
@@ -118,7 +118,7 @@ def quality_entries(key: str, prefix: str, metric: str = "") -> list[CatalogEntr
     bounds = BOUND_SETTINGS.format(re.escape(metric)) if metric else ANY_BOUND
     return [
         CatalogEntry(
-            percent_reader(f"{key}.accuracy"),
+            partial(read_percent, f"{key}.accuracy"),
             f"{prefix}accuracy",
             "%",
             "Share of the time in which a node's view is within the error bound of the true value.",
@@ -134,13 +134,13 @@ def quality_entries(key: str, prefix: str, metric: str = "") -> list[CatalogEntr
             "s",
             "Time from the true value leaving its bound until another node knows.",
             parts=QUANTILE_PARTS,
-            count_key=has_changes_reader(key),
+            count_key=partial(has_changes, key),
             strict_tolerance=REACTION_TOLERANCE,
             headline=HeadlineRule(3, kind=REACTION, metric=metric) if metric else None,
             defined_by=bounds,
         ),
         CatalogEntry(
-            missed_reader(key, "changes"),
+            partial(read_missed, key, "changes"),
             f"{prefix}missed changes",
             "%",
             "Share of the changes that were over before they were published.",

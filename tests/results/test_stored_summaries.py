@@ -10,7 +10,7 @@ from priomon_results.measure.caveats import ROUGH_BUDGET, UNNOTICED
 from priomon_results.measure.entry import Missing
 from priomon_results.measure.headline_texts import explain_budget
 from priomon_results.measure.pending import has_nothing_to_detect
-from priomon_results.measure.readers import detection_reader
+from priomon_results.measure.readers import read_detection_times
 from priomon_results.overview.faults import describe_faults
 from priomon_results.stored_summaries import parse_summary
 
@@ -40,7 +40,7 @@ def old_detection(first=ALL, last=ALL, unnoticed=0, missed=0):
 def test_crashes_that_were_not_counted_by_stage_still_show(detection, warns, longest):
     summary = read(detection=detection)
     assert UNNOTICED.applies(summary) == warns
-    assert detection_reader("t100")(summary)["max"] == longest
+    assert read_detection_times("t100", summary)["max"] == longest
     assert detection.items() <= summary["detection"].items()
 
 
