@@ -35,7 +35,7 @@ def summarise_groups(
     fleet, tracking = observer.fleet, observer.tracking
     lags, values = observer.node_lags.since(since), ValueResults(tracking, since)
     alarms = [alarm for alarm in tracking.list_alarms() if alarm.at >= since]
-    deaths = observer.detection.called_dead.total if observer.detection and detects else None
+    deaths = observer.detection.called_dead.total if detects else None
     origins = fleet.count_by_group(tracking.origins).tolist()
 
     def describe_values(selected: Selection) -> dict[str, Any]:

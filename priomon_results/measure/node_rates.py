@@ -40,13 +40,12 @@ def measure_node_rates(
     tracker = observer.detection
 
     def seconds_after(window: Window | None, node: int) -> float:
-        since = window.end if window else 0
-        return (tracker.uptime(node, since, now) if tracker else now - since) / 1e9
+        return tracker.uptime(node, window.end if window else 0, now) / 1e9
 
     rates = []
     for node, sent in enumerate((total.since(warmup.traffic) if warmup else total).bytes_sent):
         start = warmup
-        if warmup and tracker and (joined := tracker.joined_at(node)):
+        if warmup and (joined := tracker.joined_at(node)):
             start = observer.windows.find_window(joined + warmup.end) or warmup
         start_bytes = start.traffic.billed_bytes(node) if start else 0
         uptime, billed_seconds = seconds_after(warmup, node), seconds_after(start, node)
