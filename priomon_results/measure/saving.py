@@ -356,14 +356,14 @@ def _rung(name: str, summary: Summary, *ideas: str) -> dict[str, Any]:
     Lag and error are empty if the traffic was calculated rather than measured in a run.
     """
     errors = WORST_METRIC_ERROR.value(summary) if "error_in_bounds" in summary else {}
-    figures = {"lag_seconds": summary.get("lag_seconds", {}), "error_in_bounds": errors}
     return {
         "name": name,
         "ideas": ideas,
         "computed": not errors,
         BYTES_KEY: summary[BYTES_KEY],
         "factor": None,
-        **figures,
+        "lag_seconds": summary.get("lag_seconds", {}),
+        "error_in_bounds": errors,
     }
 
 

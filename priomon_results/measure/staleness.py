@@ -111,17 +111,19 @@ class Distributions:
             within_bound=[0] * metrics,
         )
 
+    @property
+    def _errors(self) -> list[Histogram]:
+        return self.error_in_bounds + self.settled_error + self.error_in_units
+
     def compact(self) -> None:
         """Free the memory of empty bins; see `Histogram.compact`."""
-        errors = self.error_in_bounds + self.settled_error + self.error_in_units
-        for histogram in (self.lag, self.age, *self.lag_by_priority.values(), *errors):
+        for histogram in (self.lag, self.age, *self.lag_by_priority.values(), *self._errors):
             histogram.compact()
 
     def include_maxima(self, maxima: Floats) -> None:
         """Raise the maxima of the lags and errors, without changing any count."""
         histograms = [self.lag, *(self.lag_by_priority.get(each, Histogram()) for each in Priority)]
-        histograms += self.error_in_bounds + self.settled_error + self.error_in_units
-        for histogram, maximum in zip(histograms, maxima, strict=True):
+        for histogram, maximum in zip(histograms + self._errors, maxima, strict=True):
             if maximum > histogram.maximum:
                 histogram.maximum = float(maximum)
 
@@ -131,11 +133,7 @@ class Distributions:
         for priority, lag in later.lag_by_priority.items():
             self.lag_by_priority.setdefault(priority, Histogram()).merge(lag)
         self.age.merge(later.age)
-        for histogram, later_histogram in zip(
-            self.error_in_bounds + self.settled_error + self.error_in_units,
-            later.error_in_bounds + later.settled_error + later.error_in_units,
-            strict=True,
-        ):
+        for histogram, later_histogram in zip(self._errors, later._errors, strict=True):
             histogram.merge(later_histogram)
         for index, count in enumerate(later.within_bound):
             self.within_bound[index] += count
