@@ -125,9 +125,8 @@ def judge_points(
     tested, p_values = [], []
     for group in by_measure.values():
         found = find_p_values([row.differences for row in group])
-        for row, p_value in zip(group, found, strict=True):
-            tested.append(row)
-            p_values.append(1.0 if p_value is None else p_value)
+        tested += group
+        p_values += [1.0 if p_value is None else p_value for p_value in found]
     for row, p_value in zip(tested, holm_correction(p_values) if adjust else p_values, strict=True):
         effect = _find_direction(row) if p_value <= level else "may be chance"
         judged.append(row._replace(effect=effect, p_value=p_value))

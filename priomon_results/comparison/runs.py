@@ -169,16 +169,13 @@ class Comparison:
             sentences = [*found.sentences, exit_note]
             document["trade"] = found.document
         else:
-            for name, group in zip(self.names, self.groups, strict=True):
-                sentences += describe_caveats([run.summary for run in group], f"({name})")
+            for name, summaries in zip(self.names, self._sides(), strict=True):
+                sentences += describe_caveats(summaries, f"({name})")
         if are_twins(*self.groups):
             purposes = self.purpose_section()
             sections.insert(0, purposes)  # the verdict follows the table that it is about
             sentences += filter(None, [purposes.note])
-        warning = warmup_mismatch_warning(
-            *([run.summary for run in group] for group in self.groups)
-        )
-        if warning:
+        if warning := warmup_mismatch_warning(*self._sides()):
             sentences.insert(0, warning)
         if not details:
             sentences.append("Add --details for all measures.")
@@ -202,7 +199,7 @@ class Comparison:
     @property
     def purposes(self) -> PurposeChange:
         """The traffic of both groups by purpose."""
-        return PurposeChange(*([run.summary for run in group] for group in self.groups))
+        return PurposeChange(*self._sides())
 
     def purpose_section(self) -> Section:
         """Return the table of the traffic by purpose, which has no part in the verdict."""
@@ -235,6 +232,9 @@ class Comparison:
                 "requests took as long as their responses."
             )
         return " ".join(notes)
+
+    def _sides(self) -> list[list[Summary]]:
+        return [[run.summary for run in group] for group in self.groups]
 
     def _summaries(self) -> list[Summary]:
         return [run.summary for group in self.groups for run in group]

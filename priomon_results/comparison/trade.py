@@ -12,7 +12,7 @@ from statistics import fmean
 from typing import Any, Literal, NamedTuple
 
 from priomon_results.comparison.changes import Changes, OtherChange, SettingChange, find_changes
-from priomon_results.comparison.corrections import find_corrections
+from priomon_results.comparison.corrections import Correction, find_corrections
 from priomon_results.comparison.purposes import PurposeChange
 from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_factor
 from priomon_results.measure.built_in import BYTES_KEY, COMPUTED_SAVING_ENTRY
@@ -103,6 +103,13 @@ class Trade:
     notes: Sequence[str]
     doubtful: Sequence[Headline] = ()
     purposes: PurposeChange | None = None  # if the traffic differs
+    corrections: Sequence[Correction] = ()  # by the releases between the sides
+
+    def can_compare(self, measure: str) -> bool:
+        """Return whether neither a changed setting nor a release has redefined a measure."""
+        paths = [change.path for change in self.causes.settings]
+        is_corrected = any(each.rules_out(measure) for each in self.corrections)
+        return not (is_corrected or find_redefining(measure, paths))
 
     @property
     def changes(self) -> list[SettingChange | OtherChange]:
@@ -252,7 +259,7 @@ def judge_difference(before: Side, after: Side, is_brief: bool = False) -> Trade
     notes.append(_describe_method(before, after, is_paired))
     is_moved = any(row.headline.entry.key == BYTES_KEY and row.effect != "same" for row in rows)
     purposes = PurposeChange(before.summaries, after.summaries) if is_moved else None
-    return Trade(changes, rows, notes, doubtful, purposes)
+    return Trade(changes, rows, notes, doubtful, purposes, corrections)
 
 
 def _find_last_events(summaries: Sequence[Summary]) -> frozenset[str]:
