@@ -8,11 +8,11 @@ from priomon_results.measure.caveats import CAVEATS, Caveat, find_caveats
 from priomon_results.slowdown import SLOWDOWN, name_slowdown
 from priomon_results.store import Store
 from priomon_results.stored_summaries import parse_summary
-from priomon_results.sweep.store import LIVE, MODE
+from priomon_results.sweep.store import COMPLETE_RUNS, LIVE, MODE
 
 MAX_NOTES = 20  # a note that contains a count can differ in every run
 _COMPLETE = (
-    "sweep = ? AND status = 'complete' AND number IS NOT NULL AND NOT is_baseline"
+    f"{COMPLETE_RUNS} AND NOT is_baseline"
     f" AND json_extract(axes, '$.{MODE}') IS NOT '{LIVE}'"  # its simulation has the notes of both
 )
 
@@ -37,23 +37,16 @@ def read_notes(store: Store, sweep: int) -> list[str]:
 def read_caveats(store: Store, sweep: int) -> dict[int, list[Caveat]]:
     """Return the caveats that apply to any of a point's complete runs, by the point's number."""
     found: dict[int, set[Caveat]] = defaultdict(set)
-    for point, summary in store.each(
-        "SELECT number, summary FROM point"
-        " WHERE sweep = ? AND status = 'complete' AND number IS NOT NULL",
-        sweep,
-    ):
+    query = f"SELECT number, summary FROM point WHERE {COMPLETE_RUNS}"
+    for point, summary in store.each(query, sweep):
         found[point].update(find_caveats(parse_summary(summary)))
     return {point: sorted(caveats, key=CAVEATS.index) for point, caveats in found.items()}
 
 
 def describe_slowdown(store: Store, sweep: int) -> str:
     """Return the factors of a sweep's live runs in words, or "" if none was slowed."""
-    rows = store.query(
-        f"SELECT json_extract(summary, '$.{SLOWDOWN}') FROM point"
-        " WHERE sweep = ? AND status = 'complete' AND number IS NOT NULL",
-        sweep,
-    )
-    return name_slowdown(factor for (factor,) in rows if factor)
+    query = f"SELECT json_extract(summary, '$.{SLOWDOWN}') FROM point WHERE {COMPLETE_RUNS}"
+    return name_slowdown(factor for (factor,) in store.query(query, sweep) if factor)
 
 
 def read_missing_words(store: Store, sweep: int) -> dict[tuple[int, str], str]:
