@@ -11,8 +11,8 @@ from priomon_results.measure.catalog import resolve_measure_name
 from priomon_results.measure.curves import MeasureCurve
 from priomon_results.plots.chart import Axis, Floats, Panel, format_percent_tick
 from priomon_results.plots.colours import assign_colours
-from priomon_results.stats.estimates import Statistic, mean_interval, name_interval
-from priomon_results.stats.quantiles import median_interval, quantiles
+from priomon_results.stats.estimates import Statistic, estimate_mean
+from priomon_results.stats.quantiles import interval_name, median_interval, quantiles
 
 MAX_HISTOGRAM_SPAN = 200  # integers that span more than this are drawn as a CDF
 LOG_AXIS_FACTOR = 300  # a time series whose values differ by more than this gets a log axis
@@ -40,7 +40,7 @@ def resolve_curve_name(text: str, view: str, groups: CurveGroups) -> str:
 
 def describe_bands(seeds: int, statistic: Statistic = "median") -> str:
     """Return the caption that explains the lines and bands."""
-    text = f"line: {statistic} of the seeds, band: {name_interval(seeds, statistic)}"
+    text = f"line: {statistic} of the seeds, band: {interval_name(seeds, statistic)}"
     return text if seeds > 1 else ""
 
 
@@ -140,8 +140,9 @@ def _draw_band(
     middle = quantiles(values, [0.5])[0] if statistic == "median" or not runs else values.mean(0)
     known = np.isfinite(middle)
     x, middle = x[known], middle[known]
-    find_interval = median_interval if statistic == "median" else mean_interval
-    low, high = np.reshape([find_interval(column) for column in values.T[known]], (-1, 2)).T
+    find_interval = median_interval if statistic == "median" else estimate_mean
+    intervals = map(find_interval, values.T[known])
+    low, high = np.reshape([(each[0], each[-1]) for each in intervals], (-1, 2)).T
     if len(x) <= 1:
         panel.markers(x, middle, colour, label)
         panel.line(np.column_stack([x, x]), np.column_stack([low, high]), colour)

@@ -6,7 +6,7 @@ from typing import Literal
 
 import numpy as np
 
-from priomon_results.stats.quantiles import Estimate, Values, interval_name
+from priomon_results.stats.quantiles import Estimate, Values
 from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, t_test_p_value
 
 Statistic = Literal["median", "mean"]
@@ -22,12 +22,6 @@ def estimate_mean(values: Values) -> Estimate:
     return Estimate(mean - half, mean, mean + half)
 
 
-def mean_interval(values: Values) -> tuple[float, float]:
-    """Return only the interval of `estimate_mean`."""
-    low, _, high = estimate_mean(values)
-    return low, high
-
-
 @cache
 def _find_t(freedom: int) -> float:
     """Return the half-width of the 95% interval of Student's t distribution, by bisection."""
@@ -37,8 +31,3 @@ def _find_t(freedom: int) -> float:
         is_inside = t_test_p_value(middle, freedom) > SIGNIFICANCE_LEVEL
         low, high = (middle, high) if is_inside else (low, middle)
     return high
-
-
-def name_interval(count: int, statistic: Statistic) -> str:
-    """Return the name of the interval of a statistic of `count` values."""
-    return interval_name(count) if statistic == "median" else "95% interval"

@@ -150,6 +150,6 @@ def median_interval(values: Iterable[float | None]) -> tuple[float, float]:
     return ordered[rank - 1], ordered[count - rank]
 
 
-def interval_name(count: int) -> str:
-    """Return what `median_interval` gives for `count` values: "95% interval" or "range"."""
-    return "95% interval" if count >= MIN_VALUES_FOR_INTERVAL else "range"
+def interval_name(count: int, statistic: str = "median") -> str:
+    """Return what the interval of the median or mean of `count` values is, such as "range"."""
+    return "range" if statistic == "median" and count < MIN_VALUES_FOR_INTERVAL else "95% interval"
