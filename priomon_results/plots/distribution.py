@@ -177,9 +177,8 @@ def plot_alarms(groups: Groups) -> Chart:
     curves = {}
     deadline = 0.0
     for label, members in groups.items():
-        found = [_alarm_curve(run, has_truth) for run in members]
-        if any(found):
-            curves[label] = [curve for curve in found if curve is not None]
+        if found := [curve for run in members if (curve := _alarm_curve(run, has_truth))]:
+            curves[label] = found
         for run in members:
             if alarms := run.run.summary.get("alarm_seconds"):
                 # Older releases did not store this.

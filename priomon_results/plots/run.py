@@ -462,22 +462,17 @@ def draw_comparison(groups: Groups, folder: Path) -> list[Path]:
     folder.mkdir(parents=True, exist_ok=True)
     remove_plots(folder, OVERLAYS)
     runs = list(chain(*groups.values()))
-    applies = {
-        "coverage": has_cold_start(runs),
-        "timeline": has_faults(runs),
+    in_report = {plot.name: plot for plot in available_plots(runs)}
+    applies = {  # where that differs from the plot of a report
         "values": any(map(has_values, runs)),
-        "alarms": has_alarms(runs),
-        "traffic_by_purpose": has_purposes(runs),
-        "custom": has_custom_measures(runs),
-        "delivery": has_deliveries(runs),
         "priorities": all(any(map(has_several_priorities, group)) for group in groups.values()),
         "reaction": all(
             any(has_several_priorities(run, REACTION) for run in group) for group in groups.values()
         ),
     }
     files = []
-    has_metrics = all(spreads_metrics(run.run.summary) for run in runs)
     for name, draw in OVERLAYS.items():
-        if applies.get(name, True) and (has_metrics or name in PLOTS_WITHOUT_METRICS):
+        plot = in_report.get(OVERLAY_PLOTS.get(name, name))
+        if plot and applies.get(name, plot.applies_to(runs)):
             files += save_chart(draw(groups), folder / name)
     return files + save_run_plots(groups, folder)
