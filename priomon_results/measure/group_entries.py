@@ -22,17 +22,6 @@ HEADLINE_POSITION = 100  # after those of the whole fleet
 
 def group_entries(group: str, metrics: Collection[str]) -> list[CatalogEntry]:
     """Return a group's entries. They need no `meaning`, because reports have tables for them."""
-    return [*_table_entries(group), *value_entries(group, metrics)]
-
-
-def value_entries(group: str, metrics: Collection[str]) -> list[CatalogEntry]:
-    """Return the entries for the values that come from a group, in total and by metric."""
-    # In a group named storage, "storage: accuracy" stays the measure of the metric.
-    total = [] if group in metrics else _metric_entries(group)
-    return total + [entry for metric in metrics for entry in _metric_entries(group, metric)]
-
-
-def _table_entries(group: str) -> list[CatalogEntry]:
     root = f"node_groups.{group}"
     headline = HeadlineRule(HEADLINE_POSITION, group=group)
     has_budget = Condition(
@@ -74,7 +63,15 @@ def _table_entries(group: str) -> list[CatalogEntry]:
             defined_by=r"measure\.alarm_within",
         ),
         declare("called_dead", "called dead", "", applies=DETECTOR),
+        *value_entries(group, metrics),
     ]
+
+
+def value_entries(group: str, metrics: Collection[str]) -> list[CatalogEntry]:
+    """Return the entries for the values that come from a group, in total and by metric."""
+    # In a group named storage, "storage: accuracy" stays the measure of the metric.
+    total = [] if group in metrics else _metric_entries(group)
+    return total + [entry for metric in metrics for entry in _metric_entries(group, metric)]
 
 
 def _metric_entries(group: str, metric: str = "") -> list[CatalogEntry]:

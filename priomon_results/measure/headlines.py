@@ -73,19 +73,9 @@ class Headline:
         return self.rule.metric
 
     @property
-    def is_alarm(self) -> bool:
-        """Whether the headline covers only the alarms."""
-        return self.rule.is_alarm
-
-    @property
     def is_percent(self) -> bool:
         """Whether the values are percentages, which differ by points and not by a factor."""
         return self.measure.unit == "%"
-
-    @property
-    def is_awaited(self) -> bool:
-        """Whether the headline is a time, for which "never" is a result too."""
-        return self.measure.unit == "s"
 
     def explain(self, summary: Summary) -> str:
         """Return the text that follows the value in a run's summary."""
@@ -186,8 +176,8 @@ def read_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]:
         for position, reading in enumerate(map(headline.measure.reading, summaries)):
             if not isinstance(reading, Missing):
                 values[position] = reading
-            elif headline.is_awaited and reading in (Missing.NEVER, Missing.NOT_YET):
-                values[position] = math.inf
+            elif headline.measure.unit == "s" and reading in (Missing.NEVER, Missing.NOT_YET):
+                values[position] = math.inf  # for a time, "never" is a result too
         if values:
             results = [_results_of(headline, summary) for summary in summaries]
             figure = _create_figure(headline, [*values.values()], results)
@@ -231,7 +221,7 @@ def headline_rows(summary: Summary) -> Iterator[tuple[Any, ...]]:
     """Yield a run's rows of the table `headline`."""
     for headline in list_headlines([summary]):
         reading, results = headline.measure.reading(summary), _results_of(headline, summary)
-        events = results.get("count" if headline.is_alarm else "changes")
+        events = results.get("count" if headline.rule.is_alarm else "changes")
         yield (
             SQL_LABELS.get(headline.name, headline.label),
             headline.rule.position,
@@ -245,7 +235,7 @@ def headline_rows(summary: Summary) -> Iterator[tuple[Any, ...]]:
 
 def _results_of(headline: Headline, summary: Summary) -> Any:
     """Return the part of a summary about a headline's metric or about alarms, or else {}."""
-    if headline.is_alarm:
+    if headline.rule.is_alarm:
         return summary["truth"]["alarms"]
     if headline.rule.group:
         summary = summary["node_groups"][headline.rule.group]
@@ -254,9 +244,9 @@ def _results_of(headline: Headline, summary: Summary) -> Any:
 
 def _create_figure(headline: Headline, values: list[float], results: Sequence[Summary]) -> Figure:
     priority = results[0].get("priority", "")
-    if not results[0] or (headline.kind == ACCURACY and not headline.is_alarm):
+    if not results[0] or (headline.kind == ACCURACY and not headline.rule.is_alarm):
         return Figure(headline, values, priority)
-    events = sum(each["count" if headline.is_alarm else "changes"] for each in results)
+    events = sum(each["count" if headline.rule.is_alarm else "changes"] for each in results)
     missed = sum(each["missed"] for each in results) if headline.kind == REACTION else 0
     is_scarce = events - missed < MIN_UPDATES_PER_PRIORITY * len(results)
     return Figure(headline, values, priority, is_scarce, missed / max(events, 1))
