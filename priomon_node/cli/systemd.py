@@ -240,24 +240,36 @@ def _find_settings_file(arguments: Sequence[str]) -> str:
 
 
 def protect_settings() -> None:
-    """Make the settings file private if the agent would refuse it. The Debian package calls this.
-
-    The unit is written again, because an earlier one gives the service no copy of that file.
-    """
-    arguments = read_service_arguments()
-    file = Path(_find_settings_file(arguments))
+    """Make the settings file private if the agent would refuse it. The Debian package calls it."""
+    file = Path(_find_settings_file(read_service_arguments()))
     with suppress(PriomonError):  # there is no such file, or the agent will report its mistake
         notify = read_file(file).get("notify")
         if notify and find_exposed_channels(file, read_channels(notify)):
             file.chmod(0o600)
             click.echo(f"{file} has a channel's secret, so only its owner can read it now")
             if UNIT_FILE.exists():
-                options = [each for each in arguments if not each.startswith("--key-file=")]
-                key_file = (
-                    arguments[-1].partition("=")[2] if options != arguments else TEMPLATE_KEY_FILE
-                )
-                UNIT_FILE.write_text(render_unit(Path(key_file), options), "utf-8")
-                systemctl("daemon-reload")
+                _add_settings_copy(file)
+
+
+def _add_settings_copy(file: Path) -> None:
+    """Add the lines that give the service a copy of `file`. The unit's other text is the user's."""
+    unit = UNIT_FILE.read_bytes()
+    if _find_copy_lines("agent.yaml", unit):
+        return
+    key_copy = _find_copy_lines("cluster.key", unit)  # it hands all copies to the service's user
+    if not key_copy:
+        click.echo(f"{UNIT_FILE} was written by hand; check that its user can read that file")
+        return
+    lines = _find_copy_lines("agent.yaml", UNIT_TEMPLATE.read_bytes())
+    added = lines.replace(TEMPLATE_SETTINGS_FILE.encode(), os.fsencode(quote_argument(str(file))))
+    UNIT_FILE.write_bytes(unit.replace(key_copy, added + key_copy, 1))
+    systemctl("daemon-reload")
+
+
+def _find_copy_lines(name: str, unit: bytes) -> bytes:
+    """Return the first commands that copy a private file for the service, with their comment."""
+    match = re.search(rf"(?m)^(#.*\n)*(Exec.*RUNTIME_DIRECTORY/{name}.*\n)+".encode(), unit)
+    return match[0] if match else b""
 
 
 def python_command() -> str:

@@ -431,7 +431,9 @@ def test_debian_package_obeys_the_service_policy(
         "/opt/priomon/bin/python": "true",
         "/run/systemd/system": str(tmp_path),
         "/usr/sbin/policy-rc.d": str(tmp_path / "policy"),
+        "/etc/systemd/system": str(tmp_path),
     }
+    (tmp_path / "priomon.service").write_text("by hand")
     script = (DEPLOY / "debian/postinst").read_text("utf-8")
     for place, instead in places.items():
         script = script.replace(place, instead)
@@ -449,3 +451,5 @@ def test_debian_package_obeys_the_service_policy(
         check=True,
     )
     assert (tmp_path / "called").read_text().strip() == called
+    if "up --service" in called:  # which replaces the unit
+        assert (tmp_path / "priomon.service.dpkg-old").read_text() == "by hand"

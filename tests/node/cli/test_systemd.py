@@ -24,6 +24,11 @@ def directives(text: str, name: str) -> list[str]:
     return [line.partition("=")[2] for line in text.splitlines() if line.startswith(f"{name}=")]
 
 
+def without_settings_copy(unit: str) -> str:
+    """Return a unit as 0.14.0 wrote it."""
+    return unit[: unit.index("# A settings file")] + unit[unit.index("# The key file") :]
+
+
 def test_systemd_unit_runs_this_program_with_the_same_options() -> None:
     options = [
         *service_arguments(
@@ -71,9 +76,7 @@ def test_upgrade_protects_a_secret_and_gives_the_service_a_copy(
     file.chmod(0o644)
     os.utime(file, (1000, 1000))
     current = render_unit(tmp_path / "key", [f"--config={file}", "--name=a"])
-    unit.write_text(
-        "".join(line for line in current.splitlines(True) if "DIRECTORY/agent" not in line)
-    )
+    unit.write_text(without_settings_copy(current))
     monkeypatch.setattr(systemd, "UNIT_FILE", unit)
     monkeypatch.setattr(systemd, "systemctl", lambda *_: None)
     systemd.protect_settings()
@@ -84,6 +87,25 @@ def test_upgrade_protects_a_secret_and_gives_the_service_a_copy(
         subprocess.run(command, env=os.environ | {"RUNTIME_DIRECTORY": str(folder)}, check=True)
         assert (folder / "agent.yaml").read_text() == file.read_text()
         assert (folder / "agent.yaml").stat().st_mtime == 1000  # so that an edit is noticed
+
+
+@pytest.mark.linux
+@pytest.mark.parametrize("origin", ["by hand", "edited", "edited and current"])
+def test_upgrade_keeps_what_the_user_wrote_in_the_unit(tmp_path, monkeypatch, origin):
+    file, unit = tmp_path / "agent.yaml", tmp_path / "priomon.service"
+    file.write_text("notify: ntfy:topic")
+    file.chmod(0o644)
+    wanted = render_unit(tmp_path / "key", [f"--config={file}"]).replace("384M", "1G\nNice=5")
+    written = without_settings_copy(wanted) if origin == "edited" else wanted
+    if origin == "by hand":
+        monkeypatch.setattr(systemd, "TEMPLATE_SETTINGS_FILE", str(file))
+        written = wanted = "# caf\xe9\n[Service]\nExecStart=/usr/bin/priomon up --name mine\n"
+    encoding = "latin-1" if origin == "by hand" else "utf-8"
+    unit.write_text(written, encoding)
+    monkeypatch.setattr(systemd, "UNIT_FILE", unit)
+    monkeypatch.setattr(systemd, "systemctl", lambda *_: None)
+    systemd.protect_settings()
+    assert (file.stat().st_mode & 0o777, unit.read_text(encoding)) == (0o600, wanted)
 
 
 def test_systemd_unit_quotes_an_argument_with_an_apostrophe() -> None:
