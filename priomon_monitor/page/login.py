@@ -62,7 +62,7 @@ class LoginPages:
         return next((token for token in tokens if tokens[token] is Permission.READ), None)
 
     def _show(self, request: Request, problem: str = "") -> Response:
-        has_access = any(access.list_logins(request, self._tokens))
+        has_access = access.is_logged_in(request, self._tokens)
         page = render_login_form(request, problem, has_access)
         return HTMLResponse(page, 401 if problem else 200)
 
@@ -75,7 +75,7 @@ class LoginPages:
         if not code or request.method == "HEAD":
             return self._show(request)
         is_valid, token = self._logins.use_link(code), self._find_read_token()
-        if any(access.list_logins(request, self._tokens)):  # a link must not lower the role
+        if access.is_logged_in(request, self._tokens):  # a link must not lower the role
             return redirect
         if not (is_valid and token):
             return self._show(request, USED_LINK)

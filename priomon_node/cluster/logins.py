@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import secrets
 import time
+from collections.abc import Callable
 from itertools import count
 from typing import NamedTuple
 
@@ -17,6 +18,7 @@ from priomon_core.alerting.freshness import CATCH_UP_NS
 from priomon_core.config import SECOND
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_node.agent import Agent
+from priomon_node.network.peers import live_peers
 from priomon_node.network.tokens import LOGIN_SECONDS, Login, Permission
 from priomon_node.runtime.bounded_dict import BoundedDict
 
@@ -41,15 +43,18 @@ class _Logouts(NamedTuple):
 class Logins:
     """The login links of one agent, and the logouts of its cluster.
 
-    An agent that `forgets` its state cannot know the logouts from before its start unless it has a
-    peer, so it then accepts no login from that time.
+    An agent has missed the logouts from before its start, so a login from that time is in doubt
+    until the agent has compared its stores with its peers. Even then, they know only the logouts
+    since their own start, unless the cluster's configuration `is_kept` on a disk.
     """
 
-    def __init__(self, agent: Agent, forgets: bool = False, has_seeds: bool = False) -> None:
+    def __init__(
+        self, agent: Agent, is_kept: Callable[[], bool] = lambda: True, has_seeds: bool = False
+    ) -> None:
         self._agent = agent
         self._store = agent.node.stores.config
-        self._started_at = int(time.time())
-        self._forgets = forgets
+        self._known_since = int(time.time())  # all logouts of logins from this time on are known
+        self._is_kept = is_kept
         self._has_seeds = has_seeds
         self._links = BoundedDict[str, int](MAX_LINKS)  # when each code expires, in ns
         self._logouts = dict.fromkeys(Permission, _Logouts(-1, {}, 0))
@@ -66,18 +71,27 @@ class Logins:
 
     def is_ended(self, login: Login, role: Permission) -> bool:
         """Return whether somebody has logged out of a login."""
-        if self._forgets and login.time < self._started_at and self._agent.peers.is_alone:
-            return True
         # 0.14.0 records the logouts of readers like those of admins.
         lists = map(self._read_logouts, {role, Permission.COMMAND})
         return any(login.time <= each.cutoff or login in each.by_key.values() for each in lists)
 
     def may_have_ended(self, login: Login) -> bool:
-        """Return whether peers may be about to report a logout from before this agent's start."""
+        """Return whether this agent may have missed the logout of a login."""
+        if login.time < self._known_since and not self._awaits_peers():
+            starts = (peer.generation // 1000 for peer in live_peers(self._agent))
+            self._known_since = 0 if self._is_kept() else min([self._known_since, *starts])
+        return login.time < self._known_since
+
+    def is_catching_up(self) -> bool:
+        """Return whether peers may be about to report the logouts that this agent has missed."""
         agent = self._agent
-        if login.time >= self._started_at or agent.now_ns() >= agent.started_ns + CATCH_UP_NS:
-            return False
-        has_peers = self._has_seeds or len(agent.registry.members) > 1
+        limit = CATCH_UP_NS if agent.is_alone else 2 * CATCH_UP_NS  # to find them, and to compare
+        return self._awaits_peers() and agent.now_ns() < agent.started_ns + limit
+
+    def _awaits_peers(self) -> bool:
+        agent = self._agent
+        has_seeds = self._has_seeds and not agent.registry.is_last_member(agent.now_ns())
+        has_peers = has_seeds or len(agent.registry.members) > 1 or not agent.is_alone
         return has_peers and agent.node.stores.replicator.startup_comparisons > 0
 
     def end(self, login: Login, role: Permission) -> None:

@@ -109,6 +109,7 @@ class Tokens:
         """Whether the tokens are the two passwords, and do not come from files."""
         self.is_logged_out: Callable[[Login, Permission], bool] = lambda *_: False
         self.may_be_logged_out: Callable[[Login], bool] = lambda _: False
+        self.is_catching_up: Callable[[], bool] = lambda: False
         self.permissions: dict[str, Permission] = {}
         self.keys: tuple[Key, ...] = ()
         """The keys whose tickets are accepted. The first one signs new tickets."""
@@ -190,6 +191,10 @@ class Tokens:
     def is_current(self, login: Login, role: Permission) -> bool:
         """Return whether a login has neither expired nor been ended."""
         return login.seconds_left > 0 and not self.is_logged_out(login, role)
+
+    def is_in_doubt(self, holder: Holder | None) -> bool:
+        """Return whether a client has a login that gives no access, because it may have ended."""
+        return bool(holder and holder.login and self.may_be_logged_out(holder.login))
 
     def issue_ticket(self, holder: Holder) -> str:
         """Return a ticket for a client. It is revoked together with the holder's key and login.

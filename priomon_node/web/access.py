@@ -142,8 +142,8 @@ class AccessMiddleware:
 
         if scope["path"] not in LIVENESS_PATHS:
             rejection = self._authorize(request)
-            # A refusal would send everybody to the login form after each restart.
-            while rejection is None and self._may_be_logged_out(request):
+            # A prompt refusal would send everybody to the login form after each restart.
+            while rejection is None and self._tokens.is_in_doubt(scope.get("holder")):
                 await asyncio.sleep(LOGOUT_POLL_SECONDS)
                 rejection = self._authorize(request)
             if rejection is None and "auth" in scope:  # a visitor holds only its connection
@@ -163,10 +163,6 @@ class AccessMiddleware:
                 raise  # so that the server logs it
         finally:
             self._active_requests.discard(request)
-
-    def _may_be_logged_out(self, request: Request) -> bool:
-        holder = request.scope.get("holder")
-        return bool(holder and holder.login and self._tokens.may_be_logged_out(holder.login))
 
     def _take_place(self, request: Request) -> HTTPException | None:
         limit = MAX_CONCURRENT_REQUESTS + ADMIN_RESERVE * (request.auth is Permission.COMMAND)
@@ -209,13 +205,16 @@ class AccessMiddleware:
             return Permission.COMMAND
         bearer = _bearer_token(request)
         if bearer is None:
-            holders = list_logins(request, tokens)
-            holder = max(holders, key=lambda each: (each.since is None, each.role), default=None)
+            holder = max(
+                list_logins(request, tokens),
+                key=lambda each: (not tokens.is_in_doubt(each), each.since is None, each.role),
+                default=None,
+            )
         elif permission := tokens.permission_of(bearer):
             holder = Holder(permission, tokens.key_of_token(bearer))
         else:
             holder = tokens.read_ticket(bearer)
-        if holder is None:
+        if holder is None or (tokens.is_in_doubt(holder) and not tokens.is_catching_up()):
             return None
 
         scope["holder"] = holder
@@ -263,7 +262,7 @@ class AccessMiddleware:
 
 
 def list_logins(request: Request, tokens: Tokens, any_scheme: bool = True) -> Iterator[Holder]:
-    """Yield the holder of each valid login or ticket in a browser's cookies.
+    """Yield the holder of each valid login or ticket in a browser's cookies, even if in doubt.
 
     Without `any_scheme`, a request over HTTPS leaves out those that were set over plain HTTP.
     """
@@ -278,6 +277,11 @@ def list_logins(request: Request, tokens: Tokens, any_scheme: bool = True) -> It
         encode = partial(cookie_value, login=login)
         if (role := tokens.permission_of(cookie, encode)) and tokens.is_current(login, role):
             yield Holder(role, tokens.key_of_token(cookie, encode), login)
+
+
+def is_logged_in(request: Request, tokens: Tokens) -> bool:
+    """Return whether a browser's cookies give it access now."""
+    return not all(map(tokens.is_in_doubt, list_logins(request, tokens)))
 
 
 def confirm_admin(request: Request, password: object) -> None:
