@@ -9,14 +9,12 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, TextIO
+from typing import TextIO
 
 from priomon_node.features import has_page
+from priomon_node.network.keys import Keyring
 from priomon_node.network.tokens import Permission, derive_token
-
-if TYPE_CHECKING:
-    from priomon_node.network.keys import Keyring
-    from priomon_node.settings.agent import AgentSettings
+from priomon_node.settings.agent import AgentSettings
 
 CONTAINER_MAIN_PID = 1
 _TERMINAL_FIELD = 4  # the index of `tty_nr` among the fields after `comm`; see proc(5)

@@ -8,17 +8,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import closing
 from ipaddress import ip_address
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from priomon_core.helpers.formatting import format_duration
 from priomon_core.shared.status import StatusItem
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.nat_addresses import nat_group_of
-
-if TYPE_CHECKING:
-    from priomon_node.network.tokens import Tokens
-
 from priomon_node.network.peers import AgentView
+from priomon_node.network.tokens import TICKET_TTL_SECONDS, Tokens, sign_ticket
 
 MAX_RESPONSE_BYTES = 16_000_000  # the size limit for an HTTP response from a peer
 HTTP_TOPIC = "http"  # in the status store
@@ -92,7 +89,6 @@ class PeerClient:
         This call blocks. Raises `ClientError`.
         """
         from priomon_node.client.http_client import Client, ClientError
-        from priomon_node.network.tokens import TICKET_TTL_SECONDS, sign_ticket
 
         key = next(iter(self._tokens.keys), None)
         with closing(Client(url, sign_ticket(key) if key else None, key=key)) as client:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Set
-from typing import TYPE_CHECKING
 
 from priomon_core.metrics import ABSENT
+from priomon_node.agent import Agent
 from priomon_node.cluster.machines import (
     Machine,
     Machines,
@@ -14,9 +14,6 @@ from priomon_node.cluster.machines import (
     read_liveness,
     read_machine,
 )
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
 
 
 class MachineTracker:

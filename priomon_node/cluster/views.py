@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from priomon_core import __version__
 from priomon_core.config import SECOND
@@ -12,6 +11,7 @@ from priomon_core.reads import Outcome
 from priomon_core.shared.filesystems import FileSystem
 from priomon_core.state.description import parse_description
 from priomon_core.state.nat_addresses import describe_router
+from priomon_node.agent import Agent
 from priomon_node.cluster.diagnosis import find_problems
 from priomon_node.cluster.last_sign import date_failure
 from priomon_node.cluster.machine_status import describe_status
@@ -22,14 +22,11 @@ from priomon_node.cluster.metric_settings import (
     read_shared_metrics,
 )
 from priomon_node.cluster.readings import Reading, describe_reading
+from priomon_node.measure.samples import Machine as LocalMachine
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.network.firewalls import name_blocked, name_relays
 from priomon_node.network.peers import find_local_address
 from priomon_node.runtime.types import Json
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.measure.samples import Machine as LocalMachine
 
 
 def describe_nodes(agent: Agent, name: str | None = None) -> list[Json]:

@@ -5,22 +5,19 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 
 from priomon_core.errors import MemberError
+from priomon_node.agent import Agent
+from priomon_node.cluster.joining import Joining
+from priomon_node.cluster.shared_state import SharedState
 from priomon_node.runtime.types import Json
+from priomon_node.settings.reloading import Reloader
 from priomon_node.web.access import RELOAD_PATH
 from priomon_node.web.endpoints import endpoint
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.cluster.joining import Joining
-    from priomon_node.cluster.shared_state import SharedState
-    from priomon_node.settings.reloading import Reloader
 
 
 @dataclass

@@ -4,24 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from starlette.requests import Request
 
+from priomon_node.agent import Agent
+from priomon_node.client.peers import PeerClient
 from priomon_node.cluster.data_usage import DataUsage
 from priomon_node.cluster.slow_lines import slow_lines
 from priomon_node.cluster.views import describe_agent, describe_capacity, describe_traffic
+from priomon_node.measure.samples import Sampler
 from priomon_node.network.peers import live_peers
+from priomon_node.runtime.supervisor import Supervisor
 from priomon_node.runtime.types import Json
+from priomon_node.state.directory import StateDirectory
 from priomon_node.web.endpoints import endpoint
 from priomon_node.web.registry import Registry
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.client.peers import PeerClient
-    from priomon_node.measure.samples import Sampler
-    from priomon_node.runtime.supervisor import Supervisor
-    from priomon_node.state.directory import StateDirectory
 
 
 @dataclass

@@ -4,23 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
+from priomon_node.agent import Agent
 from priomon_node.cluster.releases import list_outdated
+from priomon_node.cluster.shared_state import SharedState
 from priomon_node.network.admissions import Admissions
 from priomon_node.network.invitations import Invitations
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.types import Json
 from priomon_node.web.access import confirm_admin
 from priomon_node.web.endpoints import endpoint, read_json_body, require_saved
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.cluster.shared_state import SharedState
-    from priomon_node.web.install import InstallApi
+from priomon_node.web.install import InstallApi
 
 
 @dataclass

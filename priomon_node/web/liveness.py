@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 
+from priomon_node.agent import Agent
 from priomon_node.cluster.diagnosis import find_problems, stuck_reason
 from priomon_node.cluster.views import unready_reason
 from priomon_node.web.access import is_plain_from_internet
 from priomon_node.web.endpoints import endpoint
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
 
 
 class LivenessApi:

@@ -5,23 +5,20 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
-from typing import TYPE_CHECKING
 
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 
 from priomon_core.state.identity import Address
+from priomon_node.agent import Agent
 from priomon_node.cluster.data_usage import DataUsage
+from priomon_node.measure.samples import Sampler
 from priomon_node.settings.target import MAX_PORT
 from priomon_node.settings.values import HTTP_PORT
 from priomon_node.web import prometheus
 from priomon_node.web.chunked import ChunkedResponse
 from priomon_node.web.endpoints import endpoint, number_parameter
 from priomon_node.web.registry import Registry
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.measure.samples import Sampler
 
 
 @dataclass

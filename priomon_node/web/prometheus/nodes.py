@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from math import isinf
-from typing import TYPE_CHECKING
 
 from priomon_core.metrics import ABSENT, Metric
 from priomon_core.state.nat_addresses import FIREWALL, nat_group_of
+from priomon_node.agent import Agent
 from priomon_node.cluster import machines
 from priomon_node.cluster.machines import Machine
 from priomon_node.cluster.readings import finite_value, may_delay, missing_seconds
@@ -17,9 +17,6 @@ from priomon_node.runtime.types import Json
 from priomon_node.settings.series import NODE_FAMILIES, UNITS, family_name, sanitize_name
 from priomon_node.web.prometheus.status import fact_families, health_families
 from priomon_node.web.prometheus.text_format import Family, Series, gauge
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
 
 DOWN_STATES = ("dead", "left")
 

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from priomon_core import __version__
+from priomon_node.agent import Agent
 from priomon_node.cluster import machines
+from priomon_node.measure.samples import Machine as LocalMachine
 from priomon_node.runtime.logs import EVENT_TYPES
 from priomon_node.web.prometheus.text_format import Family, Series, counter, gauge
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.measure.samples import Machine as LocalMachine
 
 
 class LabelledCounter(NamedTuple):

@@ -6,15 +6,12 @@ Their names do not start with priomon_node_, where they could collide with custo
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from priomon_core.cluster.acceptances import is_accepted
 from priomon_core.shared.facts import Facts, read_facts
 from priomon_core.shared.health import State, read_counts, read_health
+from priomon_node.agent import Agent
 from priomon_node.web.prometheus.text_format import Family, Series, gauge, optional_gauge
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
 
 INFO_FIELDS = ("os", "kernel", "architecture", "container", "processor")
 # Maps each numeric fact to its metric name and help text.
