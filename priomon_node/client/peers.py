@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import closing
+from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Any
 
@@ -28,6 +29,7 @@ def estimate_request_bytes(uses_tls: bool) -> int:
     return REQUEST_BYTES + TLS_BYTES * uses_tls
 
 
+@dataclass
 class PeerClient:
     """An HTTP client for the API of other agents.
 
@@ -36,40 +38,37 @@ class PeerClient:
     tokens.py).
     """
 
-    def __init__(
-        self, agent: AgentView, tokens: Tokens, http: Callable[[], Address | None], tls: bool
-    ) -> None:
-        self._agent = agent
-        self._tokens = tokens
-        self._http = http
-        self._has_certificate = tls
+    agent: AgentView
+    tokens: Tokens
+    http: Callable[[], Address | None]
+    tls: bool
 
     @property
     def uses_tls(self) -> bool:
         """Whether requests are encrypted."""
-        return self._has_certificate or bool(self._tokens.keys)
+        return self.tls or bool(self.tokens.keys)
 
     def publish_port(self) -> None:
         """Tell the peers at which port this agent serves HTTP."""
-        if http := self._http():
+        if http := self.http():
             items = {"port": StatusItem(str(http.port), importance=100)}
-            self._agent.node.stores.status.publish(HTTP_TOPIC, items, self._agent.now_ns())
+            self.agent.node.stores.status.publish(HTTP_TOPIC, items, self.agent.now_ns())
 
     def find_port(self, peer: Identity) -> int | None:
         """Return a peer's HTTP port, or None if it is unknown."""
-        announced = self._agent.node.stores.status.get(peer.name, HTTP_TOPIC).get("port", "")
+        announced = self.agent.node.stores.status.get(peer.name, HTTP_TOPIC).get("port", "")
         if announced.isdecimal() and int(announced) < 1 << 16:
             return int(announced)
         # Most clusters use one port throughout, but on this host, that port is this agent's.
-        http, own_host = self._http(), self._agent.identity.address.host
+        http, own_host = self.http(), self.agent.identity.address.host
         return http.port if http and peer.address.host != own_host else None
 
     def find_obstacle(self, peer: Identity) -> str:
         """Return why a peer cannot be asked, or "" if it can."""
-        own_group = nat_group_of(self._agent.identity.address.host)
+        own_group = nat_group_of(self.agent.identity.address.host)
         if nat_group_of(peer.address.host) not in (None, own_group):
             return f"{peer.name} is behind NAT"
-        host = self._agent.routes.reached_at(peer.address).host
+        host = self.agent.routes.reached_at(peer.address).host
         if not self.uses_tls and ip_address(host).is_global:
             return f"{peer.name} has a public address, and the cluster has no key"
         return "" if self.find_port(peer) else f"{peer.name} has announced no HTTP port"
@@ -79,8 +78,8 @@ class PeerClient:
         port = port or self.find_port(peer)
         if not port or self.find_obstacle(peer):
             return None
-        host = self._agent.routes.reached_at(peer.address).host
-        scheme = "https" if self._has_certificate else "http"
+        host = self.agent.routes.reached_at(peer.address).host
+        scheme = "https" if self.tls else "http"
         return f"{scheme}://{Address(host, port)}"
 
     def get(self, url: str, path: str, field: str) -> dict[str, Any]:
@@ -90,7 +89,7 @@ class PeerClient:
         """
         from priomon_node.client.http_client import Client, ClientError
 
-        key = next(iter(self._tokens.keys), None)
+        key = next(iter(self.tokens.keys), None)
         with closing(Client(url, sign_ticket(key) if key else None, key=key)) as client:
             try:
                 return client.request("GET", path, field, max_bytes=MAX_RESPONSE_BYTES)

@@ -6,6 +6,7 @@ import asyncio
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
 from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING
@@ -25,6 +26,7 @@ _loader = Worker()
 _loaded: set[tuple[str, bool]] = set()  # the arguments of `_load_client` that have succeeded
 
 
+@dataclass
 class Prober:
     """Probes one target, one probe at a time. `timeout` is in seconds.
 
@@ -32,25 +34,17 @@ class Prober:
     cannot check the addresses behind a proxy. `fallback` resolves the names that DNS does not.
     """
 
-    def __init__(
-        self,
-        target: Target,
-        timeout: float,
-        options: HttpOptions | None = None,
-        use_proxy: bool = False,
-        fallback: FallbackResolver | None = None,
-    ) -> None:
-        self._target = target
-        self._timeout = timeout
-        self._options = options or HttpOptions()
-        self._use_proxy = use_proxy
-        self._fallback = fallback
-        self._worker = Worker()  # a DNS lookup that hangs blocks only this prober
+    target: Target
+    timeout: float
+    options: HttpOptions = field(default_factory=HttpOptions)
+    use_proxy: bool = False
+    fallback: FallbackResolver | None = None
+    _worker: Worker = field(default_factory=Worker)  # a lookup that hangs blocks only this prober
 
     async def probe(self, guard: AddressGuard | None = None) -> ProbeResult:
         """Probe the target, and return the result whether it succeeds or fails."""
-        target, options = self._target, self._options
-        connector = Connector(target, self._worker, guard, self._fallback)
+        target, options = self.target, self.options
+        connector = Connector(target, self._worker, guard, self.fallback)
         request = certificate = None
         cause, reason = None, ""
         started = time.monotonic()
@@ -86,23 +80,23 @@ class Prober:
 
     async def fetch(self, max_bytes: int, guard: AddressGuard | None = None) -> bytes:
         """Return the body of the target, which must be a URL. Raises `ProbeError`."""
-        connector = Connector(self._target, self._worker, guard, self._fallback)
-        await _load_client("http", self._options.verify_tls)
+        connector = Connector(self.target, self._worker, guard, self.fallback)
+        await _load_client("http", self.options.verify_tls)
         async with self._deadline(connector):
             return await self._create_request(connector).read(max_bytes)
 
     def _create_request(self, connector: Connector) -> HttpRequest:
         from priomon_node.probes.http import HttpRequest
 
-        return HttpRequest(self._target, self._options, connector, self._use_proxy)
+        return HttpRequest(self.target, self.options, connector, self.use_proxy)
 
     @asynccontextmanager
     async def _deadline(self, connector: Connector) -> AsyncIterator[None]:
         try:
-            async with asyncio.timeout(self._timeout):
+            async with asyncio.timeout(self.timeout):
                 yield
         except TimeoutError:
-            reason = f"{connector.timeout_reason} within {self._timeout:g} s"
+            reason = f"{connector.timeout_reason} within {self.timeout:g} s"
             raise ProbeError(connector.timeout_cause, reason) from None
 
 

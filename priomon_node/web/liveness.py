@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
@@ -14,12 +15,12 @@ from priomon_node.web.access import is_plain_from_internet
 from priomon_node.web.endpoints import endpoint
 
 
+@dataclass
 class LivenessApi:
     """The request handlers."""
 
-    def __init__(self, get_agent: Callable[[], Agent], is_leaving: Callable[[], bool]) -> None:
-        self._get_agent = get_agent
-        self._is_leaving = is_leaving
+    get_agent: Callable[[], Agent]
+    is_leaving: Callable[[], bool]
 
     @endpoint("GET /healthz")
     def check_liveness(self, request: Request) -> Response:
@@ -27,7 +28,7 @@ class LivenessApi:
         # Pages served by other agents call this to find an agent to fail over to. They must not
         # choose one that their ticket would reach in clear text over the internet.
         headers = {} if is_plain_from_internet(request) else {"access-control-allow-origin": "*"}
-        reason = stuck_reason(self._get_agent())
+        reason = stuck_reason(self.get_agent())
         if reason is not None:
             return JSONResponse({"healthy": False, "error": f"unhealthy: {reason}"}, 503, headers)
         return JSONResponse({"healthy": True}, 200, headers)
@@ -35,8 +36,8 @@ class LivenessApi:
     @endpoint("GET /readyz")
     def check_readiness(self, request: Request) -> Response:
         """Return 200 once the agent has values to share, and otherwise 503 with the reason."""
-        agent = self._get_agent()
-        reason = "it is leaving" if self._is_leaving() else unready_reason(agent)
+        agent = self.get_agent()
+        reason = "it is leaving" if self.is_leaving() else unready_reason(agent)
         if reason is not None:
             return JSONResponse({"ready": False, "error": f"not ready: {reason}"}, 503)
         # Network problems do not cause a 503, or a partition would restart every agent. Peers'
