@@ -28,6 +28,7 @@ from priomon_node.network.invitations import InvitationError
 from priomon_node.network.keys import Keyring
 from priomon_node.network.peers import find_local_address
 from priomon_node.network.tokens import Permission, derive_local_token, find_token
+from priomon_node.network.udp import WILDCARDS
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.default_paths import find_agent_paths
@@ -62,16 +63,14 @@ def format_greeting(
     table: list[Row] = []
     if http is not None:
         http_label = "Page" if has_page() else "HTTP API"
-        local_row = (http_label, f"{scheme}://localhost:{http.port}{link}", "")
-        if http.host in ("127.0.0.1", "::1", "localhost"):
-            table.append(local_row)
-        elif http.host in ("0.0.0.0", "::"):
-            table.append(local_row)
+        # If the agent listens at one other address, localhost would not work.
+        has_localhost = http.host in ("127.0.0.1", "::1", "localhost", *WILDCARDS)
+        local = Address("localhost", http.port) if has_localhost else http
+        table.append((http_label, f"{scheme}://{local}{link}", ""))
+        if http.host in WILDCARDS:
             url = f"{scheme}://{Address(host, http.port)}{link}"
             tunnel = f"run `ssh -L {http.port}:localhost:{http.port} {host}` first"
             table.append(("From elsewhere", tunnel if is_exposed(url) else url, ""))
-        else:  # the agent listens at this one address, so localhost would not work
-            table.append((http_label, f"{scheme}://{http}{link}", ""))
         if link:
             renewal = f"`{COMMAND_PREFIX} login` prints a new link"
             table.append(("", f"logs in once, within {LINK_SECONDS // 60} min; {renewal}", ""))
@@ -105,7 +104,7 @@ def local_client(settings: AgentSettings) -> Client:
     from priomon_node.client.http_client import Client
 
     assert settings.http is not None
-    host = "127.0.0.1" if settings.http.host in ("0.0.0.0", "::") else settings.http.host
+    host = "127.0.0.1" if settings.http.host in WILDCARDS else settings.http.host
     url = f"{url_scheme(settings)}://{Address(host, settings.http.port)}"
     keyring, token = _load_keyring(settings), find_token(os.environ)
     if keyring and settings.http_tls_certificate is None:

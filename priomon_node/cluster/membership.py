@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 
+from priomon_core.alerting.freshness import CATCH_UP_NS
 from priomon_core.alerting.outages import Outages
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
@@ -13,8 +14,6 @@ from priomon_node.cluster.removals import Removals
 from priomon_node.state.directory import SavedMembers
 
 STARTUP_GREETINGS = 8
-
-CATCH_UP_NS = 10 * SECOND
 
 
 class Majority:

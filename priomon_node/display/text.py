@@ -39,11 +39,7 @@ def display_width(text: str) -> int:
         return len(text)
     from unicodedata import combining, east_asian_width  # large tables that are rarely needed
 
-    width = 0
-    for character in text:
-        if not combining(character):
-            width += 2 if east_asian_width(character) in "WF" else 1
-    return width
+    return sum(2 if east_asian_width(each) in "WF" else 1 for each in text if not combining(each))
 
 
 def truncate(text: str, columns: int) -> str:

@@ -37,7 +37,8 @@ class Space(NamedTuple):
 def list_pools(root: Path) -> dict[str, Space]:
     """Return the space of each pool by name, or nothing if `zfs list` is unavailable."""
     if not os.access(root / DEVICE, os.R_OK | os.W_OK):
-        return _read_recorded_pools(root)
+        recorded = read_recorded_space(root, "pool_space")  # by the root service
+        return {name: Space(*row) for name, row in recorded.items()}
     program = shutil.which("zfs") or shutil.which("zfs", path="/usr/sbin:/sbin")
     if program is None:
         return {}
@@ -54,11 +55,6 @@ def list_pools(root: Path) -> dict[str, Space]:
         return {}
     pools = parse_pool_space(output.decode(errors="replace"))
     return {name: Space(*space) for name, space in pools.items()}
-
-
-def _read_recorded_pools(root: Path) -> dict[str, Space]:
-    """Return each pool's space from the root service's last inspection, if that is recent."""
-    return {name: Space(*row) for name, row in read_recorded_space(root, "pool_space").items()}
 
 
 def datasets_without_quota(datasets: Mapping[str, Space]) -> list[str]:

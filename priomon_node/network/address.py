@@ -143,9 +143,7 @@ async def resolve(address: Address, flag: str, preferred: Address | None = None)
         reason = error.strerror or error
         advice = "expected a name or address of this machine"
         raise PriomonError(f"{flag} {address.host}: {reason}; {advice}") from error
-    if preferred is not None and preferred in addresses:
-        return preferred
-    return addresses[0]
+    return preferred if preferred and preferred in addresses else addresses[0]
 
 
 def source_host_for(

@@ -87,9 +87,8 @@ class Request:
     def _padded(self, length: int) -> bytes:
         header = bytes([FORMAT]) + invitation_id(self._secret) + self._public
         zeros = bytes(length - len(header) - TAG_LENGTH)
-        return header + _request_cipher(self._secret, self._public, length).encrypt(
-            NONCE, zeros, header
-        )
+        cipher = _request_cipher(self._secret, self._public, length)
+        return header + cipher.encrypt(NONCE, zeros, header)
 
     def decrypt_response(self, response: bytes) -> Document | None:
         """Return a response's content, or None if its sender lacks the invitation code."""
@@ -115,10 +114,9 @@ def verify_request(datagram: bytes, secret: bytes) -> bytes | None:
     """Return the public key in a request, or None if its sender does not know the secret."""
     header = datagram[: 1 + ID_LENGTH + PUBLIC_LENGTH]
     public = header[1 + ID_LENGTH :]
+    cipher = _request_cipher(secret, public, len(datagram))
     try:
-        _request_cipher(secret, public, len(datagram)).decrypt(
-            NONCE, datagram[len(header) :], header
-        )
+        cipher.decrypt(NONCE, datagram[len(header) :], header)
     except InvalidTag:
         return None
     return public
@@ -134,9 +132,8 @@ def encrypt_response(public: bytes, secret: bytes, document: Document) -> bytes 
         return None
     header = bytes([FORMAT]) + own_public
     text = json.dumps(document, ensure_ascii=False, separators=(",", ":")).encode()
-    return header + _derive_cipher(secret + shared, public + own_public, b"answer").encrypt(
-        NONCE, text, header
-    )
+    cipher = _derive_cipher(secret + shared, public + own_public, b"answer")
+    return header + cipher.encrypt(NONCE, text, header)
 
 
 def _checksum(secret: bytes) -> bytes:
@@ -145,12 +142,10 @@ def _checksum(secret: bytes) -> bytes:
 
 def _request_cipher(secret: bytes, public: bytes, length: int) -> AESGCM:
     """Return the cipher for a request. Each length has its own key, as the nonce is constant."""
-    return _derive_cipher(
-        secret, public, b"short request" if length == SHORT_REQUEST_LENGTH else b"request"
-    )
+    purpose = b"short request" if length == SHORT_REQUEST_LENGTH else b"request"
+    return _derive_cipher(secret, public, purpose)
 
 
 def _derive_cipher(secret: bytes, salt: bytes, purpose: bytes) -> AESGCM:
-    return AESGCM(
-        HKDF(SHA256(), length=32, salt=salt, info=b"priomon join " + purpose).derive(secret)
-    )
+    key = HKDF(SHA256(), length=32, salt=salt, info=b"priomon join " + purpose).derive(secret)
+    return AESGCM(key)

@@ -51,22 +51,19 @@ class Reloader:
     def reload(self, steps: Sequence[ReloadStep]) -> list[str]:
         """Reread the settings, pass them to each step, and return any error messages."""
         self._notify("RELOADING=1", f"MONOTONIC_USEC={time.monotonic_ns() // 1000}")
-        errors: list[str] = []
-        warnings: list[str] = []
-        self.errors = errors
-        self.warnings = warnings
+        self.errors, self.warnings = [], []
         try:
-            self.latest = collect_warnings(self._read_settings, warnings.append)
+            self.latest = collect_warnings(self._read_settings, self.warnings.append)
         except PriomonError as error:
-            errors.append(str(error))
-        if warnings:
-            self._log.warning("look at the settings", reason="; ".join(warnings))
+            self.errors.append(str(error))
+        if self.warnings:
+            self._log.warning("look at the settings", reason="; ".join(self.warnings))
         for step in steps:
             try:
                 step.apply(self.latest)
             except PriomonError as error:
-                errors.append(str(error))
-        for message in errors:
+                self.errors.append(str(error))
+        for message in self.errors:
             advice = "the previous version stays in use; fix the error and reload again"
             self._log.error("not reloaded", reason=message, advice=advice)
         reloadable = {name for step in steps for name in step.setting_names}
@@ -74,10 +71,10 @@ class Reloader:
         self.restart_needed = [name for name in changed if name not in reloadable]
         if self.restart_needed:
             self._log.warning("settings wait for a restart", names=", ".join(self.restart_needed))
-        if not errors:
+        if not self.errors:
             self._log.info("reloaded")
         self._notify("READY=1")
-        return errors
+        return self.errors
 
     def describe_problems(self) -> list[str]:
         """Return a warning for each error of the last reload, as a restart would fail on it too."""

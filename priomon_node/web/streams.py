@@ -59,13 +59,8 @@ class Stream(Response):
                 async for text in self._texts:
                     if is_revoked():
                         return
-                    await send(
-                        {
-                            "type": "http.response.body",
-                            "body": self._encode(text, zlib.Z_SYNC_FLUSH),
-                            "more_body": True,
-                        }
-                    )
+                    body = self._encode(text, zlib.Z_SYNC_FLUSH)
+                    await send({"type": "http.response.body", "body": body, "more_body": True})
 
         if "gzip" in Headers(scope=scope).get("accept-encoding", ""):
             self.headers["content-encoding"] = "gzip"
@@ -79,15 +74,8 @@ class Stream(Response):
         OPEN_STREAMS.append(self)
         # Sending blocks forever if the client stops reading, so it runs as a task that can be
         # cancelled.
-        tasks = {
-            asyncio.ensure_future(step)
-            for step in (
-                send_events(),
-                wait_for_disconnect(),
-                self._ended.wait(),
-                self._replaced.wait(),
-            )
-        }
+        steps = send_events(), wait_for_disconnect(), self._ended.wait(), self._replaced.wait()
+        tasks = {asyncio.ensure_future(step) for step in steps}
         try:
             await asyncio.wait(
                 tasks, timeout=scope.get("max_stream_seconds"), return_when=asyncio.FIRST_COMPLETED
