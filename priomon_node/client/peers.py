@@ -98,9 +98,5 @@ class PeerClient:
                 # Both the ticket and the peer's time are in whole seconds.
                 if offset is None or abs(offset) < TICKET_TTL_SECONDS - 2:
                     raise
-                raise ClientError(_describe_clock_offset(offset)) from None
-
-
-def _describe_clock_offset(offset: float) -> str:
-    side = "behind" if offset > 0 else "ahead of"
-    return f"the peer's clock is {format_duration(abs(offset))} {side} this machine's"
+                gap = f"{format_duration(abs(offset))} {'behind' if offset > 0 else 'ahead of'}"
+                raise ClientError(f"the peer's clock is {gap} this machine's") from None
