@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from priomon_results.plots.chart import MUTED, TEXT, Chart, Panel, Shape
+from priomon_results.plots.chart import MUTED, TEXT, Chart, Panel, Shape, share_axes
 from priomon_results.plots.colours import assign_colours
 from priomon_results.stats.quantiles import Estimate
 from priomon_results.sweep.plots import describe_points, explain_marks, fit_axis, line_panel
@@ -137,6 +137,7 @@ def plot_growth(tournament: Tournament) -> Chart:
             panel.y.low = min(panel.y.low, *once_by_nodes.values())
         panel.line([*once_by_nodes], [*once_by_nodes.values()], MUTED, ONCE_MEASURE, dash="5 3")
         panels.append(panel)
+    share_axes(panels)
     title = f"Traffic by cluster size: {table.sweep.scenario}"
     caption = _caption(table) + explain_marks(table, [BYTES_MEASURE])
     return Chart(title, caption, panels, min(len(panels), 2))

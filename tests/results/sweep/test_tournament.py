@@ -233,6 +233,17 @@ def test_growth_plot_has_a_line_per_strategy_and_one_for_sending_every_update_on
     }
 
 
+def test_panels_of_growth_plot_have_the_same_scale(make_sweep):
+    def grow_faster_under_loss(strategy, nodes, seed, loss):
+        return nodes ** (3 if loss else 1)
+
+    axes = {STRATEGY: ["digests", "tree"], NODES: [10, 40], LOSS: [0.0, 0.2]}
+    with Store(make_sweep(axes, grow_faster_under_loss), readonly=True) as store:
+        first, second = plot_growth(rank_strategies(read_table(store), ())).panels
+    assert (first.y.low, first.y.high, first.y.log) == (second.y.low, second.y.high, second.y.log)
+    assert first.y.high > 40**3
+
+
 def test_caption_of_growth_plot_names_a_single_seed_and_explains_the_marks(make_sweep):
     def fail_one(summary, strategy, nodes, seed):
         return "crashed" if (strategy, nodes, seed) == ("tree", 40, 2) else None
