@@ -60,7 +60,7 @@ class _Probe:
 
     now: int
     probed: NDArray[np.bool_]
-    versions: NDArray[np.uint16]
+    versions: NDArray[np.unsignedinteger]
     states: NDArray[np.int8]
     bytes_sent: Sequence[int]
     table_sizes: Sequence[TableSizes | None]
@@ -70,7 +70,7 @@ class _Probe:
 class History:
     """The recorded state of a live `cluster`, with one snapshot of all agents per `interval` (ns).
 
-    Each snapshot takes 3 bytes per pair of node generations.
+    Each snapshot takes 2 to 5 bytes per pair of node generations.
     """
 
     def __init__(self, cluster: ClusterInfo, actions: Sequence[TimedAction], interval: int) -> None:
@@ -92,7 +92,7 @@ class History:
         the latest `TracedAgent.snapshot` of every generation.
         """
         slot_count = len(snapshots)
-        versions = np.zeros((slot_count, slot_count), np.uint16)
+        versions = np.zeros((slot_count, slot_count), np.uint32)
         states = np.full((slot_count, slot_count), UNKNOWN, np.int8)
         table_sizes: list[TableSizes | None] = [None] * slot_count
         sent: Counter[tuple[int, int, int]] = Counter()
@@ -117,8 +117,9 @@ class History:
         bytes_sent = [
             sum(own_bytes[slot] for slot in slots) for slots in self._cluster.generations.slots
         ]
+        compact = versions.astype(np.min_scalar_type(versions.max(initial=0)))
         self._probes.append(
-            _Probe(now, probed_mask, versions, states, bytes_sent, table_sizes, sent - self._sent)
+            _Probe(now, probed_mask, compact, states, bytes_sent, table_sizes, sent - self._sent)
         )
         self._sent = sent
 

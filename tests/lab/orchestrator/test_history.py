@@ -124,7 +124,7 @@ def test_decreasing_version_is_a_violation() -> None:
     )
 
 
-@pytest.mark.parametrize("version", [4, 60_000])
+@pytest.mark.parametrize("version", [4, 60_000, 2**16 + 3])
 def test_unpublished_version_is_a_violation(version: int) -> None:
     builder = valid_history()
     builder.probe_all(3, 3, b=builder.snapshot({"a": version, "b": 3, "c": 3}))
