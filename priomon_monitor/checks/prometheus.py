@@ -7,12 +7,9 @@ because every new text would start a new series.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
+from priomon_monitor.checks.views import CheckView
 from priomon_node.web.prometheus.text_format import Family, gauge, optional_gauge
-
-if TYPE_CHECKING:
-    from priomon_monitor.checks.views import CheckView
 
 UP_BY_STATE = {"up": 1, "warning": 1, "down": 0}  # the other states say nothing about the target
 

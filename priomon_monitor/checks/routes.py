@@ -7,7 +7,6 @@ from collections.abc import Container
 from dataclasses import dataclass, replace
 from itertools import count
 from math import ceil
-from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
@@ -19,21 +18,19 @@ from priomon_core.state.identity import truncate_utf8
 from priomon_monitor.checks.definitions import MAX_CHECKS, CheckDefinition, parse_definition
 from priomon_monitor.checks.prometheus import check_families
 from priomon_monitor.checks.removal import remove_subject
+from priomon_monitor.checks.service import CheckService
 from priomon_monitor.checks.shared_rows import shared_check_row
 from priomon_monitor.checks.views import CheckView
 from priomon_monitor.configuration.edits import pop_flag, refuse_clash
 from priomon_monitor.configuration.names import MAX_NAME_BYTES, suggest_or
 from priomon_monitor.configuration.service import Configuration
+from priomon_node.agent import Agent
 from priomon_node.cluster.encrypted_table import MAX_RECORD_BYTES
+from priomon_node.runtime.supervisor import Supervisor
 from priomon_node.runtime.types import Json
 from priomon_node.settings.values import SettingsError, truncate_problems
 from priomon_node.web.endpoints import endpoint, is_admin, read_json_body
 from priomon_node.web.registry import Registry
-
-if TYPE_CHECKING:
-    from priomon_monitor.checks.service import CheckService
-    from priomon_node.agent import Agent
-    from priomon_node.runtime.supervisor import Supervisor
 
 # JSON escapes make text outside ASCII up to three times as long.
 MAX_DEFINITIONS_BYTES = 4 * MAX_CHECKS * MAX_RECORD_BYTES

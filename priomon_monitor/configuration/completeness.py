@@ -5,17 +5,14 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 
+from priomon_core.alerting.freshness import Freshness
+from priomon_monitor.configuration.service import Configuration
+from priomon_node.agent import Agent
+from priomon_node.cluster.shared_state import SharedState
 from priomon_node.state.directory import STORES, StateDirectory
-
-if TYPE_CHECKING:
-    from priomon_core.alerting.freshness import Freshness
-    from priomon_monitor.configuration.service import Configuration
-    from priomon_node.agent import Agent
-    from priomon_node.cluster.shared_state import SharedState
 
 SYNC_TIMEOUT_SECONDS = 30
 SYNC_POLL_SECONDS = 0.2

@@ -8,24 +8,21 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 
 from priomon_monitor.configuration import ENCRYPTION_PURPOSE, FORMAT_VERSION
+from priomon_monitor.configuration.completeness import Completeness
 from priomon_monitor.configuration.plan import DocumentError
 from priomon_monitor.configuration.service import Configuration
+from priomon_node.network.keys import Keyring
 from priomon_node.runtime.types import Json
 from priomon_node.settings.values import MAX_FILE_BYTES, truncate_problems
 from priomon_node.web.access import ADMIN_REQUIRED_ERROR
 from priomon_node.web.endpoints import endpoint, is_admin, read_json_body
 from priomon_node.web.registry import Registry
-
-if TYPE_CHECKING:
-    from priomon_monitor.configuration.completeness import Completeness
-    from priomon_node.network.keys import Keyring
 
 MAX_DOCUMENT_BYTES = 2 * MAX_FILE_BYTES
 

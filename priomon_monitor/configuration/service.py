@@ -6,16 +6,14 @@ import json
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from math import ceil
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from priomon_core.errors import SettingError
 from priomon_core.shared.store import PIECE_BYTES, StoreFullError
 from priomon_monitor.configuration.document import read_document, strip_version
 from priomon_monitor.configuration.plan import Change, DocumentError, Plan
 from priomon_monitor.configuration.section import Fields, Section
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
+from priomon_node.agent import Agent
 
 # For estimating the room that an item takes in the store. Its text is encrypted once for each of
 # two keys during a rotation, and then encoded in base64.

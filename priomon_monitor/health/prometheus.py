@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
+from priomon_monitor.health.containers import ContainerStatus
 from priomon_node.web.prometheus.text_format import Family, gauge, optional_gauge
-
-if TYPE_CHECKING:
-    from priomon_monitor.health.containers import ContainerStatus
 
 
 def container_families(containers: Sequence[ContainerStatus]) -> Iterator[Family]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.middleware import Middleware
@@ -12,6 +11,7 @@ from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 
 from priomon_monitor.checks.removal import remove_subject
+from priomon_monitor.configuration.completeness import Completeness
 from priomon_monitor.configuration.edits import pop_flag, refuse_clash
 from priomon_monitor.configuration.service import Configuration
 from priomon_monitor.heartbeats import ping_requests
@@ -24,10 +24,13 @@ from priomon_monitor.heartbeats.runs import START, SUCCESS, UNFINISHED, Run, las
 from priomon_monitor.heartbeats.schedule import Cron, Interval
 from priomon_monitor.heartbeats.service import (
     PING_INTERVAL_SECONDS,
+    HeartbeatService,
     TooManyPingsError,
     UnknownHeartbeatError,
 )
+from priomon_node.agent import Agent
 from priomon_node.client.peers import PeerClient
+from priomon_node.cluster.shared_state import SharedState
 from priomon_node.network.address import is_exposed
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.types import Json
@@ -35,12 +38,6 @@ from priomon_node.web.access import ADMIN_REQUIRED_ERROR, PING_PREFIX
 from priomon_node.web.endpoints import endpoint, is_admin, read_json_body, read_unvalidated_json
 from priomon_node.web.prometheus.text_format import Family, gauge
 from priomon_node.web.registry import Registry
-
-if TYPE_CHECKING:
-    from priomon_monitor.configuration.completeness import Completeness
-    from priomon_monitor.heartbeats.service import HeartbeatService
-    from priomon_node.agent import Agent
-    from priomon_node.cluster.shared_state import SharedState
 
 MAX_PING_BODY_BYTES = 8 * MAX_OUTPUT_BYTES  # JSON takes up to six bytes for a byte of output
 MAX_FALLBACKS = 2

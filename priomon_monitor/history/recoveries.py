@@ -13,15 +13,12 @@ Agents date these rows differently, and a backfill mixes them, so readers take t
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING
 
+from priomon_core.alerting.ledger import Ledger
 from priomon_core.config import SECOND
 from priomon_monitor.history.blocks import HistoryEvent
 from priomon_monitor.history.timeline import shorten
-
-if TYPE_CHECKING:
-    from priomon_core.alerting.ledger import Ledger
-    from priomon_node.agent import Agent
+from priomon_node.agent import Agent
 
 HEALTHY_PREFIX = "healthy "
 

@@ -17,15 +17,13 @@ from collections import Counter
 from collections.abc import Container, Sequence
 from functools import lru_cache
 from math import floor
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from priomon_monitor.checks.views import CheckView
 from priomon_monitor.overview.machines import OverviewTracker
 from priomon_monitor.overview.summaries import SummaryTracker
+from priomon_node.agent import Agent
 from priomon_node.runtime.types import Json
-
-if TYPE_CHECKING:
-    from priomon_monitor.checks.views import CheckView
-    from priomon_node.agent import Agent
 
 CheckKey = tuple[str, str | None]  # the name, and the machine for one of its own checks
 

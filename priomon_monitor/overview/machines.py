@@ -12,13 +12,14 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from priomon_core.alerting.incidents import CUT_OFF
 from priomon_core.cluster.live_nodes import is_missed
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, Metric
 from priomon_core.state.description import parse_description, standard_metric
 from priomon_core.state.messages import State
+from priomon_node.agent import Agent
 from priomon_node.cluster.machines import (
     Machine,
     MachineKey,
@@ -30,10 +31,6 @@ from priomon_node.cluster.machines import (
 from priomon_node.cluster.readings import error_interval, error_limit, finite_value
 from priomon_node.cluster.views import describe_machine
 from priomon_node.runtime.types import Json
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-
 
 SIGNIFICANT_DIGITS = 5  # values in the overview are rounded to this precision
 SEVERITIES = ("bad", "warn", "fine", "gone")  # in the order in which machines are listed

@@ -6,25 +6,22 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
 
 from starlette.requests import Request
 from starlette.responses import Response
 
 from priomon_core import __version__
 from priomon_core.state.identity import Address
+from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_monitor.checks.views import CheckView
 from priomon_monitor.overview.combined import Overview
+from priomon_node.agent import Agent
 from priomon_node.cluster.data_usage import DataUsage, ResourceUsage
 from priomon_node.cluster.slow_lines import SlowLineNotices
 from priomon_node.network.tokens import Holder, Permission, Tokens
 from priomon_node.runtime.types import Json
 from priomon_node.web.endpoints import endpoint, is_admin
 from priomon_node.web.streams import Stream, live_updates
-
-if TYPE_CHECKING:
-    from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
-    from priomon_monitor.checks.views import CheckView
-    from priomon_node.agent import Agent
 
 
 @dataclass

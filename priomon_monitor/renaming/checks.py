@@ -7,21 +7,19 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from priomon_core.cluster import renames
 from priomon_core.errors import FieldError
+from priomon_monitor.checks.service import CheckService
 from priomon_monitor.checks.uptime_renames import KINDS, REMOVED_SUFFIX, Renames
 from priomon_monitor.configuration.plan import Change, Plan
 from priomon_monitor.configuration.section import Section
 from priomon_monitor.configuration.service import Configuration
+from priomon_monitor.heartbeats.service import HeartbeatService
 from priomon_monitor.history.timeline import subject_key
 from priomon_monitor.renaming.references import NameChange, Renamed
-
-if TYPE_CHECKING:
-    from priomon_monitor.checks.service import CheckService
-    from priomon_monitor.heartbeats.service import HeartbeatService
-    from priomon_node.agent import Agent
+from priomon_node.agent import Agent
 
 
 @dataclass(frozen=True)

@@ -10,21 +10,18 @@ from __future__ import annotations
 
 import shlex
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from priomon_core.cluster import acceptances, renames
 from priomon_core.errors import MemberError, SettingError
 from priomon_monitor.alerts.silences import Silence, active_silences, start_silence
+from priomon_monitor.checks.service import CheckService
 from priomon_monitor.configuration.service import Configuration
+from priomon_monitor.heartbeats.service import HeartbeatService
 from priomon_monitor.renaming.checks import CheckRenamer
 from priomon_monitor.renaming.references import NameChange, Renamed
 from priomon_node.agent import Agent
 from priomon_node.runtime.logs import Log
 from priomon_node.state.directory import SavedMembers
-
-if TYPE_CHECKING:
-    from priomon_monitor.checks.service import CheckService
-    from priomon_monitor.heartbeats.service import HeartbeatService
 
 # Until its rules and silences follow it, a renamed machine would raise alerts that they mute.
 HOLD_SECONDS = 60

@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from priomon_core.errors import FieldError
+from priomon_monitor.configuration.completeness import Completeness
 from priomon_monitor.configuration.plan import DocumentError
+from priomon_monitor.renaming.machines import Renamer
 from priomon_node.runtime.types import Json
 from priomon_node.web.endpoints import endpoint, read_json_body
-
-if TYPE_CHECKING:
-    from priomon_monitor.configuration.completeness import Completeness
-    from priomon_monitor.renaming.machines import Renamer
-    from priomon_node.web.registry import Registry
+from priomon_node.web.registry import Registry
 
 
 class RenamingApi:

@@ -11,21 +11,18 @@ import asyncio
 import re
 from concurrent.futures import Future
 from functools import partial
-from typing import TYPE_CHECKING
 
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, RedirectResponse, Response
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from priomon_core.config import SECOND
+from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_monitor.checks.service import CheckService
 from priomon_monitor.status.rendering import PAGE_PATH, Document, render_documents
 from priomon_monitor.status.report import build_report
+from priomon_node.agent import Agent
 from priomon_node.runtime.concurrency import Worker
-
-if TYPE_CHECKING:
-    from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
-    from priomon_monitor.checks.service import CheckService
-    from priomon_node.agent import Agent
 
 CACHE_SECONDS = 5
 ACCEPTS_GZIP = re.compile(r"\bgzip(?!\s*;\s*q=0(\.0*)?\s*(,|$))", re.IGNORECASE)  # q=0 refuses it

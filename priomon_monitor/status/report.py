@@ -11,23 +11,21 @@ from collections import defaultdict
 from collections.abc import Sequence
 from enum import StrEnum
 from itertools import chain, count
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from priomon_core.alerting.freshness import Standing
 from priomon_core.alerting.incidents import Subject
 from priomon_core.cluster.verdict import Status, Verdict
 from priomon_monitor.alerts.cluster_outages import list_outages
+from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_monitor.alerts.maintenance import Window, list_plans, silences_in_effect
 from priomon_monitor.alerts.silences import Silence
 from priomon_monitor.checks.alerts import CHECK
+from priomon_monitor.checks.service import CheckService
 from priomon_monitor.checks.uptime_record import Record
 from priomon_monitor.settings.definitions import read_cluster_settings
+from priomon_node.agent import Agent
 from priomon_node.cluster.diagnosis import stuck_reason
-
-if TYPE_CHECKING:
-    from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
-    from priomon_monitor.checks.service import CheckService
-    from priomon_node.agent import Agent
 
 
 class State(StrEnum):

@@ -6,7 +6,6 @@ import re
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from hashlib import blake2b
-from typing import TYPE_CHECKING
 from urllib.parse import quote, urlencode
 
 from priomon_core.alerting.delivery import Notification
@@ -16,13 +15,11 @@ from priomon_core.helpers.formatting import format_duration
 from priomon_core.state.identity import truncate_utf8
 from priomon_monitor.alerts import wording
 from priomon_monitor.alerts.delivery.channel import Message, Part
+from priomon_monitor.alerts.evaluation.lifecycle import Alert
 from priomon_monitor.alerts.notices import subject_json
 from priomon_monitor.alerts.wording import Reason
 from priomon_monitor.clock import system_time
 from priomon_node.settings.rules import CLUSTER_DOWN, Rule, severity_rank
-
-if TYPE_CHECKING:
-    from priomon_monitor.alerts.evaluation.lifecycle import Alert
 
 MAX_LINES = 20  # the most alerts that the text of a message lists
 MAX_TEXT_BYTES = 4000  # of one alert

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
@@ -11,20 +10,17 @@ from starlette.responses import Response
 
 from priomon_core.errors import FieldError
 from priomon_monitor.alerts import views
-from priomon_monitor.alerts.shared_config import read_scope
+from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
+from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_monitor.alerts.shared_config import SharedConfig, read_scope
 from priomon_monitor.alerts.shared_store import describe_scope
 from priomon_monitor.configuration.edits import pop_flag, refuse_clash
+from priomon_node.agent import Agent
 from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import Rule
 from priomon_node.settings.values import SettingsError
 from priomon_node.web.endpoints import endpoint, is_admin, read_json_body
 from priomon_node.web.registry import Registry
-
-if TYPE_CHECKING:
-    from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
-    from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
-    from priomon_monitor.alerts.shared_config import SharedConfig
-    from priomon_node.agent import Agent
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
@@ -15,6 +14,7 @@ from priomon_core.errors import FieldError, SettingError
 from priomon_core.helpers.formatting import format_duration, format_exact_duration
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_monitor.alerts import maintenance, views
+from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_monitor.alerts.maintenance import Plan
 from priomon_monitor.alerts.sections.silences import SilenceSection
 from priomon_monitor.alerts.silence_fields import MAX_DAYS
@@ -26,14 +26,11 @@ from priomon_monitor.alerts.silences import (
 )
 from priomon_monitor.configuration.edits import pop_flag, refuse_clash
 from priomon_monitor.configuration.service import Configuration
+from priomon_node.agent import Agent
 from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import normalize_mount_point
 from priomon_node.web.endpoints import RejectedField, endpoint, is_admin, read_json_body
 from priomon_node.web.registry import Registry
-
-if TYPE_CHECKING:
-    from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
-    from priomon_node.agent import Agent
 
 SCHEDULE_KEYS = ("at", "cron", "timezone")
 _SEPARATOR = re.compile(r",(?![^\[]*\])")  # a comma, except in a pattern such as web-[1,2]
