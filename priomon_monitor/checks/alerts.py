@@ -7,6 +7,7 @@ does the loss of the machine whose votes raised the alert, until other machines 
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
 from itertools import chain
 
 from priomon_core.alerting.incidents import Incident, Subject
@@ -51,6 +52,7 @@ def down_incident(check: str) -> str:
     return Incident(CHECK_DOWN, Subject.of_cluster(CHECK, check)).key
 
 
+@dataclass(eq=False)
 class CheckAlerts:
     """The `AlertSource` for checks that are down, slow or have an expiring certificate.
 
@@ -63,28 +65,20 @@ class CheckAlerts:
 
     rules = (*_RECOVERIES, NO_INTERNET)
 
-    def __init__(
-        self,
-        read: Callable[[], tuple[Mapping[str, CheckDefinition], Mapping[str, Verdict]]],
-        exists: Callable[[str], bool],
-        departed_ballots: LastBallots,
-        is_pending: Callable[[Incident], bool],
-        replaced_ballots: LastBallots = lambda incident, checks: (),
-    ) -> None:
-        self._replaced_ballots = replaced_ballots
-        self._is_pending = is_pending
-        self._departed_ballots = departed_ballots
-        self._exists = exists
-        self._read = read
-        self._checks: Mapping[str, CheckDefinition] = {}
-        self._verdicts: Mapping[str, Verdict] = {}
-        self._problems: dict[Incident, Holds] = {}
-        self._waiting: Container[Incident] = ()  # new outages that wait for related ones
-        self._batch_started: int | None = None
+    read: Callable[[], tuple[Mapping[str, CheckDefinition], Mapping[str, Verdict]]]
+    exists: Callable[[str], bool]
+    departed_ballots: LastBallots
+    is_pending: Callable[[Incident], bool]
+    replaced_ballots: LastBallots = lambda incident, checks: ()
+    _checks: Mapping[str, CheckDefinition] = field(default_factory=dict)
+    _verdicts: Mapping[str, Verdict] = field(default_factory=dict)
+    _problems: dict[Incident, Holds] = field(default_factory=dict)
+    _waiting: Container[Incident] = ()  # new outages that wait for related ones
+    _batch_started: int | None = None
 
     def candidates(self, view: View) -> Iterable[Incident]:
         """Return the problems of all checks, and of locations that have lost internet access."""
-        checks, verdicts = self._read()
+        checks, verdicts = self.read()
         if checks is not self._checks or verdicts is not self._verdicts:
             self._checks, self._verdicts = checks, verdicts
             self._problems = dict(self._find_offline_locations())
@@ -104,7 +98,7 @@ class CheckAlerts:
             return Unknown("the votes do not show a recovery")
         if incident.rule == CHECK_PARTIAL and reason == Reason.RECOVERED:
             name = incident.subject.name
-            ballots = self._replaced_ballots(incident, [self._checks[name]])
+            ballots = self.replaced_ballots(incident, [self._checks[name]])
             if gone := sorted(each.machine for each in ballots if each.outcome == Outcome.FAILING):
                 predicate = f"is no longer probed from {format_names(gone)}, from which it failed"
                 return Clear(Reason.DELETED, Statement(name, predicate))
@@ -169,13 +163,13 @@ class CheckAlerts:
         if incident.rule == NO_INTERNET:
             by_check = self._ballots_by_location().get(name)
             if by_check is None:
-                departed = ballots_of_location(self._departed_ballots, incident, self._checks)
+                departed = ballots_of_location(self.departed_ballots, incident, self._checks)
                 was_offline = any(ballot.outcome == Outcome.OFFLINE for ballot in departed)
                 return None if was_offline else Reason.DELETED
             ballots = chain.from_iterable(by_check.values())
             return Reason.RECOVERED if any(map(_shows_connection, ballots)) else None
         if name not in self._checks:
-            return None if self._exists(name) else Reason.DELETED
+            return None if self.exists(name) else Reason.DELETED
         if self._checks[name].paused:
             return Reason.PAUSED
         if incident.rule == CHECK_PARTIAL and self._has_failing_machine_departed(incident):
@@ -183,28 +177,28 @@ class CheckAlerts:
         verdict = self._verdicts[name]
         if incident.rule == CHECK_DOWN and self._is_down_with_departed_votes(incident, verdict):
             return None
-        if incident.rule == CHECK_UNKNOWN and _is_blind(verdict) and self._is_pending(incident):
+        if incident.rule == CHECK_UNKNOWN and _is_blind(verdict) and self.is_pending(incident):
             # The location's alert covers this time, so it must not count towards this rule's wait.
             return Reason.RECOVERED
         return Reason.RECOVERED if _has_recovered(incident.rule, verdict) else None
 
     def _has_failing_machine_departed(self, incident: Incident) -> bool:
         """Return whether the incident's check was failing from a machine when it went down."""
-        ballots = self._departed_ballots(incident, [self._checks[incident.subject.name]])
+        ballots = self.departed_ballots(incident, [self._checks[incident.subject.name]])
         return any(ballot.outcome == Outcome.FAILING for ballot in ballots)
 
     def _is_down_with_departed_votes(self, incident: Incident, verdict: Verdict) -> bool:
         """Return whether a partial failure is an outage if departed machines' last votes count."""
         if verdict.status != Status.PARTIAL:
             return False  # old votes must not keep the alert open once no running machine fails
-        departed = self._departed_ballots(incident, [self._checks[incident.subject.name]])
+        departed = self.departed_ballots(incident, [self._checks[incident.subject.name]])
         # For a short time, a departed machine also has an empty ballot in the verdict.
         ballots = {ballot.machine: ballot for ballot in chain(verdict.ballots, departed)}
         return decide(list(ballots.values())) == Status.DOWN
 
     def subjects(self) -> list[Subject]:
         """Return everything that this source can alert on: all checks and all probe locations."""
-        checks, verdicts = self._read()
+        checks, verdicts = self.read()
         locations = {ballot.location for each in verdicts.values() for ballot in each.ballots}
         subjects = [Subject.of_cluster(CHECK, name) for name in checks]
         return subjects + [location_subject(location) for location in sorted(locations)]

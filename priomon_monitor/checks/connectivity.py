@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from itertools import islice
 
@@ -83,6 +83,7 @@ def lacks_default_route(result: ProbeResult) -> bool:
     return result.cause == Cause.NO_ROUTE and has_public_ipv4
 
 
+@dataclass(eq=False)
 class ConnectivityTester:
     """Tests whether this machine's own network is to blame for a failed probe.
 
@@ -92,27 +93,19 @@ class ConnectivityTester:
     targets must be public.
     """
 
-    def __init__(
-        self,
-        agent: Agent,
-        outages: Outages,
-        has_own_view: Callable[[], bool],
-        machines: Callable[[], Mapping[str, Machine]],
-        references: Callable[[bool], Iterable[CheckDefinition]],
-        probe: Probe,
-    ) -> None:
-        self._agent = agent
-        self._outages = outages
-        self._has_own_view = has_own_view
-        self._machines = machines
-        self._references = references
-        self._probe = probe
-        self._online_at = -1  # when the last probe began that a public address answered (ns)
-        # The same for probes that needed the resolver, by whether the address was public.
-        self._resolved_at = {True: -1, False: -1}
-        # When the connection is lost, all checks ask at once. They share the references' results.
-        self._reference_lock = asyncio.Lock()
-        self._reference_results: dict[str, tuple[int, ProbeResult]] = {}  # with their start (ns)
+    agent: Agent
+    outages: Outages
+    has_own_view: Callable[[], bool]
+    machines: Callable[[], Mapping[str, Machine]]
+    references: Callable[[bool], Iterable[CheckDefinition]]
+    probe: Probe
+    _online_at: int = -1  # when the last probe began that a public address answered (ns)
+    # The same for probes that needed the resolver, by whether the address was public.
+    _resolved_at: dict[bool, int] = field(default_factory=lambda: {True: -1, False: -1})
+    # When the connection is lost, all checks ask at once. They share the references' results,
+    # each of which is kept with its start (ns).
+    _reference_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+    _reference_results: dict[str, tuple[int, ProbeResult]] = field(default_factory=dict)
 
     def observe(self, check: CheckDefinition, result: ProbeResult, started: int) -> None:
         """Record what a probe that began at `started` (ns) shows about this machine's network."""
@@ -140,8 +133,8 @@ class ConnectivityTester:
         have been heard from since then. Otherwise the failure detector's current view is used.
         `is_private` says whether the target is known to have no public address.
         """
-        if not self._has_own_view() and (
-            self._outages.lacks_majority or (roll_call and not await self._hears_majority(since))
+        if not self.has_own_view() and (
+            self.outages.lacks_majority or (roll_call and not await self._hears_majority(since))
         ):
             return Connectivity.CUT_OFF
         if failure.cause == Cause.RESOLVER:
@@ -159,7 +152,7 @@ class ConnectivityTester:
         """Return whether a check's target is found through DNS, and not in a local table."""
         host = check.target.host
         is_domain = "." in host and not is_ip_address(host) and not host.endswith(".local")
-        return is_domain and check.kind != "dns" and host not in self._machines()
+        return is_domain and check.kind != "dns" and host not in self.machines()
 
     async def _resolves_other_names(
         self, check: CheckDefinition, since: int, is_private: bool
@@ -170,7 +163,7 @@ class ConnectivityTester:
             )
 
         by_host: dict[str, CheckDefinition] = {}
-        for reference in self._references(not is_private):
+        for reference in self.references(not is_private):
             if self._needs_resolver(reference) and reference.target.host != check.target.host:
                 by_host.setdefault(reference.target.host, reference)
         for reference in islice(by_host.values(), MAX_REFERENCES):
@@ -180,15 +173,15 @@ class ConnectivityTester:
 
     async def _hears_majority(self, since: int) -> bool:
         for _ in range(ROLL_CALL_ATTEMPTS):
-            is_confirmed = self._outages.confirm_majority(since, self._agent.now_ns())
-            self._agent.flush()
+            is_confirmed = self.outages.confirm_majority(since, self.agent.now_ns())
+            self.agent.flush()
             if is_confirmed:
                 return True
             await asyncio.sleep(PING_WAIT_SECONDS)
         return False
 
     async def _hears_remote_member(self, since: int) -> bool:
-        detection = self._agent.node.detection
+        detection = self.agent.node.detection
         keys = self._remote_member_keys()
         if detection is None or not keys:
             return False
@@ -199,14 +192,14 @@ class ConnectivityTester:
         if not has_heard():
             for key in PINGS * keys[:MAX_PINGED_MEMBERS]:
                 detection.ping(key)
-            self._agent.flush()
+            self.agent.flush()
             await asyncio.sleep(PING_WAIT_SECONDS)
         return has_heard()
 
     def _remote_member_keys(self) -> list[int]:
         """Return the keys of the live members that are reached through the internet."""
-        machines = self._machines()
-        own = machines.get(self._agent.identity.name)
+        machines = self.machines()
+        own = machines.get(self.agent.identity.name)
         if own is None:
             return []
         local_networks = ("", public_network_of(own.address.host))
@@ -225,7 +218,7 @@ class ConnectivityTester:
         silent_servers = 0
         silent_addresses = set(addresses)
         by_host: dict[str, CheckDefinition] = {}
-        for reference in self._references(True):
+        for reference in self.references(True):
             if reference.name == check.name:
                 silent_servers += 1
             elif reference.target.host != check.target.host:
@@ -255,9 +248,9 @@ class ConnectivityTester:
             name: entry for name, entry in self._reference_results.items() if entry[0] >= since
         }
         if reference.name not in results:
-            started = self._agent.now_ns()
+            started = self.agent.now_ns()
             timeout = min(reference.timeout_seconds, REFERENCE_TIMEOUT_SECONDS)
-            result = await self._probe(replace(reference, timeout_seconds=timeout))
+            result = await self.probe(replace(reference, timeout_seconds=timeout))
             self.observe(reference, result, started)
             results[reference.name] = started, result
         return results[reference.name][1]

@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Mapping
 from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import partial
 
 from priomon_core.config import SECOND
@@ -49,25 +50,18 @@ NO_PROCESSES_NOTE = (
 )
 
 
+@dataclass(eq=False)
 class BusiestProcesses:
     """Finds the processes that use the most CPU and memory, on this machine or on a peer."""
 
-    def __init__(
-        self,
-        agent: Agent,
-        host: Host,
-        health: HealthPublisher,
-        evaluator: AlertEvaluator,
-        queries: MachineQueries,
-    ) -> None:
-        self.is_enabled = True
-        self._agent = agent
-        self._host = host
-        self._health = health
-        self._evaluator = evaluator
-        self._queries = queries
-        self._worker = Worker()
-        self._measuring = asyncio.Lock()
+    agent: Agent
+    host: Host
+    health: HealthPublisher
+    evaluator: AlertEvaluator
+    queries: MachineQueries
+    is_enabled: bool = True
+    _worker: Worker = field(default_factory=Worker)
+    _measuring: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     # Measuring
 
@@ -77,14 +71,14 @@ class BusiestProcesses:
         Use the root service's results if they are fresh. Otherwise measure with the agent's own
         permissions.
         """
-        snapshot = self._health.snapshot
+        snapshot = self.health.snapshot
         usages: list[Usage]
-        if snapshot and snapshot.from_service and snapshot.is_fresh(self._host.monotonic_time()):
+        if snapshot and snapshot.from_service and snapshot.is_fresh(self.host.monotonic_time()):
             usages = snapshot.busiest
         else:
-            readings = self._health.inspector.readings.get(containers.KIND, {})
+            readings = self.health.inspector.readings.get(containers.KIND, {})
             running = containers.running_containers(readings)
-            measure = partial(UsageMeter(self._host).measure, running)
+            measure = partial(UsageMeter(self.host).measure, running)
             async with self._measuring:
                 await self._worker.call(measure)
                 await asyncio.sleep(SAMPLE_SECONDS)
@@ -100,19 +94,19 @@ class BusiestProcesses:
         while True:
             await sleep_until_tick(ALERT_POLL_SECONDS)
             states = self._alert_states() if self.is_enabled else {}
-            if states == shared and (not states or self._agent.now_ns() < refresh_at):
+            if states == shared and (not states or self.agent.now_ns() < refresh_at):
                 continue
             with suppress(OSError):  # no thread can be started, perhaps for lack of memory
                 await self._publish(states.keys())
             shared = states
             interval = REFRESH_PENDING_NS if "pending" in states.values() else REFRESH_FIRING_NS
-            refresh_at = self._agent.now_ns() + interval
+            refresh_at = self.agent.now_ns() + interval
 
     def _alert_states(self) -> dict[str, str]:
         """Return "pending" or "firing" for each resource about which this machine has an alert."""
         states: dict[str, str] = {}
-        own_name = self._agent.identity.name
-        for alert in self._evaluator.alerts.values():
+        own_name = self.agent.identity.name
+        for alert in self.evaluator.alerts.values():
             resource = RESOURCE_BY_METRIC.get(alert.rule.metric)
             is_active = alert.node == own_name and alert.state != "resolved"
             if resource and is_active and states.get(resource) != "pending":
@@ -122,7 +116,7 @@ class BusiestProcesses:
     async def _publish(self, resources: Collection[str]) -> None:
         ranked = rank_consumers(await self._measure(), MAX_LISTED) if resources else {}
         busiest = {resource: ranked[resource] for resource in resources}
-        publish_busiest(self._agent.node.stores.status, busiest, self._agent.now_ns())
+        publish_busiest(self.agent.node.stores.status, busiest, self.agent.now_ns())
 
     # Answering requests
 
@@ -133,11 +127,11 @@ class BusiestProcesses:
         """
         explain = partial(self._explain, machine)
         query = Query("/v1/busiest", "busiest", self._describe_own, _decode_answer, explain)
-        return await self._queries.ask(machine, query)
+        return await self.queries.ask(machine, query)
 
     def _explain(self, machine: str, cause: str) -> Json:
         note = f"The current processes of {machine} are not available: {cause}."
-        if recorded := read_busiest(self._agent.node.stores.status, machine):
+        if recorded := read_busiest(self.agent.node.stores.status, machine):
             return describe_busiest(recorded, f"{ALERT_NOTE} {note}")
         return describe_busiest({}, note)
 

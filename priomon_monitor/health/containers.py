@@ -6,6 +6,7 @@ These details change all the time, so they are not gossiped. Each machine serves
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple
 from urllib.parse import urlencode
@@ -37,36 +38,30 @@ class ContainerStatus(NamedTuple):
     memory_bytes: float | None
 
 
+@dataclass(eq=False)
 class ContainerList:
     """Keeps this machine's list of containers and its `history`, and fetches those of peers."""
 
-    def __init__(
-        self,
-        host: Host,
-        queries: MachineQueries,
-        history: ContainerHistory | None,
-        clock: Callable[[], float],
-    ) -> None:
-        self._host = host
-        self._queries = queries
-        self._history = history
-        self._clock = clock
-        self._snapshot: Snapshot | None = None
+    host: Host
+    queries: MachineQueries
+    history: ContainerHistory | None
+    clock: Callable[[], float]
+    _snapshot: Snapshot | None = None
 
     async def update(self, snapshot: Snapshot) -> None:
         """Take over the results of an inspection."""
         self._snapshot = snapshot
-        if self._history is not None:
+        if self.history is not None:
             known = [each for each in self.list_own() if each.state is not Activity.UNKNOWN]
             # Running containers come first, in case there are too many.
             known.sort(key=lambda each: each.state is not Activity.RUNNING)
             samples = {each.name: _make_sample(each) for each in known}
-            await self._history.record(samples, self._clock())
+            await self.history.record(samples, self.clock())
 
     async def close(self) -> None:
         """Save the history of the last minutes."""
-        if self._history is not None:
-            await self._history.save(self._clock())
+        if self.history is not None:
+            await self.history.save(self.clock())
 
     def list_own(self) -> list[ContainerStatus]:
         """Return this machine's containers by name, or none if the last check is too old."""
@@ -90,8 +85,8 @@ class ContainerList:
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning if the history cannot be saved."""
-        if self._history is not None and self._history.failure:
-            yield f"The containers' history cannot be saved: {self._history.failure}."
+        if self.history is not None and self.history.failure:
+            yield f"The containers' history cannot be saved: {self.history.failure}."
 
     async def describe(self, machine: str) -> Json:
         """Return a machine's containers as {items, note}. `note` says why some may be missing."""
@@ -100,7 +95,7 @@ class ContainerList:
             return {"items": [], "note": f"The containers of {machine} are not available: {cause}."}
 
         query = Query("/v1/containers", "containers", self._describe_own, _decode_list, explain)
-        return await self._queries.ask(machine, query)
+        return await self.queries.ask(machine, query)
 
     async def describe_history(self, machine: str, container: str, seconds: float) -> Json:
         """Return a container's last `seconds` as `times`, `note` and the fields of `Point`."""
@@ -110,13 +105,13 @@ class ContainerList:
 
         path = "/v1/container-history?" + urlencode({"container": container, "seconds": seconds})
         answer = partial(self._describe_own_history, container, seconds)
-        return await self._queries.ask(
+        return await self.queries.ask(
             machine, Query(path, "history", answer, _decode_history, explain)
         )
 
     def _fresh_snapshot(self) -> Snapshot | None:
         snapshot = self._snapshot
-        return snapshot if snapshot and snapshot.is_fresh(self._host.monotonic_time()) else None
+        return snapshot if snapshot and snapshot.is_fresh(self.host.monotonic_time()) else None
 
     async def _describe_own(self) -> Json:
         snapshot = self._fresh_snapshot()
@@ -129,9 +124,9 @@ class ContainerList:
         return {"items": [each._asdict() for each in self.list_own()], "note": " ".join(notes)}
 
     async def _describe_own_history(self, container: str, seconds: float) -> Json:
-        if self._history is None:
+        if self.history is None:
             raise PriomonError("its agent has no state directory, or has `history: off`")
-        points = await self._history.read(container, seconds, self._clock())
+        points = await self.history.read(container, seconds, self.clock())
         note = ""
         if len(self.list_own()) > MAX_CONTAINERS:
             note = f"This machine keeps the history of only {MAX_CONTAINERS} of its containers."

@@ -13,6 +13,7 @@ Agents date these rows differently, and a backfill mixes them, so readers take t
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
 
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.config import SECOND
@@ -25,24 +26,19 @@ HEALTHY_PREFIX = "healthy "
 Period = tuple[int, int | None]  # the end is None while it lasts
 
 
+@dataclass(eq=False)
 class Recoveries:
     """Follows the alerts of the open episodes.
 
     `find_period` returns an alert's times (ns), and `find_reason` why it has ended.
     """
 
-    def __init__(
-        self,
-        agent: Agent,
-        ledger: Ledger,
-        find_period: Callable[[str], Period | None],
-        find_reason: Callable[[str], str],
-    ) -> None:
-        self.find_reason = find_reason
-        self._agent = agent
-        self._ledger = ledger
-        self._find_period = find_period
-        self._ended_at: dict[str, int] = {}  # of the alerts resolved at the last look (ns)
+    agent: Agent
+    ledger: Ledger
+    find_period: Callable[[str], Period | None]
+    find_reason: Callable[[str], str]
+    # The ends of the alerts that were resolved at the last look (ns).
+    _ended_at: dict[str, int] = field(default_factory=dict)
 
     def find_end(self, incident: str) -> int | None:
         """Return the Unix time at which an open incident's condition ended, if it has."""
@@ -50,7 +46,7 @@ class Recoveries:
 
     def pop_relapses(self) -> list[HistoryEvent]:
         """Return a row for each condition that has returned since the last call."""
-        periods = {key: it for key in self._ledger.firing if (it := self._find_period(key))}
+        periods = {key: it for key in self.ledger.firing if (it := self.find_period(key))}
         rows = []
         for key, (since, ended) in periods.items():
             if since > self._ended_at.get(key, since) and since != ended:
@@ -60,7 +56,7 @@ class Recoveries:
         return rows
 
     def _to_unix(self, at: int) -> int:
-        return round(self._agent.store_time() - (self._agent.now_ns() - at) / SECOND)
+        return round(self.agent.store_time() - (self.agent.now_ns() - at) / SECOND)
 
 
 def index_healthy_periods(rows: Iterable[HistoryEvent]) -> dict[str, list[tuple[int, int]]]:

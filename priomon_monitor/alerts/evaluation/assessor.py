@@ -7,6 +7,7 @@ whether a threshold was reached. All agents then raise alerts from its assessmen
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
 from itertools import count
 from typing import NamedTuple
 
@@ -48,54 +49,48 @@ class _Published(NamedTuple):
     is_relapse: bool
 
 
+@dataclass(eq=False)
 class Assessor:
     """The watches of an agent. `find_alert` returns its alert for an incident, if it has one."""
 
-    def __init__(
-        self,
-        agent: Agent,
-        rulebook: Rulebook,
-        ledger: Ledger,
-        find_alert: Callable[[str], Alert | None],
-    ) -> None:
-        self._agent = agent
-        self._rulebook = rulebook
-        self._ledger = ledger
-        self._find_alert = find_alert
-        self._watches: dict[str, Watch] = {}  # by incident
-        self._published: dict[str, _Published] = {}  # by rule
-        self._versions = count(1)
-        self._inputs: object = None  # from which the watches were built
-        self._latest: tuple[Sequence[Metric], Sequence[float], int] | None = None
+    agent: Agent
+    rulebook: Rulebook
+    ledger: Ledger
+    find_alert: Callable[[str], Alert | None]
+    _watches: dict[str, Watch] = field(default_factory=dict)  # by incident
+    _published: dict[str, _Published] = field(default_factory=dict)  # by rule
+    _versions: Iterator[int] = field(default_factory=lambda: count(1))
+    _inputs: object = None  # from which the watches were built
+    _latest: tuple[Sequence[Metric], Sequence[float], int] | None = None
 
     def add_sample(self, sample: Sequence[float], now: int) -> None:
         """Assess a sample, which has one value for each of the agent's metrics."""
-        self._latest = self._agent.metrics, sample, now
+        self._latest = self.agent.metrics, sample, now
         try:
             has_changed = self._assess(sample, now)
         except Exception as error:  # without assessments, the published values are used
             self._published, has_changed = {}, True
-            self._agent.on_error("assessments", error)
+            self.agent.on_error("assessments", error)
         if has_changed:
             items = {name: each.item for name, each in self._published.items()}
-            self._agent.node.stores.status.publish(ASSESSMENT_TOPIC, items, self._agent.now_ns())
+            self.agent.node.stores.status.publish(ASSESSMENT_TOPIC, items, self.agent.now_ns())
 
     def follow_rules(self) -> None:
         """Apply changed rules to the latest sample, because the next one may be far off."""
         if self._latest is not None:
             metrics, sample, sampled_at = self._latest
-            if metrics is self._agent.metrics:
+            if metrics is self.agent.metrics:
                 self.add_sample(sample, sampled_at)
 
     def _assess(self, sample: Sequence[float], now: int) -> bool:
         """Advance the watches, and return whether there is anything to publish."""
-        inputs = self._rulebook.changes, self._agent.identity, self._agent.metrics
+        inputs = self.rulebook.changes, self.agent.identity, self.agent.metrics
         has_changed = inputs != self._inputs
         if has_changed:
             self._build_watches(now)
             self._inputs = inputs
         for incident, watch in self._watches.items():
-            is_reported = incident in self._ledger.firing
+            is_reported = incident in self.ledger.firing
             watch.add(sample, is_reported, now)
             published = self._published.get(watch.rule.name)
             if published is None or _is_outdated(published, watch, now):
@@ -108,14 +103,14 @@ class Assessor:
         old = self._published.get(watch.rule.name)
         is_firing = watch.state is State.FIRING
         has_begun = is_firing and old is not None and old.assessment.state is not State.FIRING
-        is_relapse = has_begun and is_reported and self._agent.period > SECOND
+        is_relapse = has_begun and is_reported and self.agent.period > SECOND
         assessment = self._describe(watch)
         item = assessment.to_item(is_relapse or (is_firing and not is_reported))
         self._published[watch.rule.name] = _Published(assessment, item, now, is_relapse)
 
     def _build_watches(self, now: int) -> None:
-        agent, identity = self._agent, self._agent.identity
-        self._ledger.refresh(agent.now_ns())  # the first sample precedes the first evaluation
+        agent, identity = self.agent, self.agent.identity
+        self.ledger.refresh(agent.now_ns())  # the first sample precedes the first evaluation
         publish_sampling_interval(agent.node.stores.status, agent.sample_every, agent.now_ns())
         previous = {watch.rule.name: watch for watch in self._watches.values()}
         published, self._published, self._watches = self._published, {}, {}
@@ -124,7 +119,7 @@ class Assessor:
             watch = self._watches[incident] = Watch(rule, agent.metrics, agent.sample_every, now)
             if rule.name in previous:
                 watch.continue_from(previous[rule.name])
-            elif alert := self._find_alert(incident):
+            elif alert := self.find_alert(incident):
                 saved = read_assessment(agent.node.stores.status, identity.name, rule)
                 watch.restore(alert, None if saved is None else saved.value)
             kept = published.get(rule.name)
@@ -133,16 +128,16 @@ class Assessor:
 
     def _find_rules(self) -> Iterator[Rule]:
         """Yield the rules that this machine assesses."""
-        identity, metrics = self._agent.identity, self._agent.metrics
+        identity, metrics = self.agent.identity, self.agent.metrics
         tags = parse_description(identity.about).tags
         machine = Machine(identity.name, identity.generation, identity.address, tags)
         by_name = {metric.name: metric for metric in metrics}
-        for rule in rules_for(machine, group_rules(self._rulebook.rules, metrics)).values():
+        for rule in rules_for(machine, group_rules(self.rulebook.rules, metrics)).values():
             if rule.metric and is_assessed(rule, by_name[rule.metric]):
                 yield rule
 
     def _describe(self, watch: Watch) -> Assessment:
-        rule, generation = watch.rule, self._agent.identity.generation
+        rule, generation = watch.rule, self.agent.identity.generation
         result = Assessment(hash_condition(rule), generation, next(self._versions), watch.state)
         if watch.state in (State.UNKNOWN, State.CLEAR):
             return result
