@@ -20,10 +20,6 @@ REVISION_BYTES = 3
 API_TARGET_KEY = "url"
 
 
-class UnknownCheckError(SettingError):
-    """There is no shared check with the given name."""
-
-
 class CheckCatalog:
     """The definitions of all shared checks. `keyring` returns the cluster's keys, or None."""
 
@@ -41,11 +37,11 @@ class CheckCatalog:
         return self._table.has_record(name)
 
     def get(self, name: str) -> CheckDefinition:
-        """Return the check with this name. Raises `UnknownCheckError`."""
+        """Return the check with this name. Raises `SettingError`."""
         if name in self.definitions:
             return self.definitions[name]
         advice = suggest_or(name, self.definitions, "`priomon check list` shows all checks")
-        raise UnknownCheckError(f"there is no shared check named {name!r}; {advice}")
+        raise SettingError(f"there is no shared check named {name!r}; {advice}")
 
     def with_changes(self, name: str, changes: Mapping[str, Any]) -> CheckDefinition:
         """Return a check with some fields changed, without storing it.
@@ -63,7 +59,7 @@ class CheckCatalog:
         return parse_definition(fields, name)
 
     def remove(self, name: str) -> None:
-        """Remove a check. Raises `UnknownCheckError`."""
+        """Remove a check. Raises `SettingError`."""
         self._table.remove(name if self.exists(name) else self.get(name).name)
 
     def prepare(self, definition: CheckDefinition) -> CheckDefinition:

@@ -198,18 +198,11 @@ def parse_definition(fields: Mapping[str, Any], name: str | None = None) -> Chec
     Without a `name`, the check is named after its target. A field that is None is left out.
     """
     keys = {key: to_raw_value(value) for key, value in fields.items() if value is not None}
-    return read_definition(name, RawValue(keys, ""))
-
-
-def read_definition(name: str | None, entry: RawValue) -> CheckDefinition:
-    """Parse a check from its keys, or from a target alone. Raises `DefinitionError`."""
-    keys = entry.value if isinstance(entry.value, dict) else {"target": entry}
     values = CHECK_FIELDS.read(keys, name, _require_printable)
     try:
         return _build_definition(name, values)
     except FieldError as error:
-        problem = f"{entry.location}: {name}: {error}" if entry.location else str(error)
-        raise DefinitionError([problem], error.field) from None
+        raise DefinitionError([str(error)], error.field) from None
 
 
 def _build_definition(name: str | None, values: Mapping[str, Any]) -> CheckDefinition:

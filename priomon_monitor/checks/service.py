@@ -306,7 +306,7 @@ class CheckService:
         return rows
 
     def row(self, name: str) -> CheckView:
-        """Return the row of a shared check. Raises `UnknownCheckError`."""
+        """Return the row of a shared check. Raises `SettingError`."""
         _, verdicts = self._read()
         row = self._describe(self.catalog.get(name), verdicts.get(name))
         return self._complete([row])[0]
@@ -314,7 +314,7 @@ class CheckService:
     async def first_results(self, name: str) -> CheckView:
         """Return the row of a new or changed check once all its machines have probed it.
 
-        Machines that take too long are listed without a result. Raises `UnknownCheckError`.
+        Machines that take too long are listed without a result. Raises `SettingError`.
         """
         timeout = self.catalog.get(name).timeout_seconds + RESULT_WAIT_SECONDS
         with suppress(TimeoutError):

@@ -122,11 +122,10 @@ class HealthPublisher:
             return
         if self._requested_at is not None:
             self.inspector.urgent_kinds = self.kinds
-        inspect = partial(self.inspector.inspect, measure_usage=False, kinds=self.kinds)
         # A read from a dead disk can block forever.
         watchdog = asyncio.create_task(self._report_stuck())
         try:
-            self.snapshot = await self._worker.call(inspect)
+            self.snapshot = await self._worker.call(partial(self.inspector.inspect, self.kinds))
         except OSError as error:  # no thread can be started now
             self._give_up(error.strerror or str(error))
             return

@@ -63,17 +63,17 @@ class Inspector:
         self._service_snapshot: Snapshot | None = None
         self._file_version: tuple[int, int] | None = None
 
-    def inspect(self, measure_usage: bool = True, kinds: Collection[str] = KINDS) -> Snapshot:
+    def inspect(self, kinds: Collection[str] = KINDS) -> Snapshot:
         """Return the root service's results if they are fresh, or else what this process can read.
 
         The result has only items of the given `kinds`. Except for `urgent_kinds`, each collector
-        runs at most once in `INTERVAL_SECONDS`. Without `measure_usage`, this process does not
-        look for the busiest processes itself.
+        runs at most once in `INTERVAL_SECONDS`. Only the root service's results have the busiest
+        processes.
         """
         try:
-            snapshot = self._read_service() or self._collect_due(kinds, measure_usage)
+            snapshot = self._read_service() or self._collect_due(kinds)
         except ReadError as error:
-            snapshot = _with_service_error(self._collect_due(kinds, measure_usage), error)
+            snapshot = _with_service_error(self._collect_due(kinds), error)
         if snapshot.from_service and self.readings.get(SEEN):  # that record would go stale
             self.readings = self.readings | {SEEN: {}}
         items = [item for item in snapshot.items if item.kind in kinds]
@@ -94,7 +94,7 @@ class Inspector:
         snapshot = self._collect(KINDS, measure_usage=True)
         return snapshot._replace(mount_space=_measure_mounts(self._host))
 
-    def _collect_due(self, kinds: Collection[str], measure_usage: bool) -> Snapshot:
+    def _collect_due(self, kinds: Collection[str]) -> Snapshot:
         now = self._host.monotonic_time()
         due = [
             kind
@@ -103,7 +103,7 @@ class Inspector:
             or kind in self.urgent_kinds
             or now - self._collected_at[kind] >= AGENT_INTERVALS_SECONDS.get(kind, INTERVAL_SECONDS)
         ]
-        return self._collect(due, measure_usage)
+        return self._collect(due, measure_usage=False)
 
     def _collect(self, kinds: Collection[str], measure_usage: bool) -> Snapshot:
         """Run the collectors for `kinds`, and keep the previous reports of all other collectors."""

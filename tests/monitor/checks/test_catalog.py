@@ -3,7 +3,7 @@
 import pytest
 
 from priomon_core.errors import SettingError
-from priomon_monitor.checks.catalog import CheckCatalog, UnknownCheckError
+from priomon_monitor.checks.catalog import CheckCatalog
 from priomon_monitor.checks.definitions import parse_definition
 from priomon_node.cluster.data_keys import DataKeys
 from priomon_node.cluster.encrypted_table import EncryptedTable
@@ -150,5 +150,5 @@ def test_hidden_password_is_kept_only_for_the_same_name_and_url(catalogs):
 
 def test_unknown_name_gets_a_suggestion(catalogs):
     put_check(catalogs.first, define())
-    with pytest.raises(UnknownCheckError, match="did you mean shop"):
+    with pytest.raises(SettingError, match="did you mean shop"):
         catalogs.first.remove("shpo")

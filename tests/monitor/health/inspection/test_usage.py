@@ -139,9 +139,9 @@ def test_agent_without_root_service_measures_all_its_containers(host):
         host.write(f"proc/{pid}/cgroup", f"0::/docker/{name}")
         write_cgroup(host, f"docker/{name}", 1, pid)
     inspector = Inspector(host)
-    inspector.inspect(measure_usage=False)
+    inspector.inspect()
     host.now += 60
-    snapshot = inspector.inspect(measure_usage=False)
+    snapshot = inspector.inspect()
     assert {each.cpu_percent for each in snapshot.container_usage} == {0}
     assert {each.name: each.memory_bytes for each in snapshot.container_usage} == dict(
         zip(names, range(50, 58), strict=True)
