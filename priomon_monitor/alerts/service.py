@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
+from functools import partial
 
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.delivery.links import PageLinks
@@ -54,7 +54,8 @@ class Alerting:
         self.evaluator.problem_sources.append(self.watchdog.warnings)
         clock = wrong_clock.WrongClock(agent)
         self.own_problems.watch(CLOCK_WRONG, "clock", clock.find, wrong_clock.RECOVERY)
-        self.state_file = SavedFile(ALERTS_FILE, self._content, self._change_mark)
+        content = partial(dump_state, self.evaluator, agent)
+        self.state_file = SavedFile(ALERTS_FILE, content, self._change_mark)
         # The first evaluation must not mistake a shared rule for a removed one.
         self.shared_config.apply()
 
@@ -64,9 +65,6 @@ class Alerting:
             self.evaluator.alerts = saved.on_agent_clock(
                 self._agent.now_ns(), self._agent.store_time()
             )
-
-    def _content(self) -> dict[str, Any]:
-        return dump_state(self.evaluator, self._agent)
 
     def _change_mark(self) -> object:
         """Return a value that changes whenever the state file alerts.json needs to be written."""

@@ -16,6 +16,9 @@ from priomon_node.state.directory import STORES, StateDirectory
 
 SYNC_TIMEOUT_SECONDS = 30
 SYNC_POLL_SECONDS = 0.2
+OUT_OF_DATE = (
+    "its copy of the configuration may be out of date; use another agent, or run `priomon doctor`"
+)
 
 
 @dataclass(frozen=True)
@@ -47,14 +50,10 @@ class Completeness:
             return "cannot reach most of the cluster"
         return "is still synchronizing with the cluster"
 
-    async def require_sync(self) -> None:
-        """Wait until the agent is in sync, or raise a 503."""
+    async def require_sync(self, risk: str = OUT_OF_DATE) -> None:
+        """Wait until the agent is in sync, or raise a 503 that names the `risk` and its remedy."""
         if problem := await self.wait_until_in_sync():
-            raise HTTPException(
-                503,
-                f"nothing was changed: this agent {problem}, so its copy of the configuration may "
-                "be out of date; use another agent, or run `priomon doctor`",
-            )
+            raise HTTPException(503, f"nothing was changed: this agent {problem}, so {risk}")
 
     def find_unreadable(self) -> list[str]:
         """Describe the parts of the configuration that the agent has, but cannot read."""

@@ -42,6 +42,10 @@ from priomon_node.web.registry import Registry
 MAX_PING_BODY_BYTES = 8 * MAX_OUTPUT_BYTES  # JSON takes up to six bytes for a byte of output
 MAX_FALLBACKS = 2
 MAX_RECENT_RUNS = 20  # of each job
+MAY_REPLACE_URL = (
+    "it could replace the URL of a heartbeat that it has not received; "
+    "try again later, or use another agent"
+)
 RESULTS = {START: "running", UNFINISHED: "unfinished", SUCCESS: "succeeded"}
 
 
@@ -92,7 +96,7 @@ class HeartbeatsApi:
         may_replace = pop_flag(fields, "replace", default=True)
         fields["notify_output"] = fields.get("notify_output") or None  # "" and [] mean false
         name = parse_heartbeat(fields, self.agent.unix_time()).name  # report mistakes at once
-        await self._wait_until_in_sync()
+        await self.completeness.require_sync(MAY_REPLACE_URL)
         previous = self.service.heartbeats.get(name)
         if previous is not None and not may_replace:
             return refuse_clash("name", f"a heartbeat named {name} exists", name)
@@ -104,7 +108,7 @@ class HeartbeatsApi:
     async def edit_heartbeat(self, request: Request) -> Json:
         """Change some fields of a heartbeat: {"every": "2h"}. null resets a field."""
         changes = await read_json_body(request)
-        await self._wait_until_in_sync()
+        await self.completeness.require_sync(MAY_REPLACE_URL)
         heartbeat = self.service.get(request.path_params["name"])
         fields = merge_changes(heartbeat, changes, self.agent.unix_time())
         return self._save(request, heartbeat.name, fields)
@@ -228,15 +232,6 @@ class HeartbeatsApi:
             reason = "this agent may not know all heartbeats yet; try again, or use another agent"
             raise HTTPException(503, reason)
         raise HTTPException(404, "no heartbeat has this URL; `priomon heartbeat list` shows them")
-
-    async def _wait_until_in_sync(self) -> None:
-        """Wait until the agent has had the chance to receive all heartbeats, or raise a 503."""
-        if problem := await self.completeness.wait_until_in_sync():
-            raise HTTPException(
-                503,
-                f"nothing was changed: this agent {problem}, so it could replace the URL of a "
-                "heartbeat that it has not received; try again later, or use another agent",
-            )
 
     async def _record(self, heartbeat: Heartbeat, event: str, details: PingDetails) -> Json:
         """Record a job's ping, send it to the other agents, and save it before responding."""

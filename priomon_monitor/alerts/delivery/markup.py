@@ -15,7 +15,7 @@ MENTION_START = re.compile(r"(?<![A-Za-z0-9])@")  # not the one in getty@tty1 or
 URL_OR_MARKDOWN = re.compile(
     r"(?P<url>https?://[\w.:/?&=#%+~-]+)|[\\`*_~|\[\]<>]|^[#-]", re.ASCII | re.MULTILINE
 )
-SLACK_BRACKETS = {"<": "&lt;", ">": "&gt;"}
+SLACK_BRACKETS = str.maketrans({"<": "&lt;", ">": "&gt;"})
 LOOKALIKE_BRACKETS = str.maketrans("<>", "\u2039\u203a")
 
 
@@ -43,6 +43,4 @@ def escape_mentions(text: str) -> str:
 
 def escape_mattermost(text: str) -> str:
     """Escape Markdown, mentions, and the markup of Slack, which Mattermost translates first."""
-    for bracket, entity in SLACK_BRACKETS.items():
-        text = text.replace(bracket, entity)
-    return escape_mentions(escape_markdown(text))
+    return escape_mentions(escape_markdown(text.translate(SLACK_BRACKETS)))
