@@ -19,6 +19,7 @@ from priomon_monitor.heartbeats.status import JobStatus
 FAILED = "heartbeat_failed"
 LATE = "heartbeat_late"
 MAX_FINE_SECONDS = 10.0  # the wall clock can change, and with it when a cron job is due
+OUTPUT_WAIT_SECONDS = 3
 HOST_REFRESH_NS = 10 * SECOND  # reading the runs of all jobs after every ping would cost too much
 
 
@@ -78,7 +79,8 @@ class HeartbeatAlerts:
         name, pings = heartbeat.name, self._service.pings(heartbeat)
         is_first_hand = self._service.was_pinged_on_this_side(heartbeat)
         if failure := self._service.status(heartbeat).failure:
-            if self._service.awaits_output(heartbeat, pings):
+            run = self._service.find_missing_output(heartbeat)
+            if run is not None and run.age < OUTPUT_WAIT_SECONDS:
                 return Unknown("the run's output has not arrived")
             details = self._service.describe_failure(heartbeat)
             return Holds(Statement(name, failure, details), is_first_hand=is_first_hand)

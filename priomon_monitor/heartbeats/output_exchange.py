@@ -69,10 +69,8 @@ class OutputExchange:
         Call this about once a second. Any agent may be the one that sends a notification.
         """
         for heartbeat in self._service.heartbeats.values():
-            run = self._service.pings(heartbeat).failed_run if heartbeat.notify_output else None
-            if run is None or not run.output_id or run.output_id in self._prefetches:
-                continue
-            if self._store.get(run.output_id) is None:
+            run = self._service.find_missing_output(heartbeat)
+            if run is not None and run.output_id not in self._prefetches:
                 self._prefetches[run.output_id] = asyncio.create_task(
                     self._prefetch(heartbeat, run)
                 )

@@ -174,8 +174,7 @@ class PingLog:
         """Start waiting for the first ping of a new heartbeat."""
         self._remove_orphans(now)
         self.rename_first_tokens(name, "", now)
-        reset_key, _, _ = _keys(job)
-        self._store.put({reset_key: ADDED, FIRST_TOKEN + job: name}, now, None)
+        self._store.put({TIMER_RESET + job: ADDED, FIRST_TOKEN + job: name}, now, None)
 
     def find_first_name(self, job: str, now: int) -> str:
         """Return the name of the heartbeat that was added with this ID, or ""."""
@@ -201,7 +200,7 @@ class PingLog:
 
     def reset(self, job: str, now: int) -> None:
         """Start waiting for the job's next ping from now."""
-        reset_key, _, _ = _keys(job)
+        reset_key = TIMER_RESET + job
         self._store.put({reset_key: self._reset_text(reset_key, now)}, now, None)
 
     def clear_problems(self, job: str, grace_seconds: float, now: int) -> None:
@@ -244,8 +243,7 @@ class PingLog:
         """Remove the runs of heartbeats that were removed by an agent that lacked those runs."""
         orphans = []
         for entry in self._store.find(OPEN_RUN, now) + self._store.find(CLOSED_RUN, now):
-            reset_key, _, _ = _keys(entry.key.split(" ")[1])
-            reset = self._store.get_raw(reset_key, now)
+            reset = self._store.get_raw(TIMER_RESET + entry.key.split(" ")[1], now)
             if reset is not None and not reset.text:
                 orphans.append(_tombstone(entry.key))
         self._store.write(orphans, now)

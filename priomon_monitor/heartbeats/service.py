@@ -32,7 +32,6 @@ PING_INTERVAL_SECONDS = 3  # after a burst
 # A heartbeat that has had no entry in the ping store for this long has lost them.
 LOST_PINGS_NS = 180 * SECOND
 POLL_INTERVAL_NS = 10 * SECOND  # for finding such heartbeats
-OUTPUT_WAIT_SECONDS = 3
 NO_DETAILS = PingDetails()
 
 
@@ -242,12 +241,10 @@ class HeartbeatService:
         """Return a job's runs, the latest first."""
         return self._log.runs(heartbeat.id, heartbeat.grace_seconds, self._agent.now_ns())
 
-    def awaits_output(self, heartbeat: Heartbeat, pings: Pings) -> bool:
-        """Return whether the output for the alert about a failed run is probably on its way."""
-        run = pings.failed_run if heartbeat.notify_output else None
-        if run is None or not run.output_id or run.age >= OUTPUT_WAIT_SECONDS:
-            return False
-        return self.outputs.get(run.output_id) is None
+    def find_missing_output(self, heartbeat: Heartbeat) -> Run | None:
+        """Return the failed run whose output a job's alert needs, if this agent lacks that."""
+        run = self.pings(heartbeat).failed_run if heartbeat.notify_output else None
+        return run if run and run.output_id and self.outputs.get(run.output_id) is None else None
 
     def describe_failure(self, heartbeat: Heartbeat) -> str:
         """Return the details for the alert about a job's failed run."""
