@@ -65,7 +65,7 @@ def machine_of(key: str) -> str:
 
 def topic_of(key: str) -> str:
     """Return the topic that a key belongs to."""
-    return _split_key(key)[1]
+    return key.partition("\t")[2].partition("\t")[0]
 
 
 def encode_json(value: object) -> str:
@@ -96,12 +96,6 @@ def decode_amount(value: Any) -> float | None:
         raise ValueError("the number is out of range")
     amount: float = value
     return amount
-
-
-def _split_key(key: str) -> tuple[str, str]:
-    """Return the machine and the topic of a key."""
-    machine, _, rest = key.partition("\t")
-    return machine, rest.partition("\t")[0]
 
 
 class StatusTable(Store):
@@ -177,7 +171,7 @@ class StatusTable(Store):
         """Update `publishers` and `parsed` for an entry that is added (1) or dropped (-1)."""
         if not entry.text:
             return
-        machine, topic = _split_key(entry.key)
+        machine, topic = machine_of(entry.key), topic_of(entry.key)
         self.parsed.pop((machine, topic), None)
         for changed in self._watchers:
             changed.add(machine)
@@ -274,7 +268,7 @@ class StatusStore:
         entries = [
             entry
             for entry in self.table.find(f"{self.own_name()}\t", now=0)
-            if _split_key(entry.key)[1] not in (VOTE_TOPIC, ASSESSMENT_TOPIC, RULES_TOPIC)
+            if topic_of(entry.key) not in (VOTE_TOPIC, ASSESSMENT_TOPIC, RULES_TOPIC)
         ]
         size = sum(_size(entry.key, entry.text) for entry in entries)
         return min(100.0, 100 * max(len(entries) / MAX_ITEMS, size / MAX_BYTES))

@@ -462,23 +462,14 @@ def split_text(key: str, text: str) -> list[str]:
     """Return the pieces in which a long text is stored. Raises `SettingError` if it is too long."""
     room = PIECE_BYTES - len(key.encode()) - len(" 99") - len("99 ")
     if len(text) > MAX_PIECES * room:
-        raise SettingError(
-            "this is too long to share with the cluster; shorten it by "
-            f"{_excess_percent(len(text), MAX_PIECES * room)}%"
-        )
+        # The error gives a percentage, because users never see the encoded text or its length.
+        excess = 100 - 100 * MAX_PIECES * room // len(text)
+        raise SettingError(f"this is too long to share with the cluster; shorten it by {excess}%")
     return [text[start : start + room] for start in range(0, len(text), room)]
 
 
 def _life_of(lifetime: int | None) -> int:
     return FOREVER if lifetime is None else lifetime // SECOND
-
-
-def _excess_percent(length: int, limit: int) -> int:
-    """Return by how many percent a text has to shrink.
-
-    Errors give a percentage, because users never see the encoded text or its length.
-    """
-    return 100 - 100 * limit // length
 
 
 def _join_pieces(key: str, pieces: Sequence[Entry]) -> Entry | None:
