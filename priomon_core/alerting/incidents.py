@@ -10,7 +10,7 @@ from hashlib import blake2b
 from typing import NamedTuple, Protocol
 
 from priomon_core.shared.registry import Stores
-from priomon_core.state.identity import truncate_utf8
+from priomon_core.shared.status import clean_text
 
 DOWN = "down"  # the rule for a node that is dead or does not come back
 CUT_OFF = "cut-off"  # the rule for a node that sees no majority
@@ -48,8 +48,7 @@ class Subject(NamedTuple):
         if name.isprintable() and len(_escape(name).encode()) <= MAX_SUBJECT_BYTES:
             return cls(node, kind, name)
         suffix = "~" + blake2b(name.encode(errors="backslashreplace"), digest_size=4).hexdigest()
-        printable = "".join(character if character.isprintable() else "?" for character in name)
-        prefix = truncate_utf8(printable, MAX_SUBJECT_BYTES)
+        prefix = clean_text(name, MAX_SUBJECT_BYTES)
         while len(_escape(prefix + suffix).encode()) > MAX_SUBJECT_BYTES:
             prefix = prefix[:-1]
         return cls(node, kind, prefix + suffix)

@@ -12,8 +12,13 @@ from hashlib import blake2b
 from typing import NamedTuple
 
 from priomon_core.shared.entry import deduplicate
-from priomon_core.shared.status import StatusItem, StatusStore, clean_text
-from priomon_core.state.identity import truncate_utf8
+from priomon_core.shared.status import (
+    DECODE_ERRORS,
+    StatusItem,
+    StatusStore,
+    clean_text,
+    encode_json,
+)
 
 TOPIC = "fs"
 ERROR_BOUND = 0.5  # percentage points
@@ -40,13 +45,8 @@ class FileSystem(NamedTuple):
     metric: str = ""
 
 
-def read_filesystems(status: StatusStore, machine: str) -> list[FileSystem]:
-    """Return the file systems of a machine, sorted by mount point."""
-    return list(get_filesystems(status, machine))
-
-
 def get_filesystems(status: StatusStore, machine: str) -> tuple[FileSystem, ...]:
-    """Return the result of `read_filesystems` as a tuple, which is reused until it changes."""
+    """Return a machine's file systems by mount point. The tuple is reused until they change."""
     return status.get_parsed(machine, TOPIC, _decode_all) or ()
 
 
@@ -61,9 +61,7 @@ def publish_filesystems(
     A published percentage is on the same side of all `thresholds` as the measured one. If the file
     systems exceed the machine's quota, the fullest ones are kept.
     """
-    published = {
-        filesystem.mount: filesystem for filesystem in read_filesystems(status, status.own_name())
-    }
+    published = {each.mount: each for each in get_filesystems(status, status.own_name())}
     items = {}
     for measured in filesystems:
         mount = _printable(measured.mount)
@@ -114,20 +112,13 @@ def _printable(mount: str) -> str:
     if mount.isprintable() and len(mount.encode()) <= MAX_MOUNT_BYTES:
         return mount
     suffix = "~" + blake2b(mount.encode(errors="replace"), digest_size=4).hexdigest()
-    readable = "".join(character if character.isprintable() else "?" for character in mount)
-    return truncate_utf8(readable, MAX_MOUNT_BYTES - len(suffix)) + suffix
+    return clean_text(mount, MAX_MOUNT_BYTES - len(suffix)) + suffix
 
 
 def _encode(filesystem: FileSystem) -> str:
     inodes = None if filesystem.inodes_percent is None else round(filesystem.inodes_percent, 2)
-    fields = [
-        filesystem.size,
-        filesystem.used,
-        round(filesystem.percent, 2),
-        inodes,
-        filesystem.metric,
-    ]
-    return json.dumps(fields, separators=(",", ":"), ensure_ascii=False)
+    percent = round(filesystem.percent, 2)
+    return encode_json([filesystem.size, filesystem.used, percent, inodes, filesystem.metric])
 
 
 def _decode_all(texts: Mapping[str, str]) -> tuple[FileSystem, ...]:
@@ -147,7 +138,7 @@ def _decode(mount: str, text: str) -> FileSystem | None:
             None if inodes is None else float(inodes),
             deduplicate(str(metric)),
         )
-    except (ValueError, TypeError, OverflowError, RecursionError):
+    except DECODE_ERRORS:
         return None
     has_valid_bytes = 0 <= filesystem.used < 1 << 80 and 0 <= filesystem.size < 1 << 80
     has_valid_shares = (

@@ -11,9 +11,9 @@ from priomon_core.metrics import STORAGE
 from priomon_core.shared.checks import LocalCheck, publish_check_failures, publish_local_checks
 from priomon_core.shared.filesystems import (
     FileSystem,
+    get_filesystems,
     publish_filesystem_errors,
     publish_filesystems,
-    read_filesystems,
 )
 from priomon_core.shared.status import StatusItem
 from priomon_node.agent import Agent
@@ -103,7 +103,7 @@ class SharedState:
             return
         status = self._stores.status
         metric_names = {metric.name for metric in self._agent.metrics}
-        published = read_filesystems(status, self._agent.identity.name)
+        published = get_filesystems(status, self._agent.identity.name)
         filesystems = [entry for entry in published if entry.mount in unreadable]
         for disk in measured:
             metric = storage.storage_metric_name(disk.path)

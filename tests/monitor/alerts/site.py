@@ -1,6 +1,6 @@
 """Shorthands for tests in which the memory or the disks of the machine n1 fill up."""
 
-from priomon_core.shared.filesystems import read_filesystems
+from priomon_core.shared.filesystems import get_filesystems
 from priomon_node.settings.values import RawValue
 from tests.support.programs import ALERTS, Cluster
 
@@ -39,6 +39,6 @@ class Site(Cluster):
         status = self["n1"].agent.node.stores.status
 
         def is_published():
-            return {each.mount: each.percent for each in read_filesystems(status, "n1")} == disks
+            return {each.mount: each.percent for each in get_filesystems(status, "n1")} == disks
 
         self.until(is_published, 30)
