@@ -173,11 +173,7 @@ class MemberRegistry:
     def _refresh(self, now: int, clock: int) -> None:
         replica = self._node.replica
         detection = self._node.detection
-        identities = [
-            replica.values.identity(slot)
-            for slot, version in enumerate(replica.versions)
-            if version or slot == replica.own
-        ]
+        identities = replica.known_identities()
         identities.sort(key=lambda identity: identity.generation)  # so that the newest one wins
         states = dict.fromkeys((identity.name for identity in identities), State.ALIVE)
         if detection is not None:

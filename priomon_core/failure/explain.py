@@ -13,7 +13,6 @@ from priomon_core.config import SECOND
 from priomon_core.failure.detection import FailureDetection
 from priomon_core.failure.liveness import UNKNOWN_NAME, Membership
 from priomon_core.helpers.formatting import format_duration, format_names
-from priomon_core.state.identity import Identity
 from priomon_core.state.messages import ACCUSATIONS, State
 from priomon_core.state.replica import Replica
 
@@ -46,7 +45,8 @@ def explain_state(
         refused_for_seconds      for a forgotten node
     """
     membership = detection.membership
-    identity = _newest_generation(membership.replica, name)
+    generations = [each for each in membership.replica.known_identities() if each.name == name]
+    identity = max(generations, key=lambda each: each.generation, default=None)
     if identity is None:
         until = membership.refused_until(name)
         if until is None:
@@ -70,16 +70,6 @@ def name_of(replica: Replica, key: int, former: Mapping[int, str]) -> str:
     if slot is None:
         return former.get(key, UNKNOWN_NAME)
     return replica.values.identity(slot).name
-
-
-def _newest_generation(replica: Replica, name: str) -> Identity | None:
-    known = [
-        replica.values.identity(slot)
-        for slot, version in enumerate(replica.versions)
-        if version or slot == replica.own
-    ]
-    generations = [identity for identity in known if identity.name == name]
-    return max(generations, key=lambda identity: identity.generation, default=None)
 
 
 def only_sends(detection: FailureDetection, key: int, now: int) -> bool:

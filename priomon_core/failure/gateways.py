@@ -29,7 +29,6 @@ from priomon_core.config import SECOND
 from priomon_core.failure.liveness import Membership
 from priomon_core.failure.reach import Reach
 from priomon_core.relays import Relays
-from priomon_core.state.messages import State
 from priomon_core.state.peers import Directory
 from priomon_core.strategy import Strategy
 
@@ -79,8 +78,8 @@ class Gateways:
 
         `is_early` means that the helpers without a budget have not had their chance yet.
         """
-        replica, heard = self._replica, self._heard()
-        is_shut_in = not any(self._is_alive(key) and not self._may_be_gateway(key) for key in heard)
+        replica, heard, is_alive = self._replica, self._heard(), self._membership.is_alive
+        is_shut_in = not any(is_alive(key) and not self._may_be_gateway(key) for key in heard)
         if is_early and (target in heard or not is_shut_in):
             return []
         keys = [key for key in self._peers() if key is not None and self._can_help(key, target)]
@@ -88,7 +87,7 @@ class Gateways:
         peer = self._membership.peer_state(target)
         if target in heard and (peer is None or peer.refuted_at <= heard[target]):
             keys = [key for key in keys if replica.pace(key) <= self._ample_pace]  # a likely crash
-        self._requests = Counter({k: n for k, n in self._requests.items() if self._is_alive(k)})
+        self._requests = Counter({k: n for k, n in self._requests.items() if is_alive(k)})
         first = self._take_turn([key for key in keys if key in heard])  # a firewall may hide others
         return first + self._take_turn([key for key in keys if key not in first])
 
@@ -100,7 +99,7 @@ class Gateways:
         return keys[:1]
 
     def _can_help(self, key: int, target: int) -> bool:
-        if key == target or not self._may_be_gateway(key) or not self._is_alive(key):
+        if key == target or not self._may_be_gateway(key) or not self._membership.is_alive(key):
             return False
         peer = self._directory.peer_of(key)  # a request takes no relay
         is_hidden = peer in self._reach.closed or peer in self._reach.routes
@@ -108,9 +107,6 @@ class Gateways:
 
     def _may_be_gateway(self, key: int) -> bool:
         return key in self._replica.gateways or self._replica.is_spared(key)
-
-    def _is_alive(self, key: int) -> bool:
-        return self._replica.known(key) is not None and self._membership.state(key) == State.ALIVE
 
     def update(self, is_relaying: bool, now: int) -> list[int]:
         """Decide which gateways are needed, and return the peers to probe through them.
@@ -149,7 +145,7 @@ class Gateways:
         """Return whether a gateway has published recently, and any trouble seems to be over."""
         replica, pace = self._replica, self._replica.pace(key)
         slot = replica.known(key)
-        if slot is None or pace <= self._ample_pace or not self._is_alive(key):
+        if slot is None or pace <= self._ample_pace or not self._membership.is_alive(key):
             return False
         age = replica.values.age(slot, replica.versions[slot], now)
         calm = now - max(self._moved_at, self._membership.changed_at)

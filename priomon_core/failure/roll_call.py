@@ -40,8 +40,6 @@ WITNESS_PROBES = 2  # per round; they carry claims, and restore the node's healt
 WITNESS_PERIODS = 10  # a witness has been heard within this time
 LINGER_PERIODS = 5  # a roll call lasts this long after its last cause
 
-_ALIVE = State.ALIVE  # looking up a member of an enum is slow
-
 
 class RollCall:
     """Decides whether one node holds a roll call, and which nodes it probes. Times are in ns."""
@@ -158,10 +156,7 @@ class RollCall:
         return dict.fromkeys(filter(self._is_live_peer, recent))
 
     def _is_live_peer(self, key: int) -> bool:
-        if self._membership.state(key) != _ALIVE:
-            return False
-        replica = self._membership.replica
-        return key != replica.key and replica.known(key) is not None
+        return key != self._membership.replica.key and self._membership.is_alive(key)
 
     def _has_cause(self, now: int) -> bool:
         """Return whether many nodes seem to be missing."""
