@@ -42,8 +42,8 @@ cdef class MetricGate:
     cdef PluginFilter _plugin
     cdef bint is_urgent
     cdef double position, _phase, _summed_error
-    cdef public long long held, published, filtered, missing
-    cdef long long _missing_since, _republish_at, _early_republish_at, _published_at, _summed_until
+    cdef public long long held, published, filtered, missing, missing_since
+    cdef long long _republish_at, _early_republish_at, _published_at, _summed_until
     @cython.locals(level=cython.longlong, silence=cython.longlong)
     cdef long long level(self, double value, long long now, bint early) except? -1
     @cython.locals(has_value=cython.bint, is_worth=cython.bint, held=cython.double)

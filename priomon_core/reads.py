@@ -16,9 +16,8 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from random import Random
-from typing import Protocol
 
 from priomon_core.config import NEVER
 from priomon_core.errors import QueryError, SettingError
@@ -32,6 +31,7 @@ from priomon_core.state.messages import (
     decode_age,
     encode_age,
 )
+from priomon_core.state.peers import Directory
 from priomon_core.state.replica import Replica
 from priomon_core.state.table import varint_size
 from priomon_core.strategy import Outbox, Peer, Receiver
@@ -48,14 +48,6 @@ _LEVEL_SYNTAX = re.compile(r"(local|majority|all)|(from|agree)\(\s*(\d{1,6})\s*\
 Levels = tuple[tuple[int, int], ...]
 StateOf = Callable[[int], State]
 IsReachable = Callable[[int], bool]
-
-
-class PeerLocator(Protocol):
-    """Finds the peer address of a node. `AgentReplica` implements it."""
-
-    def peer_of(self, key: int) -> Peer | None:
-        """Return the peer address of a node, or None if it is unknown."""
-        ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,6 +165,7 @@ class RetryTimer:
         self.delay = max(MIN_RETRY_NS, self._mean * 3 // 2 + 4 * self._deviation)
 
 
+@dataclass
 class Read:
     """A read in progress, which needs answers from `needed` other nodes by the time `end` (ns).
 
@@ -180,31 +173,21 @@ class Read:
     an address and is not dead.
     """
 
-    def __init__(
-        self,
-        target: int,
-        level: Level,
-        needed: int,
-        own: Reading,
-        began: int,
-        end: int,
-        is_reachable: IsReachable,
-    ) -> None:
-        self.target = target
-        self.level = level
-        self.own = own
-        self.began = began
-        self.end = end
-        self.is_reachable = is_reachable
-        self.next_step = began
-        self.pause = 0  # between two steps (ns)
-        self.steps = 0
-        self.messages = 0
-        self.alive: list[int] = []  # nodes that were not queried yet
-        self.suspected: list[int] = []  # suspects that were not queried yet; they are asked last
-        self.unanswered: dict[int, list[int]] = {}  # the times of the queries to each node
-        self.answers: dict[int, Reading] = {}
-        self._needed = needed
+    target: int
+    level: Level
+    needed: int
+    own: Reading
+    began: int
+    end: int
+    is_reachable: IsReachable
+    next_step: int
+    pause: int = 0  # between two steps (ns)
+    steps: int = 0
+    messages: int = 0
+    alive: list[int] = field(default_factory=list)  # nodes that were not queried yet
+    suspected: list[int] = field(default_factory=list)  # likewise; they are asked last
+    unanswered: dict[int, list[int]] = field(default_factory=dict)  # the times of a node's queries
+    answers: dict[int, Reading] = field(default_factory=dict)
 
     @property
     def since(self) -> int:
@@ -219,8 +202,8 @@ class Read:
         """The number of answers that are still needed."""
         if self.level.agrees:
             votes = Counter(map(_content, self.answers.values()))
-            return self._needed - max(votes.values(), default=0)
-        return self._needed - len(self.answers)
+            return self.needed - max(votes.values(), default=0)
+        return self.needed - len(self.answers)
 
     @property
     def expected(self) -> list[int]:
@@ -270,13 +253,13 @@ class Reads(Receiver):
     """Runs the reads of one node, and answers the queries of others. All times are in ns."""
 
     def __init__(
-        self, replica: Replica, outbox: Outbox, locator: PeerLocator, random: Random
+        self, replica: Replica, outbox: Outbox, directory: Directory, random: Random
     ) -> None:
         self.outbox = outbox
         self.outcomes: list[Outcome] = []
         self.deadline = NEVER
         self._replica = replica
-        self._locator = locator
+        self._directory = directory
         self._random = random
         # A random start keeps late answers to an earlier process from matching a new read.
         self._number = int(random.random() * NUMBER_END)
@@ -305,10 +288,10 @@ class Reads(Receiver):
         needed = level.others(1 + sum(each != State.LEFT for each in states.values()))
 
         def is_reachable(key: int) -> bool:
-            return state(key) < State.DEAD and self._locator.peer_of(key) is not None
+            return state(key) < State.DEAD and self._directory.peer_of(key) is not None
 
         own = self._own_reading(slot, now)
-        read = Read(target, level, needed, own, now, now + within, is_reachable)
+        read = Read(target, level, needed, own, now, now + within, is_reachable, next_step=now)
         read.alive = [key for key in states if states[key] == State.ALIVE]
         read.suspected = [key for key in states if states[key] == State.SUSPECT]
         read.pause = self._retry_timer.delay
@@ -405,7 +388,7 @@ class Reads(Receiver):
     def _send_queries(self, number: int, read: Read, keys: Sequence[int], now: int) -> None:
         query = Query(self._replica.key, number, read.target, read.since)
         for key in keys:
-            peer = self._locator.peer_of(key)
+            peer = self._directory.peer_of(key)
             if peer is not None:
                 read.unanswered.setdefault(key, []).append(now)
                 read.messages += 1

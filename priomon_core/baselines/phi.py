@@ -11,7 +11,7 @@ It uses only what docs/reference/plugins.md offers to any detector.
 
 from __future__ import annotations
 
-from math import erfc, sqrt
+from statistics import NormalDist
 
 from priomon_core.config import NEVER, DetectionSettings
 from priomon_core.failure.swim import DetectorActions
@@ -74,14 +74,7 @@ class Phi:
 
 def z_score(phi: float) -> float:
     """Return the z-score that a normal variable exceeds with probability 10**-phi."""
-    low, high = 0.0, 40.0
-    for _ in range(60):  # bisection
-        middle = (low + high) / 2
-        if erfc(middle / sqrt(2)) / 2 > 10.0**-phi:
-            low = middle
-        else:
-            high = middle
-    return high
+    return -NormalDist().inv_cdf(10.0**-phi)
 
 
 def find_silent(

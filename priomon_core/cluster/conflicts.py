@@ -68,19 +68,6 @@ class ConflictResolver:
         is_rate_limited: Whether a renewal is needed but has to wait.
     """
 
-    __slots__ = (
-        "_corrected_at",
-        "_namesake_key",
-        "_namesake_since",
-        "_node",
-        "_refilled_at",
-        "_replica",
-        "_republish_at",
-        "_template",
-        "is_rate_limited",
-        "name",
-    )
-
     def __init__(self, node: GossipNode, replica: AgentReplica) -> None:
         self.name = replica.identity.name
         self.is_rate_limited = False

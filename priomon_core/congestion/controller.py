@@ -95,10 +95,6 @@ class State(Enum):
     LIMITED = "limited"
 
 
-def _measure_nothing(key: int, now: int) -> bool:
-    return False
-
-
 class Controller:
     """The congestion controller of one node. All times are in ns.
 
@@ -121,7 +117,7 @@ class Controller:
         self.is_enabled = False
         self.reports = LineReports()
         self.paths = Paths()
-        self.measure_late_peer: Callable[[int, int], bool] = _measure_nothing
+        self.measure_late_peer: Callable[[int, int], bool] = lambda key, now: False
         self.capacity = Capacity()
         self.budget = ControlBudget(self.paths)
         self.sharing = RateSharing(replica, self.reports, self.budget)

@@ -49,10 +49,6 @@ def _share_count(links: int) -> float:
     return max(links - 0.5, 1)
 
 
-def _no_key(peer: Any) -> int | None:
-    return None
-
-
 class RateSharing:
     """The rate limits that apply to one node's messages, and their use. All times are in ns.
 
@@ -81,7 +77,7 @@ class RateSharing:
         self.neighbours: list[int] = []
         self.linked_peers: Container[Any] = ()
         self.newcomer: Any = None
-        self.key_at: Callable[[Any], int | None] = _no_key
+        self.key_at: Callable[[Any], int | None] = lambda peer: None
         self._replica = replica
         self._budget = budget
         self._reserved_until = 0

@@ -50,31 +50,24 @@ class DetectorActions(Protocol):
 
     def members(self) -> dict[int, int]:
         """Return the latest version of each other node that has published, by its key."""
-        ...
 
     def send_heartbeat(self, now: int) -> None:
         """Publish a new version, unless this node has done so within the setting `heartbeat`."""
-        ...
 
     def ping(self, key: int) -> None:
         """Send a ping to a node."""
-        ...
 
     def ask(self, helper: int, target: int) -> None:
         """Ask the node `helper` to ping `target`."""
-        ...
 
     def helpers(self, target: int, count: int) -> list[int]:
         """Return up to `count` random live nodes that can be asked to ping `target`."""
-        ...
 
     def accuse(self, key: int, now: int, rule: str) -> None:
         """Suspect a node. `rule` is the reason that users will read."""
-        ...
 
     def condemn(self, key: int, now: int, rule: str) -> None:
         """Declare a node dead without suspecting it first."""
-        ...
 
 
 class Detector(Protocol):
@@ -87,19 +80,15 @@ class Detector(Protocol):
 
     def contacted(self, key: int, now: int) -> None:
         """Handle the start of an exchange with a node."""
-        ...
 
     def heard(self, key: int, now: int) -> None:
         """Handle a message from a node, or an indirect ack for it."""
-        ...
 
     def wake(self, now: int) -> None:
         """Act on timeouts. This is called once per round, and at `deadline`."""
-        ...
 
     def stalled(self, late: int) -> None:
         """Handle a pause of this process for `late` ns, during which it could not see replies."""
-        ...
 
 
 class Awareness:

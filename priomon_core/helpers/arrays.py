@@ -16,12 +16,8 @@ _Record = TypeVar("_Record", bound=tuple[Any, ...])
 logarithm = math.log
 exponential = math.exp
 truncate = int
+round_nearest = round  # ties go to the even integer, as in C
 bit_length = int.bit_length  # the C version takes only positive numbers
-
-
-def round_nearest(number: float) -> int:
-    """Round to the nearest integer. Ties go to the even integer."""
-    return round(number)
 
 
 def as_tuple(record: _Record) -> _Record:
@@ -76,9 +72,7 @@ def copy_ints(cells: Any, start: int, count: int, to: Any, at: int) -> None:
     memoryview(to)[at : at + count] = memoryview(cells)[start : start + count]
 
 
-def copy_longs(cells: Any, start: int, count: int, to: Any, at: int) -> None:
-    """Copy `count` 64-bit integers from `cells[start:]` to `to[at:]`."""
-    copy_ints(cells, start, count, to, at)
+copy_longs = copy_ints  # only the C version depends on the size of the cells
 
 
 def count_nonzero(cells: Any, begin: int, end: int) -> int:

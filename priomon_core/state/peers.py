@@ -15,12 +15,9 @@ class Directory(Protocol):
 
     def key_at(self, peer: Peer) -> int | None:
         """Return the key of the node at a peer address, or None if none is known."""
-        ...
 
     def peer_of(self, key: int) -> Peer | None:
         """Return the peer address of a node, or None if it is unknown."""
-        ...
 
     def home(self, key: int) -> object:
         """Return the ID of the NAT that a node is behind, or None if it is directly reachable."""
-        ...

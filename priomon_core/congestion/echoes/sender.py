@@ -50,7 +50,7 @@ class EchoSender:
     ) -> None:
         self.others = others
         self.locate = locate
-        self.own_report: Callable[[int], LineReport | None] = _no_report
+        self.own_report: Callable[[int], LineReport | None] = lambda key: None
         self._replica = replica
         self._controller = controller
         self._sharing = controller.sharing
@@ -209,7 +209,3 @@ class EchoSender:
         if (own := self.own_report(key)) is not None:
             reports[own.key] = own
         return tuple(sorted(reports.values()))
-
-
-def _no_report(key: int) -> LineReport | None:
-    return None
