@@ -3,7 +3,7 @@
 cimport cython
 
 from priomon_core.state cimport table
-from priomon_core.state.messages cimport Buckets, Delta, Digest, Message, Pulse, Selection, Summary, new_delta
+from priomon_core.state.messages cimport Buckets, Delta, Digest, Message, Selection, Summary, new_delta
 from priomon_core.state.replica cimport Replica
 from priomon_core.strategy cimport Strategy
 from priomon_core.state.table cimport Row, Values, answer_digest, copy_versions, digest_end, serve_requests
@@ -49,7 +49,7 @@ cdef class Repair(Scuttlebutt):
     cpdef bint due(self, bint alone) except -1
     @cython.locals(published=int)
     cpdef long long changes(self) except -1
-    cpdef compare(self, object peer, bint forced, Pulse pulse=*, bint asks=*)
+    cpdef compare(self, object peer, bint forced)
     cpdef exchange(self, object peer)
     cpdef fetch(self, int came, long long now)
     cdef _answer_summary(self, Summary summary, object source)

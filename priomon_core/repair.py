@@ -50,7 +50,6 @@ from priomon_core.state.messages import (
     Delta,
     Digest,
     Message,
-    Pulse,
     Selection,
     Summary,
     buckets_size,
@@ -421,11 +420,9 @@ class Repair(Scuttlebutt):
         published: int = self.replica.versions.cells[self.replica.own]
         return self.replica.useful + published
 
-    def compare(
-        self, peer: Peer, forced: bool, pulse: Pulse | None = None, asks: bool = False
-    ) -> None:
+    def compare(self, peer: Peer, forced: bool) -> None:
         """Start an anti-entropy exchange by sending the hash of all known versions."""
-        summary = Summary(self.replica.key, self.replica.checksum(), pulse, asks, forced)
+        summary = Summary(self.replica.key, self.replica.checksum(), None, False, forced)
         self.outbox.append((peer, summary))
 
     def send_greeting(self, peer: Peer) -> None:
@@ -533,26 +530,16 @@ class Repair(Scuttlebutt):
         """Answer a `Selection` like a digest, assuming that the other buckets match."""
         replica, row = self.replica, selection.row
         count = replica.versions.length
+        theirs = None  # if this node cannot read them
         if (
-            row is None
-            or (selection.roster is not None and selection.roster != replica.roster)
-            or (selection.dense and not can_expand_selection(row, replica.versions))
+            row is not None
+            and selection.roster in (None, replica.roster)
+            and (not selection.dense or can_expand_selection(row, replica.versions))
         ):
-            self._answer_digest(
-                Digest(selection.sender, 0, count, None, selection.roster, selection.size),
-                peer,
-                now,
-            )
-            return
-        theirs = uninitialized_row(count)
-        copy_versions(row, theirs)
-        table.fill_unmarked(
-            replica.versions,
-            theirs,
-            replica.values.keys,
-            KEY_BITS - selection.bits,
-            selection.marks,
-        )
+            theirs = uninitialized_row(count)
+            copy_versions(row, theirs)
+            keys, shift = replica.values.keys, KEY_BITS - selection.bits
+            table.fill_unmarked(replica.versions, theirs, keys, shift, selection.marks)
         self._answer_digest(
             Digest(selection.sender, 0, count, theirs, None, selection.size), peer, now
         )

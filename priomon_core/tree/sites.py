@@ -120,9 +120,7 @@ class Sites:
                     self._update_site()
 
     def _update_site(self) -> None:
-        self._max_near_round_trip = 0
-        if self._near:
-            self._max_near_round_trip = FAR_FACTOR * min(self._near.values()) + FAR_MARGIN_NS
+        self._max_near_round_trip = FAR_FACTOR * min(self._near.values()) + FAR_MARGIN_NS
 
     def is_far(self, round_trip: int) -> bool:
         """Return whether a peer with this round trip is in another site."""
