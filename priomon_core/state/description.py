@@ -264,7 +264,7 @@ def parse_description(text: str) -> Description:
                 metrics.append(_parse_metric(*fields))
             elif kind == "u":
                 metrics += _parse_standard_metrics(fields)
-        except (ValueError, TypeError) as error:
+        except (ValueError, TypeError, IndexError) as error:
             raise SettingError(f"invalid line {line!r} in a node's description: {error}") from None
     names = [metric.name for metric in metrics]
     if len(names) > MAX_METRICS or len(set(names)) < len(names):

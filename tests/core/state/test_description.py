@@ -182,6 +182,7 @@ def test_parsing_stops_at_an_unknown_standard_metric() -> None:
         ("m\tqueue\tjobs\tnan\t1", "the bound must be above 0, got nan"),
         ("m\tqueue\tjobs\t1\t9", "invalid line .*: 9 is not a valid Priority"),
         ("t\trole", "invalid line"),
+        ("d", "invalid line"),
         (
             "v\t2.0\t2\t3",
             "invalid line .*: invalid release: expected a printable version",
