@@ -56,11 +56,14 @@ class ArrayProtocol:
     running: NDArray[np.bool_]
     random: np.random.Generator
 
-    def attach_to_simulator(
+    def _core_attach(
         self,
         running: NDArray[np.bool_],
         random: np.random.Generator,
+        graph: Adjacency,
         send: Send,
+        set_timer: SetTimer,
+        stop_run: Callable[[], None],
         measures: CustomMeasures,
     ) -> None:
         """Store the simulator's services. The simulator calls this before `setup`."""
@@ -70,10 +73,6 @@ class ArrayProtocol:
         self.random = random
         self.__send = send
         self.__measures = measures
-
-    def _core_attach(
-        self, graph: Adjacency, set_timer: SetTimer, stop_run: Callable[[], None]
-    ) -> None:
         self.__graph = graph
         self.__set_timer = set_timer
         self.__stop_run = stop_run

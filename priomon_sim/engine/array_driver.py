@@ -84,8 +84,9 @@ class ArrayDriver:
 
         running = self.running.view()
         running.flags.writeable = False
-        protocol.attach_to_simulator(running, own, self.send, self.measures)
-        protocol._core_attach(graph, self.set_timer, clock.stop)
+        protocol._core_attach(
+            running, own, graph, self.send, self.set_timer, clock.stop, self.measures
+        )
 
     def start(self) -> None:
         """Set up the protocol and schedule the first step. Schedule the faults before this."""

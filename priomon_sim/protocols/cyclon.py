@@ -12,7 +12,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Literal
 
 import priomon_sim as sim
-from priomon_sim.protocols.recording import record
 
 HEADER_BYTES = 4
 ENTRY_BYTES = 10  # an address, a port and an age
@@ -94,4 +93,4 @@ class Cyclon(sim.Protocol):
         self.record_distribution("in-degree", in_degrees, snapshot=True)
         if links:
             dead = 1 - sum(in_degrees) / links.total()
-            record(self, "dead links", 100 * dead, "%", headline="last")
+            self.record_value("dead links", 100 * dead, "%", headline="last")

@@ -6,16 +6,13 @@ The workload and the measures use the true time, so clock skew affects only the 
 """
 
 import math
-from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
 import priomon_sim as sim
-from priomon_core.helpers.subclassing import shadowable
 from priomon_sim import Protocol, RunEvent
 from priomon_sim.protocols.ledger import BroadcastLedger
-from priomon_sim.protocols.recording import record
 from priomon_sim.user_code.outgoing import OutgoingMessage
 
 HEADER_BYTES = 16  # the kind of message, and its fixed fields
@@ -29,7 +26,6 @@ class Flood(sim.Protocol):
     """A node that forwards each new message on all of its other links."""
 
     has_replica = False
-    __copies: defaultdict[int, Counter[int]] | None = None
 
     sources: int = sim.parameter(1, ge=1)
     start: sim.Seconds = sim.parameter("5 s")
@@ -112,13 +108,6 @@ class Flood(sim.Protocol):
         arrivals, self.arrivals = self.arrivals, []
         return self.started, arrivals
 
-    @shadowable
-    def copies(self) -> defaultdict[int, Counter[int]]:
-        """The copies that `measure_cluster` has counted, by message and node."""
-        if self.__copies is None:
-            self.__copies = defaultdict(Counter)
-        return self.__copies
-
     @cached_property
     def _ledger(self) -> BroadcastLedger:
         return BroadcastLedger(self.cluster_size, self.start, self.interval, self.within)
@@ -140,7 +129,7 @@ class Flood(sim.Protocol):
             case RunEvent.ENDED:
                 ledger.take_verdicts()  # in case a subclass has replaced `measure_cluster`
                 for duplicates in ledger.duplicates_per_delivery():
-                    record(self, "duplicates per delivery", duplicates, headline="mean")
+                    self.record_value("duplicates per delivery", duplicates, headline="mean")
                 self.count_event("unjudged messages", ledger.count_unjudged())
                 if unfinished := ledger.count_unfinished():
                     self.count_event("unfinished messages", unfinished)
@@ -153,8 +142,7 @@ class Flood(sim.Protocol):
         """
         self._ledger.advance(self.now)
         self._ledger.accept_reports(reports)
-        self.__copies = self._ledger.timely
         for reliability, redundancy in self._ledger.take_verdicts():
-            record(self, "reliability", reliability, "%", headline="mean")
+            self.record_value("reliability", reliability, "%", headline="mean")
             if redundancy is not None:
-                record(self, "relative redundancy", redundancy, headline="none")
+                self.record_value("relative redundancy", redundancy, headline="none")

@@ -37,7 +37,7 @@ class BroadcastLedger:
         self._first: float = math.inf  # the first message after the warm-up
         self._next = 0  # the first message whose deadline has not come
         self._deadline = self._start + self._within
-        self.timely: defaultdict[int, Counter[int]] = defaultdict(Counter)  # by message and node
+        self._timely: defaultdict[int, Counter[int]] = defaultdict(Counter)  # by message and node
         self._deliveries: Counter[int] = Counter()  # by message, including the publication
         self._duplicates: Counter[int] = Counter()
         self._last_copy_at: dict[int, int] = {}
@@ -71,7 +71,7 @@ class BroadcastLedger:
         differences = Counter(reported)
         differences.subtract(entered)
         for number, difference in differences.items():
-            copies = self.timely[number]
+            copies = self._timely[number]
             before = copies.pop(node, 0)
             if after := max(0, before + difference):
                 copies[node] = after
@@ -88,7 +88,7 @@ class BroadcastLedger:
             for node, (since, reported) in self._reported_starts.items():
                 if since <= published < reported:
                     audience.discard(node)
-            if (copies := self.timely.pop(number, None)) and audience:
+            if (copies := self._timely.pop(number, None)) and audience:
                 reliability = 100 * len(audience & copies.keys()) / len(audience)
                 receivers = len(copies) - 1
                 redundancy = (copies.total() - len(copies)) / receivers if receivers else None
@@ -117,7 +117,7 @@ class BroadcastLedger:
         if is_timely:
             self._unreported[node].append(number)
         if number >= self._next:
-            self.timely[number][node] += 1
+            self._timely[number][node] += 1
 
     def duplicates_per_delivery(self) -> list[float]:
         """Return this ratio for each finished message that reached a node, with its late copies."""

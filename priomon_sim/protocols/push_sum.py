@@ -13,7 +13,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 import priomon_sim as sim
-from priomon_sim.protocols.recording import record
 
 type Nodes = NDArray[np.intp]
 
@@ -68,7 +67,7 @@ class PushSumNode(sim.Protocol):
         """Record the mean error of the running nodes' estimates."""
         if estimates:
             errors = np.array(list(estimates.values())) - true_mean(self.cluster_size)
-            record(self, "estimate error", np.abs(errors).mean(), headline="last")
+            self.record_value("estimate error", np.abs(errors).mean(), headline="last")
 
 
 class PushSum(sim.ArrayProtocol):
@@ -117,4 +116,4 @@ class PushSum(sim.ArrayProtocol):
         if not self.running.all():
             errors = errors[self.running]
         if errors.size:
-            record(self, "estimate error", errors.mean(), headline="last")
+            self.record_value("estimate error", errors.mean(), headline="last")

@@ -11,7 +11,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 import priomon_sim as sim
-from priomon_sim.protocols.recording import record
 
 type Nodes = NDArray[np.intp]
 
@@ -41,7 +40,7 @@ class Rumour(sim.ArrayProtocol):
         self.__straggler = int(is_waiting.argmax())
         if not is_waiting.any() and self.running.any():
             self.has_reached_all = True
-            record(self, "time to inform all", self.now / 1e9, "s", headline="last")
+            self.record_value("time to inform all", self.now / 1e9, "s", headline="last")
 
     def restarted(self, nodes: Nodes) -> None:
         """Forget the rumour."""
@@ -51,7 +50,7 @@ class Rumour(sim.ArrayProtocol):
         """Record the share of the running nodes that know the rumour."""
         if running := np.count_nonzero(self.running):
             informed = np.count_nonzero(self.informed & self.running)
-            record(self, "informed", 100 * informed / running, "%", headline="last")
+            self.record_value("informed", 100 * informed / running, "%", headline="last")
 
     def tell(self, nodes: Nodes, peers: Nodes) -> None:
         """Send the rumour from each node that knows it to its peers."""

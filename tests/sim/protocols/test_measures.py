@@ -108,9 +108,6 @@ class OneHop(Flood):
             self.forward(number, peer)
             self.forward(number, peer)
 
-    def record_value(self, name, value, unit=""):
-        super().record_value(name, value, unit)
-
 
 class WithoutNode5(OneHop):
     def measure_cluster(self, reports):
