@@ -1,12 +1,14 @@
 """The peer list of a simulated node that does not have all its neighbours' addresses at first."""
 
 from collections.abc import Container, Iterator, Sequence, Set
+from dataclasses import dataclass, field
 from typing import Any
 
 from priomon_core.state.replica import Replica
 from priomon_sim.engine.generations import Addresses
 
 
+@dataclass(eq=False, repr=False)
 class LearnedPeers(Sequence[int]):
     """A node's `neighbours`, without those of the `strangers` that its replica does not have.
 
@@ -14,26 +16,18 @@ class LearnedPeers(Sequence[int]):
     keys are in `removed` are left out too.
     """
 
-    def __init__(
-        self,
-        neighbours: Sequence[int],
-        strangers: Set[int],
-        replica: Replica,
-        book: Addresses,
-        removed: Container[int],
-    ) -> None:
-        self._neighbours = neighbours
-        self._strangers = strangers
-        self._replica = replica
-        self._book = book
-        self._removed = removed
-        self._roster: int | None = None  # the checksum for which `_peers` is valid
-        self._peers: list[int] = []
+    neighbours: Sequence[int]
+    strangers: Set[int]
+    replica: Replica
+    book: Addresses
+    removed: Container[int]
+    _roster: int | None = None  # the checksum for which `_peers` is valid
+    _peers: list[int] = field(default_factory=list)
 
     def _list_peers(self) -> list[int]:
-        if self._roster != self._replica.roster_checksum:
-            self._roster = self._replica.roster_checksum
-            self._peers = self._book.select(self._neighbours, self._strangers, self._removed)
+        if self._roster != self.replica.roster_checksum:
+            self._roster = self.replica.roster_checksum
+            self._peers = self.book.select(self.neighbours, self.strangers, self.removed)
         return self._peers
 
     def __len__(self) -> int:

@@ -221,13 +221,13 @@ class EventDriver:
         self._put_to_sleep(index, None)
         self.running[index] = False
         self.measures.add_event(index, RunEvent.NODE_STOPPED)
-        self.transport.note_stop(index, announced)
+        self.transport.connections.stop_node(index, announced)
         self.links.set_running(index, False)
 
     def start(self, index: int, generation: int) -> None:
         """Start a new generation of a stopped node."""
         self.links.set_running(index, True)
-        self.transport.note_start(index)
+        self.transport.connections.start_node(index)
         self.clocks.resync(index, self.now)
         self.running[index] = True
         self.measures.add_event(index, RunEvent.NODE_RESTARTED)

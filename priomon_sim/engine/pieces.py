@@ -42,18 +42,10 @@ class Paths:
         """Call `step(*arguments)` at the time `at` (ns)."""
         self._clock.call_at(at, lambda _: step(*arguments))
 
-    def find_route(self, source: int, target: int) -> list[Hop]:
-        """Return the hops between two nodes, which must have a path."""
-        routes = self.links.routes
-        route = [routes.next_hop(source, target, source)]
-        while route[-1].position != target:
-            route.append(routes.next_hop(source, target, route[-1].position))
-        return route
-
     def is_open(self, source: int, target: int) -> bool:
         """Return whether a packet that leaves now has any chance to arrive."""
         return self.links.reaches(source, target, self.now) and not any(
-            hop.is_cut or hop.model.loss.usual == 1 for hop in self.find_route(source, target)
+            hop.is_cut or hop.model.loss.usual == 1 for hop in self.links.find_route(source, target)
         )
 
 
@@ -108,7 +100,7 @@ class LargeDatagrams:
         # The first queue takes the datagram as a whole, and its pieces leave back to back.
         for end, position in links.cross(source, target, number, source, size, self._paths.now):
             transfer = Transfer(source, target, size, state, deliver, size)
-            route = self._paths.find_route(source, target)
+            route = links.find_route(source, target)
             earliest = min(end, self._paths.now + draw_latency(state, route[0]))
             behind, largest = size, choose_piece_size(size, route)
             while piece := min(behind, largest):

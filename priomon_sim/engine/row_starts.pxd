@@ -2,9 +2,8 @@
 
 cimport cython
 
-cdef unsigned long long INCREMENT, FIRST_FACTOR, SECOND_FACTOR, MASK
+from priomon_sim.network.rng cimport child_state
 
-@cython.locals(bits=cython.ulonglong)
 cdef double draw_share(unsigned long long key) except -1
 
 cdef class RowStarts:

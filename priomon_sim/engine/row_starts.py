@@ -22,12 +22,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.alarm_checks import CHECK_WINDOW_NS, FOLLOWED_SAMPLES
-
-# The constants of the generator SplitMix64.
-INCREMENT = 0x9E3779B97F4A7C15
-FIRST_FACTOR = 0xBF58476D1CE4E5B9
-SECOND_FACTOR = 0x94D049BB133111EB
-MASK = 0xFFFFFFFFFFFFFFFF
+from priomon_sim.network.rng import child_state
 
 
 class ReadingPlan(NamedTuple):
@@ -43,10 +38,7 @@ def draw_share(key: int) -> float:
 
     It has only 24 bits, so that a float can hold its sum with a row's rank exactly.
     """
-    bits = key * INCREMENT & MASK
-    bits = (bits ^ (bits >> 30)) * FIRST_FACTOR & MASK
-    bits = (bits ^ (bits >> 27)) * SECOND_FACTOR & MASK
-    return (bits >> 40) / 2.0**24
+    return (child_state(0, key - 1) >> 40) / 2.0**24
 
 
 class RowStarts:

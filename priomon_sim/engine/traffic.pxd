@@ -13,7 +13,7 @@ cdef class Traffic:
     cdef object _trace_buffer, _hash
     cdef int _trace_length
     cpdef count_datagram(self, int node, long long size)
-    cpdef count_stream(self, int node, long long size)
+    cpdef count_stream(self)
     cpdef count_received(self, int node, long long size)
     cpdef trace_delivery(self, long long now, long long source, long long target, long long size)
     cdef _hash_trace_buffer(self)

@@ -43,13 +43,12 @@ class Traffic:
         self._datagrams.cells[node] += 1
         self._frames.cells[node] += 1
 
-    def count_stream(self, node: int, size: int) -> None:
-        """Count a message that a node sends over TCP."""
-        self._sent.cells[node] += size
+    def count_stream(self) -> None:
+        """Count a message that a node sends over TCP, without its bytes."""
         self.streams += 1
 
     def count_stream_bytes(self, node: int, size: int) -> None:
-        """Count more bytes of a message that `count_stream` has counted."""
+        """Count bytes of a message that `count_stream` has counted."""
         self._sent.cells[node] += size
 
     def count_received(self, node: int, size: int) -> None:

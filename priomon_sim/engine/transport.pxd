@@ -32,10 +32,11 @@ cdef class Transport:
     cdef list endpoints, spare_packets
     cdef long long overhead
     cdef readonly TrafficLedger ledger
+    cdef readonly object connections
     cdef public object tap
     cdef Links _links
     cdef EventQueue _queue
-    cdef object _node_count, _large, _reliable, _unsent
+    cdef object _node_count, _large, _unsent
     @cython.locals(source=int, target=int, purpose=int, size=cython.longlong, now=cython.longlong, number=cython.longlong, delay=cython.longlong, packet=Packet)
     cdef send_datagram(self, Endpoint sender, object peer, object content, object payload)
     cdef object _count_stream(self, Endpoint sender, object content, double header_share)

@@ -261,19 +261,19 @@ class Links:
     def mean_loss(self, source: int, target: int) -> float:
         """Return the long-run fraction of datagrams that are lost on the path between two nodes."""
         survival = 1.0
-        for hop in self._list_hops(source, target):
+        for hop in self.find_route(source, target):
             loss = 1.0 if hop.is_cut else hop.model.loss.mean_loss(*hop.ends)
             survival *= (1 - loss) ** hop.count
         return 1 - survival
 
     def lowest_bandwidth(self, node: int, peer: int) -> int | None:
         """Return the bandwidth (bit/s) of the slowest line between two nodes, if any is limited."""
-        hops = self._list_hops(node, peer) + self._list_hops(peer, node)
+        hops = self.find_route(node, peer) + self.find_route(peer, node)
         return min(filter(None, (hop.line_model.bandwidth for hop in hops)), default=None)
 
     def is_in_burst(self, node: int, peer: int, now: int) -> bool:
         """Return whether a burst drops most datagrams between two nodes, in either direction."""
-        for hop in self._list_hops(node, peer) + self._list_hops(peer, node):
+        for hop in self.find_route(node, peer) + self.find_route(peer, node):
             loss, (source, target) = hop.model.loss, hop.ends
             is_timed = loss.apart and not loss.counted
             if is_timed and 1 - self._burst_survival(source, target, loss, now) > MAX_USABLE_LOSS:
@@ -282,9 +282,10 @@ class Links:
 
     def list_lines(self, node: int, peer: int) -> list[int]:
         """Return the IDs of the transmit queues between two nodes, in both directions."""
-        return [hop.line for hop in self._list_hops(node, peer) + self._list_hops(peer, node)]
+        return [hop.line for hop in self.find_route(node, peer) + self.find_route(peer, node)]
 
-    def _list_hops(self, source: int, target: int) -> list[Hop]:
+    def find_route(self, source: int, target: int) -> list[Hop]:
+        """Return the hops between two nodes, which must have a path."""
         hops = [self.routes.next_hop(source, target, source)]
         while hops[-1].position != target:
             hops.append(self.routes.next_hop(source, target, hops[-1].position))

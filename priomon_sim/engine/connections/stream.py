@@ -82,7 +82,7 @@ class Stream:
         self._paths = paths
         self._pair = pair
         self._listener = listener
-        self._route = self._paths.find_route(*pair)
+        self._route = self._paths.links.find_route(*pair)
         self._unsent: list[Piece] = []  # a heap
         self._undelivered: deque[Transfer] = deque()  # the messages that have started
         self._lost: dict[Piece, int] = {}  # with the time of each loss (ns)
@@ -147,7 +147,7 @@ class Stream:
 
     def _take_turn(self) -> int:
         self._awaits_turn = False
-        self._route = self._paths.find_route(*self._pair)  # a fault may have changed it
+        self._route = self._paths.links.find_route(*self._pair)  # a fault may have changed it
         free_at = self._paths.now
         if size := self._next_size():
             piece = self._cut_piece(size)

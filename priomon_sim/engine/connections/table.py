@@ -180,4 +180,4 @@ class Connections:
 
     def _draw_latency(self, source: int, target: int) -> int:
         state = self._paths.links.random_state(source, target, self._paths.now)
-        return draw_latency(state, *self._paths.find_route(source, target))
+        return draw_latency(state, *self._paths.links.find_route(source, target))

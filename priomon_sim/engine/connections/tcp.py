@@ -134,7 +134,7 @@ class TcpStream(Stream):
 
     def _send_acknowledgement(self, piece: Piece) -> None:
         state = child_state(piece.transfer.state, WAY_BACK)
-        latency = draw_latency(state, *self._paths.find_route(*self._way_back))
+        latency = draw_latency(state, *self._paths.links.find_route(*self._way_back))
         self._longest_latency_back = max(self._longest_latency_back, latency)
         self._paths.call_at(self._paths.now + latency, self._acknowledge, piece)
 
