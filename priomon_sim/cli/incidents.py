@@ -65,25 +65,14 @@ def incidents(
     python -m priomon_sim incidents scenarios/fleet.yaml
     python -m priomon_sim incidents --seeds 1..3
     """
-    if scenario is not None:
-        _run_scenario(scenario, overrides, seeds, jobs, as_json, quiet)
-    elif overrides:
-        raise click.UsageError("--set changes a scenario; name one, or leave out --set")
-    else:
+    if scenario is None:
+        if overrides:
+            raise click.UsageError("--set changes a scenario; name one, or leave out --set")
         _run_chaos_test(CHAOS_SEEDS if seeds is None else seeds, jobs, as_json, quiet)
-
-
-def _run_scenario(
-    path: Path,
-    overrides: Sequence[str],
-    seeds: str | None,
-    jobs: int | None,
-    as_json: bool,
-    quiet: bool,
-) -> None:
-    fix_string_hashes(path, overrides)
+        return
+    fix_string_hashes(scenario, overrides)
     chosen: Sequence[int | None] = [None] if seeds is None else parse_seed_range(seeds)
-    scenarios = [load(path, parse_overrides(overrides, seed)) for seed in chosen]
+    scenarios = [load(scenario, parse_overrides(overrides, seed)) for seed in chosen]
     compile_if_quicker(scenarios[0])
     reports = [*compute_with_progress(simulate_alerts, scenarios, jobs, quiet or as_json)]
     reports.sort(key=lambda report: report.seed)

@@ -20,15 +20,11 @@ from priomon_sim.scenario.model import Scenario
 MAX_REFRESH_SHARE = 1 / 3  # of the samples; more get a note
 
 
-def _count_rows_per_sample(scenario: Scenario, step: int) -> int:
-    return round(scenario.sample_interval / step)
-
-
 def plan_averaging(scenario: Scenario, step: int) -> Averaging | None:
     """Return how nodes average rows of `step` ns, or None if a sample has at most one row."""
     enabled = [settings for settings in scenario.metrics.values() if settings.enabled]
     metrics = tuple(index for index, settings in enumerate(enabled) if settings.average)
-    if not metrics or _count_rows_per_sample(scenario, step) < 2:
+    if not metrics or round(scenario.sample_interval / step) < 2:
         return None
     return Averaging(metrics, max(1, round(find_check_window(scenario) / step)))
 

@@ -89,9 +89,7 @@ class SteppedLatency:
         else:
             exact = self._medians.reshape(shape)[pairs] * self._factors.take(quantiles)
             regional = round_to_steps(exact.astype(np.int64), self.step)
-        is_default = self._is_default[pairs]
-        chosen = np.where(is_default, delays, regional)
-        return np.asarray(chosen)
+        return np.where(self._is_default[pairs], delays, regional)
 
     def notes(self) -> list[str]:
         """Return a note if the rounding changes the mean latency much."""

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal
 
 import numpy as np
 from pydantic import Field, PrivateAttr, field_validator
-lazy import networkx
+lazy import networkx as nx
 
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import numbered_names
@@ -152,7 +152,7 @@ class RandomRegular(GeneratedTopology):
         return sparse.random_regular_edges(nodes, self.degree, random)
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        edges = _networkx().random_regular_graph(self.degree, nodes, seed=seed).edges()
+        edges = nx.random_regular_graph(self.degree, nodes, seed=seed).edges()
         graph = Graph.from_edges(nodes, edges)
         if nodes > MAX_CIRCLE_NODES:
             return replace(graph, positions=distance_layout(graph))
@@ -194,7 +194,7 @@ class WattsStrogatz(GeneratedTopology):
         return sparse.small_world_edges(nodes, self.degree, self.rewire, random)
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        graph = _networkx().watts_strogatz_graph(nodes, self.degree, self.rewire, seed=seed)
+        graph = nx.watts_strogatz_graph(nodes, self.degree, self.rewire, seed=seed)
         return Graph.from_edges(nodes, graph.edges())
 
 
@@ -215,7 +215,7 @@ class BarabasiAlbert(GeneratedTopology):
         return sparse.preferential_edges(nodes, self.attach, random)
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        graph = _networkx().barabasi_albert_graph(nodes, self.attach, seed=seed)
+        graph = nx.barabasi_albert_graph(nodes, self.attach, seed=seed)
         return Graph.from_edges(nodes, graph.edges())
 
 
@@ -257,8 +257,8 @@ class Grid(NumberedTopology):
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
         columns = self.columns or nodes // (self.rows or _square_rows(nodes))
-        lattice = _networkx().grid_2d_graph(nodes // columns, columns)
-        edges = _networkx().convert_node_labels_to_integers(lattice, ordering="sorted").edges()
+        lattice = nx.grid_2d_graph(nodes // columns, columns)
+        edges = nx.convert_node_labels_to_integers(lattice, ordering="sorted").edges()
         row, column = np.divmod(np.arange(nodes), columns)
         return Graph.from_edges(nodes, edges, np.column_stack((column, -row)).astype(np.float64))
 
@@ -290,9 +290,7 @@ class RandomGeometric(BaseTopology):
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
         radius = self._radius_for(nodes)
         positions = np.random.default_rng(seed).random((nodes, 2))
-        graph = _networkx().random_geometric_graph(
-            nodes, radius, pos=dict(enumerate(positions.tolist()))
-        )
+        graph = nx.random_geometric_graph(nodes, radius, pos=dict(enumerate(positions.tolist())))
         return Graph.from_edges(nodes, graph.edges(), positions)
 
 
@@ -305,7 +303,7 @@ class Star(NumberedTopology):
         positions = None
         if nodes <= MAX_CIRCLE_NODES:
             positions = np.vstack((np.zeros((1, 2)), circle_layout(nodes - 1)))
-        return Graph.from_edges(nodes, _networkx().star_graph(nodes - 1).edges(), positions)
+        return Graph.from_edges(nodes, nx.star_graph(nodes - 1).edges(), positions)
 
 
 class Ring(NumberedTopology):
@@ -317,7 +315,7 @@ class Ring(NumberedTopology):
         return 2
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        return Graph.from_edges(nodes, _networkx().cycle_graph(nodes).edges(), circle_layout(nodes))
+        return Graph.from_edges(nodes, nx.cycle_graph(nodes).edges(), circle_layout(nodes))
 
 
 EdgeAttributes = bool | dict[Literal["latency", "loss", "bandwidth"], str]
@@ -464,7 +462,7 @@ class InlineGraph(ImportedTopology):
         return edges
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        graph = _networkx().MultiDiGraph() if self.directed else _networkx().MultiGraph()
+        graph = nx.MultiDiGraph() if self.directed else nx.MultiGraph()
         graph.add_nodes_from(self.vertices)
         graph.add_edges_from(map(tuple, self.edges))
         by_name = {str(vertex): data for vertex, data in graph.nodes(data=True)}
@@ -490,8 +488,3 @@ Topology = Annotated[
     | InlineGraph,
     Field(discriminator="kind"),
 ]
-
-
-def _networkx() -> Any:
-    """Import networkx on first use. The default topology, a complete graph, does not need it."""
-    return networkx

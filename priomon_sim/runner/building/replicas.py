@@ -152,11 +152,6 @@ class ClusterPlan(Plan):
         return ReadingPlan(self.sample_every, self.alarm_every, thresholds)
 
     @property
-    def per_cable(self) -> bool:
-        """Whether messages are routed over graph edges that have their own network conditions."""
-        return self.network.is_underlay and bool(self.graph.conditions)
-
-    @property
     def peak_memory(self) -> int:
         """The estimated peak memory of a process that runs this simulation, in bytes."""
         generations = sum(self.timeline.generations)

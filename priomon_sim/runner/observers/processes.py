@@ -26,6 +26,7 @@ from priomon_core.errors import SettingError
 from priomon_core.metrics import ABSENT
 from priomon_results.measure.custom import Headline
 from priomon_sim.engine.clock import Clock
+from priomon_sim.engine.driver import Driver
 from priomon_sim.faults.actions import (
     Action,
     CutLinks,
@@ -120,15 +121,12 @@ class BaseCluster:
     Specify a node by its name, or as a vertex of the graph. Invalid arguments raise `SettingError`.
     """
 
-    def __init__(self, simulation: Simulation, prober: Prober, names: Sequence[str]) -> None:
+    def __init__(self, simulation: Simulation, prober: Prober) -> None:
         self.clock: Clock = simulation.driver.clock
-        self._scenario = simulation.scenario
-        self._running = simulation.driver.running
-        self._measures = simulation.driver.measures
-        self._protocol_state = simulation.driver.protocol_state
-        self._apply_to_nodes = simulation.driver.apply
-        self._note_fault = prober.note_fault
-        self._names = names
+        self._simulation = simulation
+        self._driver = simulation.driver
+        self._prober = prober
+        self._names = names = simulation.plan.names
         self._indexes = {}
         if not isinstance(names, NumberedNames):
             self._indexes = {name: index for index, name in enumerate(names)}
@@ -142,8 +140,8 @@ class BaseCluster:
 
     def _apply(self, action: Action) -> None:
         """Apply a fault action now, and log it."""
-        self._apply_to_nodes(action)
-        self._note_fault(action)
+        self._driver.apply(action)
+        self._prober.note_fault(action)
 
     @property
     def nodes(self) -> list[str]:
@@ -153,7 +151,7 @@ class BaseCluster:
     @property
     def state(self) -> Any:
         """The protocol's instance on each running node, by number, or the `ArrayProtocol`."""
-        return self._protocol_state()
+        return self._driver.protocol_state()
 
     def stop_run(self) -> None:
         """End the run, as `Protocol.stop_run` does."""
@@ -161,12 +159,12 @@ class BaseCluster:
 
     def is_running(self, node: object) -> bool:
         """Return whether a node is running."""
-        return bool(self._running[self._index(node)])
+        return bool(self._driver.running[self._index(node)])
 
     def crash(self, node: object) -> None:
         """Stop a node without notice. This does nothing if it is already down."""
         index = self._controllable_index(node)
-        if self._running[index]:
+        if self._driver.running[index]:
             self._apply(StopNode(index))
 
     def partition(
@@ -193,7 +191,7 @@ class BaseCluster:
         """
         try:
             change = Conditions.model_validate(conditions).change(
-                self._scenario.locate, names=self._names
+                self._simulation.scenario.locate, names=self._names
             )
         except ValidationError as error:
             problem = error.errors()[0]
@@ -206,19 +204,19 @@ class BaseCluster:
 
     def count_event(self, name: str, amount: float = 1, unit: str = "") -> None:
         """Add to a custom counter, as `Protocol.count_event` does."""
-        self._measures.add("counter", name, amount, unit)
+        self._driver.measures.add("counter", name, amount, unit)
 
     def record_value(
         self, name: str, value: float, unit: str = "", *, headline: Headline = "both"
     ) -> None:
         """Record a custom value, as `Protocol.record_value` does."""
-        self._measures.add("value", name, value, unit, headline)
+        self._driver.measures.add("value", name, value, unit, headline)
 
     def record_distribution(
         self, name: str, values: ArrayLike, unit: str = "", *, snapshot: bool = False
     ) -> None:
         """Add values to a custom distribution, as `Protocol.record_distribution` does."""
-        self._measures.add_distribution(name, values, unit, snapshot)
+        self._driver.measures.add_distribution(name, values, unit, snapshot)
 
     def _index(self, node: object) -> int:
         name = vertex_name(node)
@@ -237,7 +235,7 @@ class BaseCluster:
         return [self._index(node)]
 
     def _metric_column(self, metric: str) -> int:
-        metrics = [known.name for known in self._scenario.enabled_metrics()]
+        metrics = [known.name for known in self._simulation.scenario.enabled_metrics()]
         if metric not in metrics:
             raise SettingError(unknown_name_message("metric", metric, metrics))
         return metrics.index(metric)
@@ -265,11 +263,12 @@ class BaseCluster:
 class Cluster(BaseCluster):
     """The handle of a cluster whose nodes have replicas."""
 
+    _simulation: ReplicaSimulation
+    _driver: Driver
+    _prober: ReplicaProber
+
     def __init__(self, simulation: ReplicaSimulation, prober: ReplicaProber, restarts: int) -> None:
-        super().__init__(simulation, prober, simulation.driver.generations.names)
-        self._simulation = simulation
-        self._driver = simulation.driver
-        self._prober = prober
+        super().__init__(simulation, prober)
         self._restarts = restarts
 
     def measured(self, node: object) -> Mapping[str, float]:
@@ -324,9 +323,7 @@ class Cluster(BaseCluster):
 class LeanCluster(BaseCluster):
     """The handle of a cluster without replicas. It allows any number of restarts."""
 
-    def __init__(self, simulation: LeanSimulation, prober: Prober) -> None:
-        super().__init__(simulation, prober, simulation.plan.names)
-        self._simulation = simulation
+    _simulation: LeanSimulation
 
     def measured(self, node: object) -> Mapping[str, float]:
         """Return a node's latest sample, by metric."""

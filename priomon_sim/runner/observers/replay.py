@@ -281,7 +281,7 @@ def replay_faults(actions: Sequence[TimedAction], now: int, count: int) -> list[
         fault = {"kind": interval.kind, "from": interval.start, "until": interval.end}
         match interval.action:
             case CutLinks(_, sources, targets):
-                smaller = min(sorted(targets), sorted(sources), key=_size_and_first_node)
+                smaller = min(sorted(targets), sorted(sources), key=lambda side: (len(side), side))
                 reverse = _find_open_partition(faults, interval.start, smaller)
                 if reverse is None:
                     faults.append({**fault, "nodes": smaller, "apart": False})
@@ -309,7 +309,3 @@ def _find_open_partition(
         if fault.get("apart") is False and fault["from"] == start and fault["nodes"] == nodes:
             return fault
     return None
-
-
-def _size_and_first_node(side: list[int]) -> tuple[int, int]:
-    return len(side), side[0]
