@@ -12,7 +12,7 @@ from priomon_sim.inputs.csv_file import CsvFile
 from priomon_sim.inputs.csv_header import Header
 from priomon_sim.inputs.csv_table import CsvTable, Record
 from priomon_sim.inputs.trace_columns import SAYS_PERCENT, Formula, is_unused_share
-from priomon_sim.inputs.trace_reading import Reading, list_names
+from priomon_sim.inputs.trace_reading import Reading, list_names, suggest_disabling
 from priomon_sim.inputs.trace_rows import NAME_THE_MACHINES, sort_rows
 from priomon_sim.inputs.trace_store import MachineRows
 from priomon_sim.inputs.trace_wide import has_components
@@ -55,11 +55,10 @@ def find_influx_formulas(
         return {metric: read_values(metric) for metric in named if named[metric] == [VALUE]}
     metric, *others = reading.metrics
     if others:
-        disabled = ", ".join(f"{other}: {{enabled: false}}" for other in others)
         raise table.error(
             table.header_line,
             f"this export of InfluxDB has one value in each row; to read it as {metric}, set "
-            f"`metrics: {{{disabled}}}`; for several metrics, add pivot() to the query, and name "
+            f"{suggest_disabling(others)}; for several metrics, add pivot() to the query, and name "
             "the fields in workload.columns",
         )
     formula = prefer_series(table, metric, read_values(metric))

@@ -33,9 +33,9 @@ def find_unsupported(scenario: Scenario) -> Iterator[YamlPath]:
         "queries": scenario.queries is not None,
     }
     yield from ((name,) for name in is_set if is_set[name])
-    yield from _changed(scenario, "detection")
-    yield from _changed(scenario, "measure", "every", "custom_after")
-    yield from _changed(scenario, "gossip", *SUPPORTED_GOSSIP)
+    yield from find_changed(scenario, "detection")
+    yield from find_changed(scenario, "measure", "every", "custom_after")
+    yield from find_changed(scenario, "gossip", *SUPPORTED_GOSSIP)
     if scenario.level == "array":
         yield from _unsupported_with_arrays(scenario)
     else:
@@ -63,7 +63,7 @@ def _unsupported_with_arrays(scenario: Scenario) -> Iterator[YamlPath]:
         ("network", "regions", "loss"): scenario.network.regions and scenario.network.regions.loss,
     }
     yield from (path for path in is_set if is_set[path])
-    yield from _changed(scenario, "network", "latency", "loss", "regions")
+    yield from find_changed(scenario, "network", "latency", "loss", "regions")
     for number, fault in enumerate(scenario.faults):
         if fault.kind not in ARRAY_FAULTS:
             yield "faults", number, "kind"
@@ -76,7 +76,7 @@ def _dump_metrics(scenario: Scenario) -> dict[str, object]:
     return {name: each.model_dump(exclude={"average"}) for name, each in scenario.metrics.items()}
 
 
-def _changed(scenario: Scenario, section: str, *supported: str) -> Iterator[YamlPath]:
+def find_changed(scenario: Scenario, section: str, *supported: str) -> Iterator[YamlPath]:
     """Yield the paths of a section's settings that differ from their defaults."""
     settings = getattr(scenario, section)
     for name, default in type(settings)():

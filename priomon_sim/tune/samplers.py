@@ -11,7 +11,7 @@ scenario, the goals and the results, and a resumed search proposes the same ones
 import math
 from collections.abc import Iterator
 from importlib import import_module
-from itertools import chain
+from itertools import batched, chain
 from typing import Any
 
 from priomon_core.errors import PriomonError
@@ -71,9 +71,7 @@ def sample_latin(space: SearchSpace, trials: int, seed: int) -> Iterator[list[Ca
             index = int(point[axis.name] * len(axis.choices))
             choices[axis.name] = list(axis.choices)[index]
         candidates.append(space.candidate(**choices))
-    unique = list(dict.fromkeys(candidates))
-    for start in range(0, len(unique), BATCH_SIZE):
-        yield unique[start : start + BATCH_SIZE]
+    yield from map(list, batched(dict.fromkeys(candidates), BATCH_SIZE, strict=False))
 
 
 def sample_tpe(
