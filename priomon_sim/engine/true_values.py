@@ -170,7 +170,3 @@ class TrueValues:
         step = self.row_lengths[node]
         row, elapsed = divmod(start + self.phases[node], step)
         return row, np.arange(start + step - elapsed, end, step, dtype=np.int64)
-
-    def at(self, time: int) -> NDArray[np.float64]:
-        """Return the values at one time, float64 [nodes, metrics], without taking a sample."""
-        return np.vstack([self.steps(node, time, time + 1)[1] for node in range(len(self.series))])

@@ -8,6 +8,8 @@ from collections import Counter, defaultdict
 from itertools import count, permutations
 from random import Random
 
+import numpy as np
+
 from tests.support import bare
 
 WARM_UP = 3  # s
@@ -90,7 +92,8 @@ class Reference:
 
     def look(self, now, cluster):
         driver, names = cluster._driver, cluster.nodes
-        metrics, true = driver.publications.declared, driver.workload.at(driver.now).tolist()
+        metrics = driver.publications.declared
+        true = read_true_values(driver.workload, driver.now).tolist()
         awake = [node for node in range(len(names)) if driver.is_awake(node)]
         published = [cluster.view(name, name) for name in names]
         origins = self.origins or range(len(names))
@@ -161,3 +164,9 @@ class Reference:
             if is_known and elapsed <= seconds:
                 unknown *= 1 - 1 / (len(reactions) - index)
         return 1 - unknown
+
+
+def read_true_values(workload, time):
+    """Return the values at one time, float64 [nodes, metrics], without taking a sample."""
+    nodes = range(len(workload.series))
+    return np.vstack([workload.steps(node, time, time + 1)[1] for node in nodes])
