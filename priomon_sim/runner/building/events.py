@@ -60,6 +60,7 @@ class EventDispatcher:
     ) -> None:
         first_slots = [slots[0] for slots in generations.slots]
         self.verdicts = DetectionTracker(generations.node, first_slots, grace)
+        self._network = network
         self._table = network.table if network else None
         # By active fault in an underlay: its edges, and the routes by the time of each failure.
         self._failures: dict[int, tuple[Collection[Pair], dict[int, Detours]]] = {}
