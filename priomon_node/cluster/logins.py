@@ -48,14 +48,11 @@ class Logins:
     since their own start, unless the cluster's configuration `is_kept` on a disk.
     """
 
-    def __init__(
-        self, agent: Agent, is_kept: Callable[[], bool] = lambda: True, has_seeds: bool = False
-    ) -> None:
+    def __init__(self, agent: Agent, is_kept: Callable[[], bool] = lambda: True) -> None:
         self._agent = agent
         self._store = agent.node.stores.config
         self._known_since = int(time.time())  # all logouts of logins from this time on are known
         self._is_kept = is_kept
-        self._has_seeds = has_seeds
         self._links = BoundedDict[str, int](MAX_LINKS)  # when each code expires, in ns
         self._logouts = dict.fromkeys(Permission, _Logouts(-1, {}, 0))
 
@@ -90,7 +87,7 @@ class Logins:
 
     def _awaits_peers(self) -> bool:
         agent = self._agent
-        has_seeds = self._has_seeds and not agent.registry.is_last_member(agent.now_ns())
+        has_seeds = agent.peers.has_seeds and not agent.registry.is_last_member(agent.now_ns())
         has_peers = has_seeds or len(agent.registry.members) > 1 or not agent.is_alone
         return has_peers and agent.node.stores.replicator.startup_comparisons > 0
 

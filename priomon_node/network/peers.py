@@ -75,6 +75,11 @@ class Peers:
         """Whether this agent knows no other node yet."""
         return not self.known
 
+    @property
+    def has_seeds(self) -> bool:
+        """Whether any seed is another agent, or may be one once its name resolves."""
+        return any(set(self._seed_addresses.get(seed, [seed])) - self.own for seed in self._seeds)
+
     def set_seeds(self, seeds: Iterable[Address]) -> None:
         """Replace the seeds, and wake `look_up_seeds` to resolve them."""
         self._seeds = list(seeds)
