@@ -52,6 +52,7 @@ class Logins:
         self._agent = agent
         self._store = agent.node.stores.config
         self._known_since = int(time.time())  # all logouts of logins from this time on are known
+        self._created_ns = agent.now_ns()
         self._is_kept = is_kept
         self._links = BoundedDict[str, int](MAX_LINKS)  # when each code expires, in ns
         self._logouts = dict.fromkeys(Permission, _Logouts(-1, {}, 0))
@@ -74,6 +75,9 @@ class Logins:
 
     def may_have_ended(self, login: Login) -> bool:
         """Return whether this agent may have missed the logout of a login."""
+        # The start moves with a clock that is set back, or else new logins would be in doubt.
+        uptime = (self._agent.now_ns() - self._created_ns) // SECOND
+        self._known_since = min(self._known_since, int(time.time()) - uptime)
         if login.time < self._known_since and not self._awaits_peers():
             starts = (peer.generation // 1000 for peer in live_peers(self._agent))
             self._known_since = 0 if self._is_kept() else min([self._known_since, *starts])
