@@ -54,6 +54,7 @@ class Logins:
         self._known_since = int(time.time())  # all logouts of logins from this time on are known
         self._created_ns = agent.now_ns()
         self._is_kept = is_kept
+        self._has_compared = False
         self._links = BoundedDict[str, int](MAX_LINKS)  # when each code expires, in ns
         self._logouts = dict.fromkeys(Permission, _Logouts(-1, {}, 0))
 
@@ -79,9 +80,18 @@ class Logins:
         uptime = (self._agent.now_ns() - self._created_ns) // SECOND
         self._known_since = min(self._known_since, int(time.time()) - uptime)
         if login.time < self._known_since and not self._awaits_peers():
-            starts = (peer.generation // 1000 for peer in live_peers(self._agent))
-            self._known_since = 0 if self._is_kept() else min([self._known_since, *starts])
+            self._learn_from_peers()
         return login.time < self._known_since
+
+    def poll(self) -> None:
+        """Note what the peers knew at the first comparison. A page may arrive after they fail."""
+        if not (self._has_compared or self._agent.is_alone or self._awaits_peers()):
+            self._has_compared = True
+            self._learn_from_peers()
+
+    def _learn_from_peers(self) -> None:
+        starts = (peer.generation // 1000 for peer in live_peers(self._agent))
+        self._known_since = 0 if self._is_kept() else min([self._known_since, *starts])
 
     def is_catching_up(self) -> bool:
         """Return whether peers may be about to report the logouts that this agent has missed."""
