@@ -57,7 +57,7 @@ def test_seeds_share_one_table_and_each_warning_appears_once(summary, capsys, se
     output = capsys.readouterr().out
     assert output.count("notebook: 3 nodes") == 1 and "median" in output
     *warnings, note = output.rpartition("┘\n")[2].splitlines()
-    assert " ".join(warnings).count("too short") == (settled is False)
+    assert " ".join(warnings).count("too little time") == (settled is False)
     assert note == "note: the same note"
 
 
