@@ -129,7 +129,12 @@ def test_cgroup_v1_without_limits_is_unlimited(root: Path) -> None:
     assert of(root).cpu() == CgroupUsage(3.0, 4)
     assert of(root).memory() == CgroupUsage(300, 8 * GIB)
     assert not of(root)
-    (machine(root) / "proc/meminfo").unlink()  # as where /proc is hidden
+
+
+@pytest.mark.linux(reason="other systems do not read their memory from /proc")
+def test_memory_without_a_limit_is_not_measured_where_proc_is_hidden(root: Path) -> None:
+    version_1(root, -1, 3 * SECOND, 9223372036854771712, 700, 200)
+    (machine(root) / "proc/meminfo").unlink()
     hidden = Machine(root=machine(root))
     hidden.read(0, {"memory"})
     assert "proc/meminfo" in hidden.missing["memory"]
