@@ -151,17 +151,21 @@ def source_host_for(
 ) -> str | None:
     """Return the source address for the first routable target in one of the `supported` families.
 
-    Prefer `current` if it is the source address for any of the targets.
+    Prefer `current` if it is the source address for any of the targets. Loopback comes last,
+    because other machines cannot reach it.
     """
-    first = None
+    first = loopback = None
     for target in targets:
         if family(target) not in supported:
             continue
         host = _route_source(target)
-        if host == current:
+        if host is not None and is_loopback(host):
+            loopback = loopback or host
+        elif host == current:
             return host
-        first = first or host
-    return first
+        else:
+            first = first or host
+    return first or loopback
 
 
 def default_source_host(supported: Sequence[socket.AddressFamily]) -> str | None:

@@ -17,6 +17,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
+from itertools import filterfalse
 from typing import Protocol
 
 from priomon_core.cluster.live_nodes import live_keys
@@ -26,7 +27,9 @@ from priomon_core.state.nat_addresses import local_address_of
 from priomon_core.state.replica import AgentReplica
 from priomon_node.network.address import lookup
 from priomon_node.network.nat import NatProbes, Routes
+from priomon_node.network.udp import WILDCARDS
 from priomon_node.runtime.logs import Log
+from priomon_node.settings.values import is_loopback
 
 MAX_REMEMBERED_ADDRESSES = 256
 HOST_TOPIC = "host"  # in the status store
@@ -140,9 +143,10 @@ class Peers:
 
         async def resolve_seed(seed: Address) -> bool:
             try:
-                self._seed_addresses[seed] = await resolver(seed)
+                addresses = await resolver(seed)
             except OSError:
                 return False
+            self._seed_addresses[seed] = [*filterfalse(self._is_own_loopback, addresses)]
             self._rebuild_list()
             on_change()
             return True
@@ -150,6 +154,11 @@ class Peers:
         seeds = self._seeds
         results = await asyncio.gather(*map(resolve_seed, seeds))
         self.unresolved = [seed for seed, ok in zip(seeds, results, strict=True) if not ok]
+
+    def _is_own_loopback(self, address: Address) -> bool:
+        """Return whether a loopback address, such as Debian's 127.0.1.1, leads to this agent."""
+        wildcards = (Address(host, address.port) for host in WILDCARDS)
+        return is_loopback(address.host) and not self.own.isdisjoint(wildcards)
 
     def _rebuild_list(self) -> None:
         addresses = self._without_removed(self.known)

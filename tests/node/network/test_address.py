@@ -15,6 +15,7 @@ from priomon_node.network import address as own_address
 from priomon_node.network.address import DEFAULT_ROUTE_TARGETS, OwnAddress, is_local
 
 NEAR, FAR, V6 = Address("10.0.0.9", 7946), Address("10.1.0.9", 7946), Address("fd00::9", 7946)
+LOCAL = Address("127.0.1.1", 7950)  # another agent on the same machine
 
 
 class Machine:
@@ -23,6 +24,7 @@ class Machine:
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.interfaces: dict[str, list[str]] = {"eth0": ["10.0.0.1"], "eth1": ["10.1.0.1"]}
         self.routes: dict[Address, str] = {NEAR: "10.0.0.1", FAR: "10.1.0.1", V6: "fd00::1"}
+        self.routes[LOCAL] = "127.0.0.1"
         self.bound: list[Address] = []
         self.reported: list[tuple[str, str]] = []
         monkeypatch.setattr(own_address, "_route_source", lambda target: self.routes.get(target))
@@ -75,6 +77,10 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
         ("0.0.0.0", [], "127.0.0.1", "10.0.0.1"),  # the network came late
         ("0.0.0.0", [], "", "10.0.0.1"),  # at start-up
         ("0.0.0.0", [FAR], "", "10.1.0.1"),
+        # Loopback serves only as long as all peers are on this machine.
+        ("0.0.0.0", [LOCAL], "", "127.0.0.1"),
+        ("0.0.0.0", [LOCAL, FAR], "", "10.1.0.1"),
+        ("0.0.0.0", [LOCAL, FAR], "127.0.0.1", "10.1.0.1"),
         ("::", [V6, NEAR], "10.0.0.7", "fd00::1"),
         ("::", [V6, NEAR], "10.0.0.1", "10.0.0.1"),
     ],

@@ -6,6 +6,8 @@ import asyncio
 from collections.abc import Sequence
 from typing import Any
 
+import pytest
+
 from priomon_core.state.identity import Address
 from priomon_node.network.peers import MAX_REMEMBERED_ADDRESSES, Peers
 
@@ -27,6 +29,22 @@ def test_seed_resolves_to_all_its_addresses_except_our_own() -> None:
     assert peers.list == []
     asyncio.run(peers.resolve(both))
     assert (peers.list, peers.unresolved) == ([A, B], [])
+
+
+@pytest.mark.parametrize(
+    ("bound", "is_peer"),
+    [(("0.0.0.0", 7946), False), (("::", 7946), False), (("0.0.0.0", 7950), True), (OWN, True)],
+)
+def test_loopback_seed_is_no_peer_of_the_agent_that_listens_there(bound, is_peer) -> None:
+    """Debian resolves a machine's own name to 127.0.1.1."""
+    local = Address("127.0.1.1", 7946)
+
+    async def resolver(seed: Address) -> Sequence[Address]:
+        return [local]
+
+    peers = Peers([Address(*bound)], [SEED])
+    asyncio.run(peers.resolve(resolver))
+    assert (peers.list, peers.has_seeds) == ([local] if is_peer else [], is_peer)
 
 
 def test_unresolved_seed_is_reported_and_keeps_its_addresses() -> None:
