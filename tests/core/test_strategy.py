@@ -114,7 +114,6 @@ def test_each_message_type_maps_to_the_strategies_that_send_it() -> None:
     )
     assert sent_by(Summary(1, None)) == sent_by(Feedback(1, 2, Row(0), 0)) == ("rumor",)
     assert sent_by(Summary(1, 5)) == ("rumor", "tree")
-    digest = Digest(1, 0, 0, None, None, 9)
-    assert sent_by(digest) == ()
-    digest.probe = True
-    assert sent_by(digest) == ("scuttlebutt",)
+    assert sent_by(Digest(1, 0, 0, None, (2, 7), 9)) == ()
+    assert sent_by(Digest(1, 0, 0, None, (2, 7), 9, probe=True)) == ("scuttlebutt",)
+    assert sent_by(Digest(1, 0, 0, None, None, 9, probe=True)) == ()  # a greeting

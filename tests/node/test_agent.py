@@ -209,6 +209,16 @@ def test_every_strategy_spreads_changes_and_departures(strategy: str) -> None:
     run(scenario, sealed(ring(1)))
 
 
+@pytest.mark.parametrize("seed", range(8))
+def test_agents_that_join_one_by_one_report_no_other_strategy(virtual_loop, seed) -> None:
+    cluster, rng = VirtualCluster(virtual_loop, gossip=GossipSettings()), Random(seed)
+    for name in ("n0", "n1", "n2"):
+        cluster.start(name, generation=seed + 1)
+        cluster.wait(rng.uniform(0, 7))
+    cluster.until(cluster.all_alive, 10)
+    assert cluster.find_reports("peer has another strategy") == []
+
+
 @pytest.mark.verify
 def test_different_strategies_interoperate_and_are_reported_once() -> None:
     async def scenario(cluster: Cluster) -> None:
