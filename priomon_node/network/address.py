@@ -83,7 +83,9 @@ class OwnAddress:
 
     def _choose_host(self, peers: Iterable[Address], current: str) -> str | None:
         supported = families(self.bound.host)
-        host = source_host_for(peers, supported, current)
+        # Other machines may join at any time, so peers on loopback do not decide.
+        remote = (peer for peer in peers if not is_loopback(peer.host))
+        host = source_host_for(remote, supported, current)
         if host is None and (not current or _is_self_assigned(current) or not is_local(current)):
             host = default_source_host(supported)
         if host is not None and is_loopback(host) and current not in ("", host):
@@ -151,21 +153,17 @@ def source_host_for(
 ) -> str | None:
     """Return the source address for the first routable target in one of the `supported` families.
 
-    Prefer `current` if it is the source address for any of the targets. Loopback comes last,
-    because other machines cannot reach it.
+    Prefer `current` if it is the source address for any of the targets.
     """
-    first = loopback = None
+    first = None
     for target in targets:
         if family(target) not in supported:
             continue
         host = _route_source(target)
-        if host is not None and is_loopback(host):
-            loopback = loopback or host
-        elif host == current:
+        if host == current:
             return host
-        else:
-            first = first or host
-    return first or loopback
+        first = first or host
+    return first
 
 
 def default_source_host(supported: Sequence[socket.AddressFamily]) -> str | None:

@@ -26,6 +26,7 @@ from priomon_core.state.nat_addresses import hashed_address, nat_address, nat_gr
 from priomon_node.network.address import is_local, is_successor
 from priomon_node.network.nat import PROBE_ATTEMPTS, NatProbe
 from priomon_node.network.peers import HOST_TOPIC, AgentView, live_peers
+from priomon_node.settings.values import is_loopback
 
 ADDRESS_CHECK_INTERVAL_NS = 10 * SECOND  # a lost address or a NAT hint triggers an earlier check
 PROBE_INTERVAL_SECONDS = 10  # the minimum time between two rounds of probes
@@ -181,7 +182,8 @@ class AddressTracker:
         detection = self._agent.node.detection
         live = [] if detection is None else detection.random_live_peers(3 * MAX_PROBED_PEERS)
         candidates = live or self._agent.peers.list
-        reachable = [peer for peer in candidates if nat_group_of(peer.host) is None]
+        remote = [peer for peer in candidates if not is_loopback(peer.host)]
+        reachable = [peer for peer in remote if nat_group_of(peer.host) is None]
         is_held, now = self._agent.node.account.is_held, self._agent.now_ns()
         reachable = [peer for peer in reachable if not is_held(peer, now)]
         reachable.sort(key=lambda peer: _is_same_subnet(peer, self._local))
@@ -209,8 +211,8 @@ class AddressTracker:
     def _reached_address(self, answer: NatProbe) -> Address | None:
         """Return the address at which one peer's test datagram reached this node, or None."""
         announced = self._agent.identity.address
-        if answer.reached_announced:
-            return announced
+        if answer.reached_announced:  # loopback is a stopgap while the machine has no network
+            return self._local if is_loopback(announced.host) else announced
         if not answer.reached_source or answer.seen_at is None:
             return None
         # All addresses of one machine, such as its IPv4 and IPv6 ones, count as the same vote.

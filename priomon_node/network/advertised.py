@@ -11,7 +11,6 @@ from priomon_node.network.address import resolve
 from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS, AgentView
 from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.runtime.logs import Log
-from priomon_node.settings.values import is_loopback
 
 
 def check_address(address: Address, has_key: bool) -> None:
@@ -28,11 +27,6 @@ async def resolve_advertised(
 ) -> Address:
     """Resolve the value of --advertise, keeping the `current` address if it is still valid."""
     address = await resolve(name, "--advertise", current)
-    if is_loopback(address.host) and not is_loopback(name.host):
-        raise PriomonError(
-            f"--advertise {name.host}: this name resolves to {address.host} here, which other "
-            "machines cannot reach; give the IP address instead, or correct /etc/hosts"
-        )
     check(address)
     return address
 

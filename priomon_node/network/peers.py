@@ -17,7 +17,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
-from itertools import filterfalse
 from typing import Protocol
 
 from priomon_core.cluster.live_nodes import live_keys
@@ -27,7 +26,6 @@ from priomon_core.state.nat_addresses import local_address_of
 from priomon_core.state.replica import AgentReplica
 from priomon_node.network.address import lookup
 from priomon_node.network.nat import NatProbes, Routes
-from priomon_node.network.udp import WILDCARDS
 from priomon_node.runtime.logs import Log
 from priomon_node.settings.values import is_loopback
 
@@ -80,8 +78,13 @@ class Peers:
 
     @property
     def has_seeds(self) -> bool:
-        """Whether any seed is another agent, or may be one once its name resolves."""
-        return any(set(self._seed_addresses.get(seed, [seed])) - self.own for seed in self._seeds)
+        """Whether any seed is another agent, or may be one once its name resolves.
+
+        Loopback at this agent's port is none, because Debian resolves a host's name to 127.0.1.1.
+        """
+        seeds = {each for seed in self._seeds for each in self._seed_addresses.get(seed, [seed])}
+        ports = {address.port for address in self.own}
+        return any(not is_loopback(host) or port not in ports for host, port in seeds - self.own)
 
     def set_seeds(self, seeds: Iterable[Address]) -> None:
         """Replace the seeds, and wake `look_up_seeds` to resolve them."""
@@ -143,10 +146,9 @@ class Peers:
 
         async def resolve_seed(seed: Address) -> bool:
             try:
-                addresses = await resolver(seed)
+                self._seed_addresses[seed] = await resolver(seed)
             except OSError:
                 return False
-            self._seed_addresses[seed] = [*filterfalse(self._is_own_loopback, addresses)]
             self._rebuild_list()
             on_change()
             return True
@@ -154,11 +156,6 @@ class Peers:
         seeds = self._seeds
         results = await asyncio.gather(*map(resolve_seed, seeds))
         self.unresolved = [seed for seed, ok in zip(seeds, results, strict=True) if not ok]
-
-    def _is_own_loopback(self, address: Address) -> bool:
-        """Return whether a loopback address, such as Debian's 127.0.1.1, leads to this agent."""
-        wildcards = (Address(host, address.port) for host in WILDCARDS)
-        return is_loopback(address.host) and not self.own.isdisjoint(wildcards)
 
     def _rebuild_list(self) -> None:
         addresses = self._without_removed(self.known)

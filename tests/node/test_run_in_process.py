@@ -372,19 +372,3 @@ def test_advertised_name_is_resolved_periodically(
 
     virtual_loop.run_until_complete(scenario())
     assert (moved, said) == ([here, there], ["own address not found"])
-
-
-def test_loopback_is_advertised_only_when_asked_for(monkeypatch, virtual_loop) -> None:
-    local = Address("127.0.1.1", 7946)
-
-    async def look_up(*_: object) -> Address:
-        return local
-
-    def advertise(host: str) -> Address:
-        resolving = advertised.resolve_advertised(Address(host, 7946), lambda _: None)
-        return virtual_loop.run_until_complete(resolving)
-
-    monkeypatch.setattr(advertised, "resolve", look_up)
-    assert advertise("127.0.1.1") == advertise("localhost") == local
-    with pytest.raises(PriomonError, match=r"web-1: this name resolves to 127\.0\.1\.1 here"):
-        advertise("web-1")

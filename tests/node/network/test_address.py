@@ -77,8 +77,8 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
         ("0.0.0.0", [], "127.0.0.1", "10.0.0.1"),  # the network came late
         ("0.0.0.0", [], "", "10.0.0.1"),  # at start-up
         ("0.0.0.0", [FAR], "", "10.1.0.1"),
-        # Loopback serves only as long as all peers are on this machine.
-        ("0.0.0.0", [LOCAL], "", "127.0.0.1"),
+        # A peer on loopback never decides.
+        ("0.0.0.0", [LOCAL], "", "10.0.0.1"),
         ("0.0.0.0", [LOCAL, FAR], "", "10.1.0.1"),
         ("0.0.0.0", [LOCAL, FAR], "127.0.0.1", "10.1.0.1"),
         ("::", [V6, NEAR], "10.0.0.7", "fd00::1"),

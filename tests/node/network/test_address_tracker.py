@@ -15,6 +15,7 @@ from priomon_node.network.nat import NatProbe
 
 OWN, NEIGHBOUR = Address("192.168.1.5", 7946), Address("192.168.1.6", 7946)
 ROUTER, OTHER_ROUTER = Address("203.0.113.1", 7946), Address("203.0.113.2", 7946)
+LOOPBACK = Address("127.0.0.1", 7946)
 REMOTE = [Address(f"198.51.100.{number}", 7946) for number in range(1, 8)]
 # What a peer reports: the address that it saw, and whether it reached the announced or that one.
 DIRECT, FORWARDED, BLOCKED = (ROUTER, True, False), (ROUTER, False, True), (ROUTER, False, False)
@@ -130,3 +131,15 @@ def test_new_local_address_is_announced_within_ten_seconds_unless_it_is_fixed(ma
     assert (machine.track(21, fixed), machine.logged) == (OWN, ["own address not found"])
     machine.local = NEIGHBOUR
     assert (machine.track(9, fixed), machine.track(1, fixed)) == (OWN, OWN if fixed else NEIGHBOUR)
+
+
+def test_peer_on_loopback_has_no_vote(machine_with):
+    machine = machine_with(FORWARDED, others={LOOPBACK: DIRECT})
+    assert (machine.discover(), machine.logged) == (ROUTER, [])
+
+
+def test_loopback_gives_way_to_a_late_network_although_a_local_peer_reaches_it(machine_with):
+    machine = machine_with(others={OWN._replace(port=7950): DIRECT})
+    machine.identity.address = LOOPBACK
+    machine.tracker = AddressTracker(machine, lambda host: OWN, bool, print)
+    assert machine.track(11) == OWN

@@ -31,20 +31,24 @@ def test_seed_resolves_to_all_its_addresses_except_our_own() -> None:
     assert (peers.list, peers.unresolved) == ([A, B], [])
 
 
+@pytest.mark.parametrize("bound", ["0.0.0.0", "::", "127.0.0.1", OWN.host])
 @pytest.mark.parametrize(
-    ("bound", "is_peer"),
-    [(("0.0.0.0", 7946), False), (("::", 7946), False), (("0.0.0.0", 7950), True), (OWN, True)],
+    ("resolved", "is_other"),
+    [
+        ([Address("127.0.1.1", 7946)], False),  # the machine's own name, on Debian
+        ([Address("::1", 7946), Address("127.0.0.1", 7946)], False),  # localhost
+        ([Address("127.0.1.1", 7950)], True),
+        ([Address("127.0.1.1", 7946), A], True),
+    ],
 )
-def test_loopback_seed_is_no_peer_of_the_agent_that_listens_there(bound, is_peer) -> None:
-    """Debian resolves a machine's own name to 127.0.1.1."""
-    local = Address("127.0.1.1", 7946)
-
+def test_loopback_seed_at_the_own_port_is_no_other_agent(bound, resolved, is_other) -> None:
     async def resolver(seed: Address) -> Sequence[Address]:
-        return [local]
+        return resolved
 
-    peers = Peers([Address(*bound)], [SEED])
+    peers = Peers([Address(bound, 7946)], [SEED])
+    assert peers.has_seeds
     asyncio.run(peers.resolve(resolver))
-    assert (peers.list, peers.has_seeds) == ([local] if is_peer else [], is_peer)
+    assert peers.has_seeds == is_other
 
 
 def test_unresolved_seed_is_reported_and_keeps_its_addresses() -> None:
