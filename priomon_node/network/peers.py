@@ -80,7 +80,7 @@ class Peers:
     def has_seeds(self) -> bool:
         """Whether any seed is another agent, or may be one once its name resolves.
 
-        Loopback at this agent's port is none, because Debian resolves a host's name to 127.0.1.1.
+        A loopback address with this agent's port, such as Debian's 127.0.1.1, counts as this agent.
         """
         seeds = {each for seed in self._seeds for each in self._seed_addresses.get(seed, [seed])}
         ports = {address.port for address in self.own}
