@@ -71,8 +71,11 @@ def in_plain_python() -> Iterator[Callable[..., Any]]:
 
 
 @pytest.fixture
-def dask() -> Iterator[None]:
+def dask(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Collect the sockets that Dask leaves open, so that later tests get no warnings."""
+    # Dask's timer for garbage collections fails an assertion if the scheduler starts it while
+    # another thread is collecting. Python ignores that error, but pytest would fail the test.
+    monkeypatch.setattr("distributed.scheduler.enable_gc_diagnosis", lambda: None)
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", ResourceWarning)
         yield
